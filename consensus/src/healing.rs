@@ -38,7 +38,7 @@ impl Healing {
         if self.progress.reopens() || *is_the_last {
             return !*is_the_last;
         }
-        match condemn(&self.dir, &self.book, &self.wal, damage) {
+        match mark_corrupt(&self.dir, &self.book, &self.wal, damage) {
             Ok(true) => {}
             Ok(false) => {
                 *is_the_last = true;
@@ -62,7 +62,7 @@ impl Healing {
 ///
 /// # Errors
 /// Those of noting it down.
-pub(crate) fn condemn(store: &Path, book: &Book, wal: &Wal, damage: &str) -> Result<bool> {
+pub(crate) fn mark_corrupt(store: &Path, book: &Book, wal: &Wal, damage: &str) -> Result<bool> {
     if mutant("disk-10") {
         return Ok(false);
     }
@@ -74,14 +74,14 @@ pub(crate) fn condemn(store: &Path, book: &Book, wal: &Wal, damage: &str) -> Res
         );
         return Ok(false);
     }
-    Store::condemn(store, damage)?;
+    Store::mark_corrupt(store, damage)?;
     tracing::error!(damage, "the store is damaged and is replaced: from the log, or by another node's");
     Ok(true)
 }
 
 /// True when a store can be built of the log alone. It is read from the disk: the next opening will find no more than that.
 fn is_complete(wal: &Wal) -> bool {
-    match wal.read_anew(GROUP) {
+    match wal.reread(GROUP) {
         Ok(log) => log.damage().is_empty() && log.recovered().first.0 == 0,
         Err(error) => {
             tracing::error!(%error, "the log cannot be read");

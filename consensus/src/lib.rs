@@ -6,9 +6,9 @@ mod applier;
 mod checkpoint;
 mod cluster;
 mod command;
-mod deed;
 mod driver;
 mod error;
+mod event;
 mod footprint;
 mod healing;
 mod node;
@@ -25,14 +25,14 @@ mod turns;
 mod window;
 
 pub use cluster::{
-    CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, Connection, Member, NODES_MAX, Part, RecoveryReport, Restored,
-    Token, initialise, join, recover, restore, token,
+    CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, Connection, Member, MemberState, NODES_MAX, RecoveryReport,
+    Restored, Token, initialise, join, recover, restore, token,
 };
-pub use deed::Deed;
-#[cfg(madsim)]
-pub use deed::set_listener;
-pub use driver::Queues;
+pub use driver::QueueDepths;
 pub use error::{Error, Result};
+pub use event::RaftEvent;
+#[cfg(madsim)]
+pub use event::set_listener;
 pub use node::{Node, NodeOptions, Role, Status};
 pub use raft::Follower;
 pub use reading::ReadLimit;

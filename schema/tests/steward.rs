@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use vivarium_consensus::{
-    ClusterOptions, CommitOptions, Consistency, Node, NodeOptions, Part, Role, Token, initialise, join,
+    ClusterOptions, CommitOptions, Consistency, MemberState, Node, NodeOptions, Role, Token, initialise, join,
 };
 use vivarium_schema::database::{ApplyOptions, Step, verify};
 use vivarium_schema::plan::Limits;
@@ -66,7 +66,7 @@ impl Cluster {
         let node = node(&self.dir.path().join(number.to_string()), number, cluster).await;
         let votes = |node: &Node| {
             let members = node.members().unwrap_or_default();
-            members.iter().any(|member| member.node == number && member.part == Part::Voter)
+            members.iter().any(|member| member.node == number && member.part == MemberState::Voter)
         };
         until("it votes", || async { votes(&node) }).await;
         let database = loop {

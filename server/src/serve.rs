@@ -61,7 +61,7 @@ pub fn run(mut settings: Settings, schema: Option<SchemaFile>, prelude: Option<P
     let prompt =
         build(tokio::runtime::Builder::new_multi_thread().worker_threads(PROMPT_THREADS).thread_name("prompt"))?;
     let mut options = settings.node();
-    options.runtime = options.runtime.with_prompt_threads(Threads::of(&prompt));
+    options.runtime = options.runtime.with_priority_threads(Threads::of(&prompt));
     let ended = runtime.block_on(serve(settings, options, schema, prelude));
     // What is left are detached reads; nobody waits for them.
     runtime.shutdown_background();
@@ -84,7 +84,7 @@ async fn serve(
 ) -> Result<(), Failure> {
     let listener = listen(settings.listen).await?;
     // A folder may take long to open: meanwhile the process says that it lives.
-    let gate = Gate::open(listener, &settings.http, &options.runtime.prompt_threads())
+    let gate = Gate::open(listener, &settings.http, &options.runtime.priority_threads())
         .map_err(|error| Failure::new(Exit::Address, error.to_string()))?;
     let node = open(&settings, options).await?;
     let ended = serve_node(&settings, schema, prelude, gate, Hosted::new(node.clone())).await;

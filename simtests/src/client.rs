@@ -5,9 +5,9 @@
 use crate::answer;
 use crate::check::audit::Answered;
 use crate::check::{Violation, blind};
+use crate::client_policy::{ATTEMPTS_MAX, ClientPolicy};
 use crate::history::{End, History, Moment};
 use crate::house::Door;
-use crate::manners::{ATTEMPTS_MAX, Manners};
 use crate::record;
 use crate::simfs::interpose;
 use crate::trace;
@@ -143,18 +143,18 @@ pub struct Client {
     shared: Shared,
     number: u64,
     /// What it does when a node does not answer; of a node that is alone nobody expects more.
-    manners: Option<Manners>,
+    client_policy: Option<ClientPolicy>,
 }
 
 impl Client {
     /// A client of a node that is alone.
     pub fn of_one(shared: Shared, number: u64) -> Client {
-        Client { shared, number, manners: None }
+        Client { shared, number, client_policy: None }
     }
 
     /// A client of `nodes` nodes.
     pub fn of_several(shared: Shared, number: u64, nodes: u64, seed: u64) -> Client {
-        Client { shared, number, manners: Some(Manners::new(number, nodes, seed)) }
+        Client { shared, number, client_policy: Some(ClientPolicy::new(number, nodes, seed)) }
     }
 
     /// Does the steps of one client.
@@ -188,8 +188,8 @@ impl Client {
 
     /// The same client once more, perhaps at another node.
     fn twin(&mut self) -> Client {
-        let manners = self.manners.as_mut().map(Manners::twin);
-        Client { shared: self.shared.clone(), number: self.number, manners }
+        let client_policy = self.client_policy.as_mut().map(ClientPolicy::twin);
+        Client { shared: self.shared.clone(), number: self.number, client_policy }
     }
 
     /// Makes one call and those that follow from its answer: the pages after a page, a write of what was read.
@@ -212,13 +212,13 @@ impl Client {
     /// With several nodes it tries again at another one, under the same key, as long as it does not know.
     async fn call_any(&mut self, step: &Step) -> Option<usize> {
         // Who does not need the newest may as well ask another one than wrote it.
-        if let Some(manners) = self.manners.as_mut().filter(|_| !step.freshness.is_newest()) {
-            manners.move_on();
+        if let Some(client_policy) = self.client_policy.as_mut().filter(|_| !step.freshness.is_newest()) {
+            client_policy.move_on();
         }
         for attempt in 0.. {
             let (at, door) = self.open_door().await;
             let declares = step.action.declares().is_some();
-            let passage = match &self.manners {
+            let passage = match &self.client_policy {
                 // Nothing of it may stray: a declaration that comes late would undo later ones.
                 Some(_) if !declares => self.shared.with_wire(|wire| wire.passage(self.number, at)),
                 _ => Passage::FREE,
@@ -226,16 +226,16 @@ impl Client {
             if let Some(after) = passage.again.filter(|_| step.key.is_some()) {
                 self.send_again(&door, step.clone(), after);
             }
-            let patience = self.manners.as_mut().map(Manners::patience);
+            let patience = self.client_policy.as_mut().map(ClientPolicy::patience);
             let patience = patience.map(|patience| if declares { DECLARE_TIME_MAX } else { patience });
             let call = send(&self.shared, door, (self.number, step), patience, passage).await;
             match self.shared.with_history(|history| history.calls[call].end.clone()) {
                 End::Refused(_) => return None,
                 // Who declares knows what is declared before he declares anything else.
                 End::Lost(_) if declares => sleep(KNOCK).await,
-                End::Lost(_) if attempt < ATTEMPTS_MAX && self.manners.is_some() => {
-                    if let Some(manners) = &mut self.manners {
-                        sleep(manners.turn_away()).await;
+                End::Lost(_) if attempt < ATTEMPTS_MAX && self.client_policy.is_some() => {
+                    if let Some(client_policy) = &mut self.client_policy {
+                        sleep(client_policy.turn_away()).await;
                     }
                 }
                 _ => return Some(call),
@@ -258,15 +258,15 @@ impl Client {
     async fn open_door(&mut self) -> (usize, Door) {
         let mut knock = KNOCK;
         loop {
-            let at = self.manners.as_mut().map_or(0, Manners::choose);
+            let at = self.client_policy.as_mut().map_or(0, ClientPolicy::choose);
             let door = self.shared.inner().doors.get(&at).cloned();
             match door {
                 Some(door) if !door.is_off() && door.stopped().is_none() => return (at, door),
                 _ => sleep(knock).await,
             }
             knock = (knock * 2).min(KNOCK_MAX);
-            if let Some(manners) = &mut self.manners {
-                manners.move_on();
+            if let Some(client_policy) = &mut self.client_policy {
+                client_policy.move_on();
             }
         }
     }

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, Queues, Role, Status, Token};
+use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, QueueDepths, Role, Status, Token};
 use vivarium_schema::database::bulk::BulkBatch;
 use vivarium_schema::database::{ApplyOptions, Error, VerifyReport};
 use vivarium_schema::plan::Limits;
@@ -118,7 +118,7 @@ enum Ask {
     Revise(Declaration, oneshot::Sender<Reply>),
     Dump(oneshot::Sender<Result<Dump, String>>),
     Snapshots(oneshot::Sender<Result<usize, String>>),
-    Queues(oneshot::Sender<Result<Queues, String>>),
+    QueueDepths(oneshot::Sender<Result<QueueDepths, String>>),
     Unready(oneshot::Sender<Result<usize, String>>),
     Close(oneshot::Sender<Result<(), String>>),
     Remove(u64, oneshot::Sender<Told>),
@@ -272,7 +272,7 @@ async fn serve(opened: Opened, opening: &Opening, ready: oneshot::Sender<Result<
                     let counted = counted.map(|transaction| transaction.snapshots_held());
                     let _ = answer.send(counted.map_err(|error| error.to_string()));
                 }
-                Ask::Queues(answer) => {
+                Ask::QueueDepths(answer) => {
                     let counted = database.node().queues(now() + ANSWER_TIME_MAX).await;
                     let _ = answer.send(counted.map_err(|error| error.to_string()));
                 }
@@ -492,8 +492,8 @@ impl Door {
     }
 
     /// What waits in the node. `None` when no answer came.
-    pub async fn queues(&self) -> Option<Result<Queues, String>> {
-        self.ask(Ask::Queues).await
+    pub async fn queues(&self) -> Option<Result<QueueDepths, String>> {
+        self.ask(Ask::QueueDepths).await
     }
 
     /// How many indexes are not built yet. `None` when no answer came.

@@ -6,6 +6,7 @@ pub mod answer;
 pub mod check;
 #[cfg(madsim)]
 pub mod client;
+pub mod client_policy;
 #[cfg(madsim)]
 pub mod cluster;
 pub mod driver;
@@ -16,7 +17,6 @@ pub mod house;
 pub mod lone;
 #[cfg(madsim)]
 pub mod machine;
-pub mod manners;
 pub mod minimise;
 pub mod mutants;
 pub mod nemesis;

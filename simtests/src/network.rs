@@ -10,7 +10,7 @@ use madsim::task::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use vivarium_storage::runtime::{Fate, set_network};
+use vivarium_storage::runtime::{MessageFault, set_network};
 
 /// The network.
 pub struct Network {
@@ -99,20 +99,20 @@ fn locked(air: &Mutex<Air>) -> MutexGuard<'_, Air> {
 }
 
 impl Air {
-    fn fate(&mut self) -> Fate {
+    fn fate(&mut self) -> MessageFault {
         let Messages { lost, doubled, late, late_ms_max, .. } = self.messages;
         if lost + doubled + late == 0 {
-            return Fate::Deliver;
+            return MessageFault::Deliver;
         }
         let drawn = self.rng.below(1000);
         let fate = if drawn < lost {
-            Fate::Drop
+            MessageFault::Drop
         } else if drawn < lost + doubled {
-            Fate::Duplicate
+            MessageFault::Duplicate
         } else if drawn < lost + doubled + late {
-            Fate::Delay(Duration::from_millis(self.rng.between(1, late_ms_max.max(1))))
+            MessageFault::Delay(Duration::from_millis(self.rng.between(1, late_ms_max.max(1))))
         } else {
-            return Fate::Deliver;
+            return MessageFault::Deliver;
         };
         self.troubled += 1;
         fate

@@ -45,7 +45,7 @@ pub fn run(plan: &Plan, wanted: &Wanted) -> Report {
     let print_trace = wanted.trace;
     runtime::plant(plan.mutants.iter().cloned());
     if plan.knobs.buggify {
-        runtime::agitate(plan.seed);
+        runtime::enable_buggify(plan.seed);
     }
     blind::begin(&plan.blind);
     let hook = std::panic::take_hook();

@@ -89,7 +89,7 @@ impl Fetcher {
     pub async fn fetch(&self, need: Need, newest: &AtomicU64) -> Result<Fetched, String> {
         let fetched = self.try_to_fetch(need, newest).await;
         if fetched.is_err()
-            && let Err(error) = self.folder.tidy()
+            && let Err(error) = self.folder.remove_leftovers()
         {
             // The next start does it.
             tracing::warn!(%error, "what came of a checkpoint could not be removed");

@@ -42,7 +42,7 @@ fn sender(store: &Store, seed: u64) -> Arc<Sender> {
 }
 
 /// What becomes of a request.
-enum Fate {
+enum MessageFault {
     Delivered,
     NotSent,
     AnswerLost,
@@ -70,18 +70,18 @@ impl Way {
     }
 
     /// A way on which the n-th request meets this fate.
-    fn with_fates(sender: Arc<Sender>, mut fate: impl FnMut(u64) -> Fate + Send + 'static) -> Way {
+    fn with_fates(sender: Arc<Sender>, mut message_fault: impl FnMut(u64) -> MessageFault + Send + 'static) -> Way {
         let mut nth = 0;
         Way::new(move |body| {
             nth += 1;
-            match fate(nth) {
-                Fate::Delivered => Ok(sender.answer(&body)),
-                Fate::NotSent => Err(RequestError::NotSent("cut".to_owned())),
-                Fate::AnswerLost => {
+            match message_fault(nth) {
+                MessageFault::Delivered => Ok(sender.answer(&body)),
+                MessageFault::NotSent => Err(RequestError::NotSent("cut".to_owned())),
+                MessageFault::AnswerLost => {
                     sender.answer(&body);
                     Err(RequestError::Unknown)
                 }
-                Fate::Damaged => {
+                MessageFault::Damaged => {
                     let mut answer = sender.answer(&body);
                     let at = answer.len() / 2;
                     answer[at] ^= 4;
@@ -117,7 +117,7 @@ async fn a_checkpoint_comes_as_it_was_when_it_began() {
             let mutations = [Mutation { space: Space::KeyValue, key: Box::new([100, 9, 0]), value: None }];
             writing.apply(&[Apply { position, mutations: &mutations }]).unwrap();
         }
-        Fate::Delivered
+        MessageFault::Delivered
     });
     let fetched = way.fetch().await.unwrap();
     assert_eq!(fetched.origin.position, Position { index: 20, term: 2, version: Version(200) });
@@ -135,12 +135,10 @@ async fn a_connection_may_break_at_every_kth_request() {
     let store = filled(&dir.path().join("store"));
     for k in [3, 4, 7, 20] {
         for not_sent in [true, false] {
-            let broken = move || if not_sent { Fate::NotSent } else { Fate::AnswerLost };
-            let way =
-                Way::with_fates(
-                    sender(&store, k),
-                    move |nth| if nth.is_multiple_of(k) { broken() } else { Fate::Delivered },
-                );
+            let broken = move || if not_sent { MessageFault::NotSent } else { MessageFault::AnswerLost };
+            let way = Way::with_fates(sender(&store, k), move |nth| {
+                if nth.is_multiple_of(k) { broken() } else { MessageFault::Delivered }
+            });
             way.fetch().await.unwrap();
             assert_eq!(way.incoming(), chunks(&store), "{k}");
         }
@@ -151,11 +149,13 @@ async fn a_connection_may_break_at_every_kth_request() {
 async fn a_damaged_chunk_is_fetched_again_but_not_for_ever() {
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
-    let way =
-        Way::with_fates(sender(&store, 1), |nth| if nth > 1 && nth % 3 == 0 { Fate::Damaged } else { Fate::Delivered });
+    let way = Way::with_fates(sender(&store, 1), |nth| {
+        if nth > 1 && nth % 3 == 0 { MessageFault::Damaged } else { MessageFault::Delivered }
+    });
     way.fetch().await.unwrap();
     assert_eq!(way.incoming(), chunks(&store));
-    let way = Way::with_fates(sender(&store, 1), |nth| if nth > 4 { Fate::Damaged } else { Fate::Delivered });
+    let way =
+        Way::with_fates(sender(&store, 1), |nth| if nth > 4 { MessageFault::Damaged } else { MessageFault::Delivered });
     let given_up = way.fetch().await.unwrap_err();
     assert!(given_up.contains("fails its checksum"), "{given_up}");
     for name in ["incoming", "incoming.new"] {
@@ -204,7 +204,7 @@ async fn what_a_sender_does_not_have_yet_is_asked_for_again_and_given_up_in_the_
     let store = filled(&dir.path().join("store"));
     let serving = sender(&store, 1);
     let later = Need { at_least: 21, ..NEED };
-    let way = Way::with_fates(serving.clone(), |_| Fate::Delivered);
+    let way = Way::with_fates(serving.clone(), |_| MessageFault::Delivered);
     let given_up = way.fetcher.fetch(later, &AtomicU64::new(later.from)).await.unwrap_err();
     assert!(given_up.contains("Behind"), "{given_up}");
     assert_eq!(serving.held(), None);

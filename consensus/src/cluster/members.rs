@@ -1,6 +1,8 @@
 //! Who belongs to the cluster, and what an operator does about it.
 
-use super::{Connection, Member, Part, Question, Way, ask_anybody, ask_leader, directory, tell_each, whereabouts};
+use super::{
+    Connection, Member, MemberState, Question, Way, ask_anybody, ask_leader, directory, tell_each, whereabouts,
+};
 use crate::node::{Inner, Shell};
 use crate::transport::{PeerStatus, Transport};
 use crate::{Error, Result};
@@ -34,10 +36,10 @@ pub(crate) fn members(node: &Inner) -> Vec<Member> {
     let member = |number: u64| {
         let follower = standing.followers.iter().find(|follower| follower.node == number);
         let part = match number {
-            _ if directory.has_left(number) => Part::Leaving,
-            _ if standing.voters.contains(&number) => Part::Voter,
-            _ if standing.learners.contains(&number) => Part::Learner,
-            _ => Part::Expected,
+            _ if directory.has_left(number) => MemberState::Leaving,
+            _ if standing.voters.contains(&number) => MemberState::Voter,
+            _ if standing.learners.contains(&number) => MemberState::Learner,
+            _ => MemberState::Pending,
         };
         Member {
             node: number,

@@ -83,7 +83,7 @@ pub struct Member {
     /// Where the others reach it; `None` for a node that never met another.
     pub address: Option<String>,
     /// What it does in the group.
-    pub part: Part,
+    pub part: MemberState,
     /// The node whose place it took, whose log was lost.
     pub replaces: Option<u64>,
     /// The last entry that the leader knows it to have on disk. Only a leader knows.
@@ -111,9 +111,9 @@ pub struct Connection {
 
 /// What a member does in the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Part {
+pub enum MemberState {
     /// It was given a number; the leader has not taken it in yet.
-    Expected,
+    Pending,
     /// It follows the log and catches up, or was asked not to vote.
     Learner,
     /// It votes.

@@ -61,7 +61,7 @@ impl Intake {
             drop(fetcher);
             mailbox.tell(Letter::CheckpointCame(id, need, fetched));
         };
-        self.fetching = Some(runtime::spawn_apart("checkpoint", fetching));
+        self.fetching = Some(runtime::spawn_dedicated("checkpoint", fetching));
     }
 
     /// The task that fetched has ended.

@@ -42,7 +42,7 @@ pub(crate) enum Letter {
     /// The store is durable up to this index, and the log is long.
     Purge(u64),
     /// Somebody wants to know what waits.
-    Count(oneshot::Sender<Queues>),
+    Count(oneshot::Sender<QueueDepths>),
     /// Finish what is under way, then end.
     Close,
 }
@@ -55,7 +55,7 @@ impl Letter {
 
 /// What waits in a node. Nothing does when nobody asks anything of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Queues {
+pub struct QueueDepths {
     /// Requests that the driver has not looked at.
     pub requests: usize,
     /// Readers that wait for an index.

@@ -12,7 +12,7 @@ mod proposal;
 mod reads;
 mod replica;
 
-pub use mailbox::Queues;
+pub use mailbox::QueueDepths;
 pub(crate) use mailbox::{Inbox, Letter, Mailbox, mailbox};
 pub(crate) use proposal::{Proposal, Refusal, Ticket, ticket};
 
@@ -164,7 +164,7 @@ impl Driver {
             Letter::Count(asker) => {
                 let requests = self.inbox.requests();
                 // Whoever gave up in between hears nothing.
-                let _ = asker.send(Queues { requests, ..self.replica(GROUP).queues() });
+                let _ = asker.send(QueueDepths { requests, ..self.replica(GROUP).queues() });
                 Ok(())
             }
             Letter::Close => {

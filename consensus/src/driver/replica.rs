@@ -5,7 +5,7 @@
 use super::divergence;
 use super::intake::Intake;
 use super::leading::Leading;
-use super::mailbox::{Letter, Mailbox, Queues};
+use super::mailbox::{Letter, Mailbox, QueueDepths};
 use super::membership::{self, NextStep};
 use super::proposal::{Proposal, Refusal, Ticket};
 use super::reads::Reads;
@@ -106,15 +106,15 @@ impl Replica {
     }
 
     /// What waits here.
-    pub fn queues(&self) -> Queues {
+    pub fn queues(&self) -> QueueDepths {
         let peers = self.node.book.transport().map(Transport::peers).unwrap_or_default();
-        Queues {
+        QueueDepths {
             readers: self.reads.len(),
             commits: self.pending.len(),
             waiting: self.node.progress.waiting_count(),
             unapplied_bytes: self.node.progress.queued_bytes(),
             unsent_bytes: peers.iter().map(|peer| peer.queued_bytes).sum(),
-            ..Queues::default()
+            ..QueueDepths::default()
         }
     }
 

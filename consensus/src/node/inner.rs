@@ -93,7 +93,7 @@ impl Inner {
         let (store, wal) = (recovered.store.clone(), recovered.wal.clone());
         let opened = Inner::start(recovered, folder, identity, options, neighbours);
         if let (Err(Error::Storage(vivarium_storage::Error::Corrupt { .. })), Some(damage)) = (&opened, store.damage())
-            && healing::condemn(&folder.store(), &neighbours.book, &wal, &damage)?
+            && healing::mark_corrupt(&folder.store(), &neighbours.book, &wal, &damage)?
         {
             wal.close();
             drop(store);
@@ -151,8 +151,8 @@ impl Inner {
         });
         let standing = driver.standing();
         let tasks = [
-            runtime::spawn_apart("applier", holding(folder.clone(), applier.run())),
-            options.runtime.prompt_threads().spawn("driver", holding(folder.clone(), driver.run())),
+            runtime::spawn_dedicated("applier", holding(folder.clone(), applier.run())),
+            options.runtime.priority_threads().spawn("driver", holding(folder.clone(), driver.run())),
         ];
         Ok(Inner {
             store,

@@ -1,7 +1,7 @@
 //! One node of a cluster: it owns the store, the log, the driver and the applier.
 
 use crate::cluster::{self, Book, ClusterOptions, Desk, Member, Token};
-use crate::driver::{Letter, Queues};
+use crate::driver::{Letter, QueueDepths};
 use crate::progress::by;
 use crate::transport::{Outbox, Transport, TransportOptions};
 use crate::{Consistency, Error, IdempotencyKey, Outcome, Result, Transaction, outcome, recovery};
@@ -306,7 +306,7 @@ impl Node {
     ///
     /// # Errors
     /// `Reopened` while the node is opened again, `Stopped`, `Storage`.
-    pub fn outcome_here(&self, key: &IdempotencyKey) -> Result<Option<Outcome>> {
+    pub fn local_outcome(&self, key: &IdempotencyKey) -> Result<Option<Outcome>> {
         let remembered = outcome::find(&self.inner()?.store.snapshot(), key)?;
         Ok(remembered.map(|remembered| remembered.outcome))
     }
@@ -315,7 +315,7 @@ impl Node {
     ///
     /// # Errors
     /// `Reopened` while the node is opened again, `Stopped`, `DeadlineExceeded`.
-    pub async fn queues(&self, deadline: Instant) -> Result<Queues> {
+    pub async fn queues(&self, deadline: Instant) -> Result<QueueDepths> {
         let inner = self.inner()?;
         let (asker, counted) = oneshot::channel();
         inner.tell(Letter::Count(asker));

@@ -10,7 +10,7 @@ use std::path::Path;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::{Runtime, sometimes};
 use vivarium_storage::wal::Recovered;
-use vivarium_storage::{DataFolder, Epoch, Error, Identity, Remains, Store, StoreOptions, Wal, WalOptions};
+use vivarium_storage::{DataFolder, Epoch, Error, Identity, Leftovers, Store, StoreOptions, Wal, WalOptions};
 
 mod inspect;
 mod lost;
@@ -43,14 +43,14 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
     if let Some(identity) = folder.identity()? {
         return Ok(identity);
     }
-    match folder.remains() {
+    match folder.leftovers() {
         None => {}
         // The identity is written before these.
-        Some(Remains::Node(path)) => {
+        Some(Leftovers::Node(path)) => {
             let detail = "it is missing, and the folder holds what only a node leaves".to_owned();
             return Err(Error::Corrupt { what: "identity", path, detail }.into());
         }
-        Some(Remains::Joining) => {
+        Some(Leftovers::Joining) => {
             return Err(crate::Error::Refused(
                 "it was to join a cluster and has not done so: run `vivarium cluster join` with it again, or choose another folder"
                     .to_owned(),
@@ -71,7 +71,7 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
 /// `Refused`; those of storage for a folder of a release that this one cannot read.
 pub(crate) fn expect_node(dir: &Path) -> Result<()> {
     let is_empty = match DataFolder::look(dir)? {
-        Some(folder) => folder.identity()?.is_none() && folder.remains().is_none(),
+        Some(folder) => folder.identity()?.is_none() && folder.leftovers().is_none(),
         None => DataFolder::is_vacant(dir)?,
     };
     if !is_empty {
@@ -180,7 +180,7 @@ fn roll_forward(folder: &DataFolder, options: &StoreOptions, recovered: &Recover
             Err(error) => return Err(error.into()),
         }
     }
-    Ok(folder.tidy()?)
+    Ok(folder.remove_leftovers()?)
 }
 
 /// True when the store lacks what a checkpoint has.

@@ -39,7 +39,9 @@ use tls::Tls;
 use tokio::net::TcpListener;
 use uuid::Uuid;
 use vivarium_storage::Epoch;
-use vivarium_storage::runtime::{Fate, Instant, Runtime, Task, Threads, fate, now, sleep, spawn, timeout};
+use vivarium_storage::runtime::{
+    Instant, MessageFault, Runtime, Task, Threads, message_fault, now, sleep, spawn, timeout,
+};
 use vivarium_storage::wal::GroupId;
 
 /// Between two looks whether a request is still worth waiting for: a part of an election's time.
@@ -175,7 +177,7 @@ impl Transport {
         assert!(node != 0, "a node that listens has a number");
         let tls = certified(&listen, tls.as_ref())?;
         let failed = |error: std::io::Error| Error::Listen { address: listen.clone(), reason: error.to_string() };
-        let threads = runtime.prompt_threads();
+        let threads = runtime.priority_threads();
         let listener = bind(&threads, &listen).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?.to_string();
         let us = Arc::new(Identity { cluster, node, epoch, secret, tls, runtime, echo: Echo::default() });
@@ -209,14 +211,14 @@ impl Transport {
             Ok(peer) => peer,
             Err(error) => return tracing::debug!(to, group = group.0, %error, "a message is dropped"),
         };
-        match fate(self.inner.us.node, to) {
-            Fate::Deliver => peer.queue.push(group, message),
-            Fate::Drop => {}
-            Fate::Duplicate => {
+        match message_fault(self.inner.us.node, to) {
+            MessageFault::Deliver => peer.queue.push(group, message),
+            MessageFault::Drop => {}
+            MessageFault::Duplicate => {
                 peer.queue.push(group, message.clone());
                 peer.queue.push(group, message);
             }
-            Fate::Delay(duration) => spawn("delayed message", async move {
+            MessageFault::Delay(duration) => spawn("delayed message", async move {
                 sleep(duration).await;
                 peer.queue.push(group, message);
             })

@@ -162,7 +162,8 @@ async fn what_a_checkpoint_costs_those_who_write() {
             let opened = Node::open(options).await.unwrap();
             let votes = |node: &Node| {
                 node.members().is_ok_and(|all| {
-                    all.iter().any(|member| member.node == number && member.part == vivarium_consensus::Part::Voter)
+                    all.iter()
+                        .any(|member| member.node == number && member.part == vivarium_consensus::MemberState::Voter)
                 })
             };
             while !votes(&joining) {

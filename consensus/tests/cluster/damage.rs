@@ -3,7 +3,7 @@
 use crate::fixture::{Cluster, free_address, read, until, write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use vivarium_consensus::{ClusterOptions, Error, Node, NodeOptions, Part, recover};
+use vivarium_consensus::{ClusterOptions, Error, MemberState, Node, NodeOptions, recover};
 use vivarium_storage::{StoreOptions, runtime};
 
 /// Small, so that there are sealed segments.
@@ -45,7 +45,7 @@ fn damage(folder: &Path) {
 async fn voters(cluster: &Cluster) -> Vec<u64> {
     let leader = cluster.leader(None).await;
     let members = cluster.nodes[&leader].members().unwrap();
-    members.into_iter().filter(|member| member.part == Part::Voter).map(|member| member.node).collect()
+    members.into_iter().filter(|member| member.part == MemberState::Voter).map(|member| member.node).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

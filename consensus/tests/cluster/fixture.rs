@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tempfile::TempDir;
 use vivarium_consensus::{
-    ClusterOptions, CommitOptions, Consistency, Node, NodeOptions, Part, Result, Role, Token, initialise, join,
+    ClusterOptions, CommitOptions, Consistency, MemberState, Node, NodeOptions, Result, Role, Token, initialise, join,
 };
 use vivarium_storage::runtime::{self, Instant, Runtime};
 use vivarium_storage::{Key, Space, StoreOptions, Version, WalOptions};
@@ -138,8 +138,9 @@ impl Cluster {
     pub async fn until_votes(&self, number: u64) {
         let node = self.nodes[&number].clone();
         until("the node votes", || async {
-            node.members()
-                .is_ok_and(|members| members.iter().any(|member| member.node == number && member.part == Part::Voter))
+            node.members().is_ok_and(|members| {
+                members.iter().any(|member| member.node == number && member.part == MemberState::Voter)
+            })
         })
         .await;
     }

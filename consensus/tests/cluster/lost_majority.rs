@@ -1,7 +1,7 @@
 //! After a forced recovery: those who were not wiped are no part of the cluster any more, and are told so.
 
 use crate::fixture::{Cluster, read, until, write};
-use vivarium_consensus::{Node, Part, recover};
+use vivarium_consensus::{MemberState, Node, recover};
 
 async fn trouble_with(node: &Node, other: u64) -> Option<String> {
     let members = node.members().ok()?;
@@ -39,7 +39,7 @@ async fn a_survivor_that_was_not_wiped_is_not_heard_by_the_recovered_cluster() {
     assert!(read(&cluster.nodes[&joined], "before").await.unwrap().is_some());
     let members = cluster.nodes[&1].members().unwrap();
     let voters: Vec<u64> =
-        members.iter().filter(|member| member.part == Part::Voter).map(|member| member.node).collect();
+        members.iter().filter(|member| member.part == MemberState::Voter).map(|member| member.node).collect();
     assert_eq!(voters, [1, 4]);
     assert!(read(&outcast, "after").await.is_err(), "it hears of nothing, and decides nothing");
     outcast.close().await.unwrap();

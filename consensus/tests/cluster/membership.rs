@@ -2,7 +2,7 @@
 
 use crate::fixture::{Cluster, read, soon, until, write};
 use std::time::Duration;
-use vivarium_consensus::{ClusterOptions, Error, Node, Part, Token, initialise, join};
+use vivarium_consensus::{ClusterOptions, Error, MemberState, Node, Token, initialise, join};
 use vivarium_storage::runtime::{self, Runtime};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -13,7 +13,7 @@ async fn a_node_learns_and_then_votes_and_everybody_knows_everybody() {
         until("all are voters everywhere", || async {
             node.members().is_ok_and(|members| {
                 members.len() == 3
-                    && members.iter().all(|member| member.part == Part::Voter && member.address.is_some())
+                    && members.iter().all(|member| member.part == MemberState::Voter && member.address.is_some())
             })
         })
         .await;

@@ -141,7 +141,7 @@ impl<'a> Mutation<'a> {
     /// The answer; `None` when the catalog has changed.
     async fn outcome(&self, first: Transaction) -> Result<Option<Response>, Abort> {
         let known = match &self.key {
-            Some(key) => self.database.node().outcome_here(key)?,
+            Some(key) => self.database.node().local_outcome(key)?,
             None => None,
         };
         if let Some(earlier) = known {

@@ -107,17 +107,17 @@ impl Member {
             // It may be anything, or nothing.
             _ if reachable == Some(false) => None,
             Some(leader) if leader == member.node => Some(Role::Leader),
-            Some(_) if member.part != consensus::Part::Expected => Some(Role::Follower),
+            Some(_) if member.part != consensus::MemberState::Pending => Some(Role::Follower),
             _ => None,
         };
         Member {
             node: member.node.into(),
             address: member.address,
             part: match member.part {
-                consensus::Part::Expected => Part::Expected,
-                consensus::Part::Learner => Part::Learner,
-                consensus::Part::Voter => Part::Voter,
-                consensus::Part::Leaving => Part::Leaving,
+                consensus::MemberState::Pending => Part::Expected,
+                consensus::MemberState::Learner => Part::Learner,
+                consensus::MemberState::Voter => Part::Voter,
+                consensus::MemberState::Leaving => Part::Leaving,
             },
             replaces: member.replaces.map(BigInt),
             role,

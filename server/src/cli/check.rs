@@ -95,7 +95,7 @@ impl Check {
         let failed = |error: Storage| folder_failure(&self.data, &error.into());
         // Held until the end, so that no server changes what is read.
         let folder = DataFolder::open(&self.data).map_err(failed)?;
-        if folder.remains().is_none() && matches!(folder.identity(), Ok(None)) {
+        if folder.leftovers().is_none() && matches!(folder.identity(), Ok(None)) {
             return Err(self.empty());
         }
         let copy =

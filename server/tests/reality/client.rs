@@ -6,8 +6,8 @@ use super::harness::pause;
 use super::record::{Caller, Record};
 use std::time::Duration;
 use vivarium_simtests::answer::Disk;
+use vivarium_simtests::client_policy::{ATTEMPTS_MAX, ClientPolicy};
 use vivarium_simtests::history::End;
-use vivarium_simtests::manners::{ATTEMPTS_MAX, Manners};
 use vivarium_simtests::workload::{Sent, Step};
 
 /// How often a client looks whether a node is back.
@@ -22,7 +22,7 @@ pub struct Client<'r> {
     pub number: u64,
     /// Before each key, where clients of other workloads count their steps too.
     pub prefix: String,
-    pub manners: Manners,
+    pub client_policy: ClientPolicy,
     pub disk: Disk,
 }
 
@@ -60,7 +60,7 @@ impl Client<'_> {
 
     /// The same client once more, perhaps at another node.
     fn twin(&mut self) -> Self {
-        Client { prefix: self.prefix.clone(), manners: self.manners.twin(), ..*self }
+        Client { prefix: self.prefix.clone(), client_policy: self.client_policy.twin(), ..*self }
     }
 
     /// Makes one call and those that follow from its answer: the pages after a page, a write of what was read.
@@ -80,14 +80,14 @@ impl Client<'_> {
         let step = Step { key, ..step.clone() };
         // Who does not need the newest may as well ask another one than wrote it.
         if !step.freshness.is_newest() {
-            self.manners.move_on();
+            self.client_policy.move_on();
         }
         for attempt in 0.. {
             let way = self.find()?;
-            let caller = Caller { client: self.number, patience: self.manners.patience(), disk: self.disk };
+            let caller = Caller { client: self.number, patience: self.client_policy.patience(), disk: self.disk };
             match self.record.call(&way, caller, &step) {
                 End::Refused(_) => return None,
-                End::Lost(_) if attempt < ATTEMPTS_MAX => pause(self.manners.turn_away()),
+                End::Lost(_) if attempt < ATTEMPTS_MAX => pause(self.client_policy.turn_away()),
                 end => return Some(end),
             }
         }
@@ -97,11 +97,11 @@ impl Client<'_> {
     /// The way to a node that runs, or sleeps.
     fn find(&mut self) -> Option<Way> {
         while !self.record.is_lost() {
-            if let Some(way) = self.cluster.way(self.manners.choose() + 1) {
+            if let Some(way) = self.cluster.way(self.client_policy.choose() + 1) {
                 return Some(way);
             }
             pause(KNOCK);
-            self.manners.move_on();
+            self.client_policy.move_on();
         }
         None
     }

@@ -9,8 +9,8 @@ use vivarium_simtests::answer::Disk;
 use vivarium_simtests::check::content::{self, Repeated};
 use vivarium_simtests::check::model::State;
 use vivarium_simtests::check::{Violation, dump, oracles};
+use vivarium_simtests::client_policy::ClientPolicy;
 use vivarium_simtests::history::{End, History};
-use vivarium_simtests::manners::Manners;
 use vivarium_simtests::rng::Rng;
 use vivarium_simtests::workload::{Action, Step, Workload};
 
@@ -93,9 +93,9 @@ impl Run<'_> {
         let clients = self.load.draw(self.seed);
         std::thread::scope(|scope| {
             for (number, prefix, steps) in clients {
-                let manners = Manners::new(number, self.cluster.site.nodes as u64, self.seed);
+                let client_policy = ClientPolicy::new(number, self.cluster.site.nodes as u64, self.seed);
                 let (cluster, record, disk) = (self.cluster, self.record, self.disk);
-                let client = Client { cluster, record, number, prefix, manners, disk };
+                let client = Client { cluster, record, number, prefix, client_policy, disk };
                 scope.spawn(move || client.run(&steps, self.span));
             }
             // Also when it panics, or the clients would go on.

@@ -4,7 +4,7 @@
 //! Looked at when clients are done and the cluster rests, so that what belongs to a request is gone.
 
 use super::Violation;
-use vivarium_consensus::Queues;
+use vivarium_consensus::QueueDepths;
 
 /// Tasks of a node at rest, the harness's own included: 7 to 18 were measured, with up to five nodes.
 const TASKS_MAX: usize = 40;
@@ -33,7 +33,7 @@ pub struct Held {
     /// Snapshots of the store.
     pub snapshots: usize,
     /// What waits.
-    pub queues: Queues,
+    pub queues: QueueDepths,
 }
 
 /// A node at rest holds no more than it needs.
@@ -41,7 +41,7 @@ pub struct Held {
 /// # Errors
 /// What there is too much of.
 pub fn check(node: &str, held: &Held) -> Result<(), Violation> {
-    let Queues { requests, readers, commits, waiting, unapplied_bytes, unsent_bytes } = held.queues;
+    let QueueDepths { requests, readers, commits, waiting, unapplied_bytes, unsent_bytes } = held.queues;
     let limits = [
         ("tasks", held.tasks, TASKS_MAX),
         ("nameless-files", held.nameless_files, NAMELESS_FILES_MAX),
@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn what_is_too_much_is_named() {
-        let fine = Held { tasks: 12, files: 9, nameless_files: 1, handles: 2, snapshots: 1, queues: Queues::default() };
+        let fine =
+            Held { tasks: 12, files: 9, nameless_files: 1, handles: 2, snapshots: 1, queues: QueueDepths::default() };
         assert_eq!(check("n1", &fine), Ok(()));
         let class = |held: Held| check("n1", &held).unwrap_err().class;
         assert_eq!(class(Held { tasks: 500, ..fine }), "tasks");
@@ -77,11 +78,11 @@ mod tests {
         assert_eq!(class(Held { handles: 50, ..fine }), "handles");
         assert_eq!(class(Held { snapshots: 9, ..fine }), "snapshots");
         let with = |queues| class(Held { queues, ..fine });
-        assert_eq!(with(Queues { requests: 9, ..Queues::default() }), "requests");
-        assert_eq!(with(Queues { readers: 9, ..Queues::default() }), "readers");
-        assert_eq!(with(Queues { commits: 9, ..Queues::default() }), "commits");
-        assert_eq!(with(Queues { waiting: 9, ..Queues::default() }), "waiting");
-        assert_eq!(with(Queues { unapplied_bytes: 9999, ..Queues::default() }), "unapplied-bytes");
-        assert_eq!(with(Queues { unsent_bytes: 9999, ..Queues::default() }), "unsent-bytes");
+        assert_eq!(with(QueueDepths { requests: 9, ..QueueDepths::default() }), "requests");
+        assert_eq!(with(QueueDepths { readers: 9, ..QueueDepths::default() }), "readers");
+        assert_eq!(with(QueueDepths { commits: 9, ..QueueDepths::default() }), "commits");
+        assert_eq!(with(QueueDepths { waiting: 9, ..QueueDepths::default() }), "waiting");
+        assert_eq!(with(QueueDepths { unapplied_bytes: 9999, ..QueueDepths::default() }), "unapplied-bytes");
+        assert_eq!(with(QueueDepths { unsent_bytes: 9999, ..QueueDepths::default() }), "unsent-bytes");
     }
 }

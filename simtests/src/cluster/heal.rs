@@ -26,7 +26,7 @@ impl Cluster {
     pub(super) fn heal(&mut self) {
         trace::event("nemesis", "heals", &[]);
         record::stage("healed");
-        runtime::calm();
+        runtime::disable_buggify();
         self.network.heal();
         self.mends.clear();
         self.exiles.end();

@@ -171,7 +171,7 @@ impl Change {
 
 /// How far a change of a file has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum MessageFault {
     /// In the page cache only.
     Cached,
     /// Its fsync failed: nobody knows, for ever.
@@ -183,7 +183,7 @@ pub(super) enum Fate {
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
     pub(super) durable: Content,
-    pub(super) changes: Vec<(Change, Fate)>,
+    pub(super) changes: Vec<(Change, MessageFault)>,
 }
 
 /// One change of a folder's names.
@@ -328,7 +328,7 @@ impl Disk {
         let (mut durable, mut now) = (file.durable.clone(), file.durable.clone());
         for (change, fate) in &file.changes {
             change.apply(&mut now);
-            if *fate == Fate::Durable {
+            if *fate == MessageFault::Durable {
                 change.apply(&mut durable);
             }
         }
@@ -348,8 +348,8 @@ impl Disk {
             Op::Sync { ino } => self.sync(*ino),
             Op::SyncFailed { ino } => {
                 if let Some(Inode::File(file)) = self.inodes.get_mut(ino) {
-                    for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == Fate::Cached) {
-                        *fate = Fate::Unknown;
+                    for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == MessageFault::Cached) {
+                        *fate = MessageFault::Unknown;
                     }
                 }
             }
@@ -364,7 +364,7 @@ impl Disk {
 
     fn change(&mut self, ino: Ino, change: Change) {
         if let Some(Inode::File(file)) = self.inodes.get_mut(&ino) {
-            file.changes.push((change, Fate::Cached));
+            file.changes.push((change, MessageFault::Cached));
         }
     }
 
@@ -389,10 +389,10 @@ impl Disk {
         self.entries_journaled = self.entries_changed;
         match self.inodes.get_mut(&ino) {
             Some(Inode::File(file)) => {
-                for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == Fate::Cached) {
-                    *fate = Fate::Durable;
+                for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == MessageFault::Cached) {
+                    *fate = MessageFault::Durable;
                 }
-                let known = file.changes.iter().take_while(|(_, fate)| *fate == Fate::Durable).count();
+                let known = file.changes.iter().take_while(|(_, fate)| *fate == MessageFault::Durable).count();
                 for (change, _) in file.changes.drain(..known) {
                     change.apply(&mut file.durable);
                 }

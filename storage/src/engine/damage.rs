@@ -53,7 +53,7 @@ impl Damage {
 }
 
 /// Writes down that the store in `dir` is not to be used any more.
-pub(super) fn condemn(dir: &Path, reason: &str) -> Result<()> {
+pub(super) fn mark_corrupt(dir: &Path, reason: &str) -> Result<()> {
     write_whole(&word(dir), reason.as_bytes())
 }
 

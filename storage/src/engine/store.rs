@@ -36,7 +36,7 @@ struct Inner {
     published: Mutex<Arc<Snapshot>>,
     size: Mutex<Size>,
     #[cfg(not(madsim))]
-    sweeper: Option<Sweeper>,
+    sweeper: Option<HistoryGc>,
 }
 
 /// What was measured last: measuring may wait for an fsync.
@@ -48,7 +48,7 @@ struct Size {
 
 /// The thread that drops old history where there are workers.
 #[cfg(not(madsim))]
-struct Sweeper {
+struct HistoryGc {
     wake: Option<SyncSender<()>>,
     thread: Option<std::thread::JoinHandle<()>>,
 }
@@ -101,7 +101,7 @@ impl Store {
             inner: Arc::new(Inner {
                 dir: dir.into(),
                 #[cfg(not(madsim))]
-                sweeper: (options.workers > 0).then(|| Sweeper::start(engine.clone())),
+                sweeper: (options.workers > 0).then(|| HistoryGc::start(engine.clone())),
                 engine,
                 applier: Mutex::new(Applier { watermark, watermark_next: watermark, stopped: None }),
                 published: Mutex::new(Arc::new(snapshot)),
@@ -120,8 +120,8 @@ impl Store {
     ///
     /// # Errors
     /// [`Error::Io`].
-    pub fn condemn(dir: &Path, reason: &str) -> Result<()> {
-        damage::condemn(dir, reason)
+    pub fn mark_corrupt(dir: &Path, reason: &str) -> Result<()> {
+        damage::mark_corrupt(dir, reason)
     }
     /// What reads found damaged since it was opened: tables are checked as they are read.
     pub fn damage(&self) -> Option<String> {
@@ -294,8 +294,8 @@ impl Size {
 }
 
 #[cfg(not(madsim))]
-impl Sweeper {
-    fn start(engine: Arc<Engine>) -> Sweeper {
+impl HistoryGc {
+    fn start(engine: Arc<Engine>) -> HistoryGc {
         let (wake, woken) = std::sync::mpsc::sync_channel(1);
         let thread = crate::runtime::thread("history", move || {
             while woken.recv().is_ok() {
@@ -305,7 +305,7 @@ impl Sweeper {
                 }
             }
         });
-        Sweeper { wake: Some(wake), thread: Some(thread) }
+        HistoryGc { wake: Some(wake), thread: Some(thread) }
     }
     fn wake(&self) {
         if let Some(wake) = &self.wake {
@@ -316,7 +316,7 @@ impl Sweeper {
 }
 
 #[cfg(not(madsim))]
-impl Drop for Sweeper {
+impl Drop for HistoryGc {
     fn drop(&mut self) {
         self.wake = None;
         if let Some(thread) = self.thread.take().filter(|thread| thread.thread().id() != std::thread::current().id()) {

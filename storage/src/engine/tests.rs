@@ -650,7 +650,7 @@ fn a_store_that_was_condemned_is_not_opened_any_more() {
     let dir = scratch();
     let store = open(dir.path());
     assert_eq!(store.damage(), None);
-    Store::condemn(store.dir(), "a table cannot be read").unwrap();
+    Store::mark_corrupt(store.dir(), "a table cannot be read").unwrap();
     let path = store.dir().to_path_buf();
     drop(store);
     let Err(Error::Corrupt { detail, .. }) = Store::open(&path, options()) else { panic!("it is opened") };

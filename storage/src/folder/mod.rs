@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 
-mod remains;
+mod leftovers;
 mod renewal;
 mod replacement;
 mod restoring;
 mod shadow;
 
-pub use remains::Remains;
+pub use leftovers::Leftovers;
 pub use replacement::Replacement;
 pub use restoring::Restoring;
 
@@ -123,7 +123,7 @@ impl DataFolder {
         self.dir.join("store.replaced")
     }
     /// Puts the store that came in the place of the present one. After a crash at any point the same call, or
-    /// [`DataFolder::tidy`] when nothing is left to install, completes it.
+    /// [`DataFolder::remove_leftovers`] when nothing is left to install, completes it.
     ///
     /// # Errors
     /// [`Error::Io`].
@@ -150,7 +150,7 @@ impl DataFolder {
     ///
     /// # Errors
     /// [`Error::Io`].
-    pub fn tidy(&self) -> Result<()> {
+    pub fn remove_leftovers(&self) -> Result<()> {
         // Without a store in its place, the replaced one may be all that there is.
         if self.store().exists() {
             self.remove(&self.replaced())?;
@@ -553,14 +553,14 @@ mod tests {
         ] {
             let (dir, folder) = folder_with(begun);
             folder.install().unwrap();
-            folder.tidy().unwrap();
+            folder.remove_leftovers().unwrap();
             assert_eq!(names(dir.path()), ["store"], "{begun:?}");
             assert_eq!(std::fs::read_to_string(folder.store().join("word")).unwrap(), new);
         }
         // The new one has taken it.
         for begun in [&[("store", new), ("store.replaced", old)][..], &[("store", new), ("removed", old)]] {
             let (dir, folder) = folder_with(begun);
-            folder.tidy().unwrap();
+            folder.remove_leftovers().unwrap();
             assert_eq!(std::fs::read_to_string(folder.store().join("word")).unwrap(), new);
             assert_eq!(names(dir.path()), ["store"], "{begun:?}");
         }
@@ -569,7 +569,7 @@ mod tests {
     #[test]
     fn a_store_that_did_not_come_in_full_is_removed_and_the_only_one_never() {
         let (dir, folder) = folder_with(&[("incoming.new", "half"), ("store.replaced", "old")]);
-        folder.tidy().unwrap();
+        folder.remove_leftovers().unwrap();
         assert_eq!(names(dir.path()), ["store.replaced"]);
         let (dir, folder) = folder_with(&[("incoming", "new"), ("store", "old")]);
         folder.discard().unwrap();

@@ -20,14 +20,14 @@ use std::time::Duration;
 
 #[cfg(madsim)]
 pub use network::set_network;
-pub use network::{Fate, fate, reset_due};
+pub use network::{MessageFault, message_fault, reset_due};
 pub use offload::offload;
-#[cfg(madsim)]
-pub use probes::{agitate, calm, marks, plant, reached};
 pub use probes::{buggify, mutant, sometimes};
+#[cfg(madsim)]
+pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};
 #[cfg(not(madsim))]
 pub use task::thread;
-pub use task::{Task, Threads, spawn, spawn_apart};
+pub use task::{Task, Threads, spawn, spawn_dedicated};
 pub use tokio::time::Instant;
 pub use tokio::time::error::Elapsed;
 
@@ -40,7 +40,7 @@ pub struct Runtime {
 
 struct Inner {
     /// Where the wall clock stands still, in microseconds since 1970.
-    stands_at: Option<u64>,
+    frozen_at: Option<u64>,
     skew_micros: AtomicI64,
     chance: Mutex<Chance>,
 }
@@ -69,17 +69,17 @@ impl Runtime {
     }
 
     /// As [`Runtime::seeded`], with a wall clock that stands still, for tests that run alike whenever they run.
-    pub fn standing_at(micros: u64, seed: u64) -> Runtime {
+    pub fn frozen_at(micros: u64, seed: u64) -> Runtime {
         Runtime::of(StdRng::seed_from_u64(seed), Some(micros))
     }
 
-    fn of(generator: StdRng, stands_at: Option<u64>) -> Runtime {
+    fn of(generator: StdRng, frozen_at: Option<u64>) -> Runtime {
         let chance = Mutex::new(Chance { generator, millis: 0, counter: 0 });
-        Runtime { inner: Arc::new(Inner { stands_at, skew_micros: AtomicI64::new(0), chance }), prompt: None }
+        Runtime { inner: Arc::new(Inner { frozen_at, skew_micros: AtomicI64::new(0), chance }), prompt: None }
     }
 
     /// The same with threads for tasks that others wait for, and that themselves never wait for a disk or a long computation.
-    pub fn with_prompt_threads(self, threads: Threads) -> Runtime {
+    pub fn with_priority_threads(self, threads: Threads) -> Runtime {
         Runtime { prompt: Some(threads), ..self }
     }
 
@@ -87,14 +87,14 @@ impl Runtime {
     ///
     /// # Panics
     /// When there is none and the caller is outside a runtime.
-    pub fn prompt_threads(&self) -> Threads {
+    pub fn priority_threads(&self) -> Threads {
         self.prompt.clone().unwrap_or_else(Threads::here)
     }
 
     /// The wall clock, in microseconds since 1970. It may jump; nothing correct depends on it.
     #[allow(clippy::disallowed_methods)]
     pub fn now_micros(&self) -> u64 {
-        let micros = self.inner.stands_at.unwrap_or_else(|| {
+        let micros = self.inner.frozen_at.unwrap_or_else(|| {
             let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
             u64::try_from(since.as_micros()).unwrap_or(u64::MAX)
         });

@@ -3,13 +3,13 @@
 //! A simulator installs one closure for each question, for the whole process, before anything starts.
 
 #[cfg(madsim)]
-pub use simulated::{fate, reset_due, set_network};
+pub use simulated::{message_fault, reset_due, set_network};
 
 use std::time::Duration;
 
 /// What becomes of one Raft message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum MessageFault {
     /// It goes its way.
     Deliver,
     /// It is lost.
@@ -23,8 +23,8 @@ pub enum Fate {
 /// What becomes of a Raft message of node `from` to node `to`. Asked once for each, before it waits to be written.
 #[cfg(not(madsim))]
 #[inline(always)]
-pub const fn fate(_from: u64, _to: u64) -> Fate {
-    Fate::Deliver
+pub const fn message_fault(_from: u64, _to: u64) -> MessageFault {
+    MessageFault::Deliver
 }
 
 /// True when the connection breaks now. Asked by `from` before each write to `to`: what it writes is then lost, and
@@ -37,20 +37,20 @@ pub const fn reset_due(_from: u64, _to: u64) -> bool {
 
 #[cfg(madsim)]
 mod simulated {
-    use super::Fate;
+    use super::MessageFault;
     use std::sync::{Arc, Mutex, PoisonError};
 
-    type Fates = dyn Fn(u64, u64) -> Fate + Send + Sync;
+    type Fates = dyn Fn(u64, u64) -> MessageFault + Send + Sync;
     type Resets = dyn Fn(u64, u64) -> bool + Send + Sync;
 
     static NETWORK: Mutex<Option<(Arc<Fates>, Arc<Resets>)>> = Mutex::new(None);
 
-    /// Asks these closures from now on: `fate(from, to)` for each Raft message, `reset_due(from, to)` before each write.
+    /// Asks these closures from now on: `message_fault(from, to)` for each Raft message, `reset_due(from, to)` before each write.
     pub fn set_network(
-        fate: impl Fn(u64, u64) -> Fate + Send + Sync + 'static,
+        message_fault: impl Fn(u64, u64) -> MessageFault + Send + Sync + 'static,
         reset_due: impl Fn(u64, u64) -> bool + Send + Sync + 'static,
     ) {
-        *NETWORK.lock().unwrap_or_else(PoisonError::into_inner) = Some((Arc::new(fate), Arc::new(reset_due)));
+        *NETWORK.lock().unwrap_or_else(PoisonError::into_inner) = Some((Arc::new(message_fault), Arc::new(reset_due)));
     }
 
     fn network() -> Option<(Arc<Fates>, Arc<Resets>)> {
@@ -58,8 +58,8 @@ mod simulated {
     }
 
     /// What becomes of a Raft message of node `from` to node `to`. Asked once for each, before it waits to be written.
-    pub fn fate(from: u64, to: u64) -> Fate {
-        network().map_or(Fate::Deliver, |(fate, _)| fate(from, to))
+    pub fn message_fault(from: u64, to: u64) -> MessageFault {
+        network().map_or(MessageFault::Deliver, |(message_fault, _)| message_fault(from, to))
     }
 
     /// True when the connection breaks now. Asked by `from` before each write to `to`: what it writes is then lost,

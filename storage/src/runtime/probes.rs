@@ -23,7 +23,7 @@ pub const fn buggify(_name: &str) -> bool {
 }
 
 #[cfg(madsim)]
-pub use planted::{agitate, buggify, calm, marks, mutant, plant, reached, sometimes};
+pub use planted::{buggify, disable_buggify, enable_buggify, marks, mutant, plant, reached, sometimes};
 
 #[cfg(madsim)]
 mod planted {
@@ -36,7 +36,7 @@ mod planted {
         reached: BTreeMap<String, u64>,
         marks: BTreeMap<&'static str, u64>,
         /// The seed of what happens at sites of [`buggify`]; nothing does without one.
-        agitation: Option<u64>,
+        buggify_seed: Option<u64>,
         /// How often each of these sites was passed.
         passed: BTreeMap<&'static str, u64>,
     }
@@ -73,19 +73,19 @@ mod planted {
     }
 
     /// Lets rare things happen from now on, as a seed says: each site in a quarter of all runs.
-    pub fn agitate(seed: u64) {
-        with(|probes| probes.agitation = Some(seed));
+    pub fn enable_buggify(seed: u64) {
+        with(|probes| probes.buggify_seed = Some(seed));
     }
 
     /// From now on nothing happens that is not asked for.
-    pub fn calm() {
-        with(|probes| probes.agitation = None);
+    pub fn disable_buggify() {
+        with(|probes| probes.buggify_seed = None);
     }
 
     /// True when something that is allowed and rare is to happen here, now.
     pub fn buggify(name: &'static str) -> bool {
         with(|probes| {
-            let Some(seed) = probes.agitation else { return false };
+            let Some(seed) = probes.buggify_seed else { return false };
             let site = mixed(seed ^ u64::from(crc32c::crc32c(name.as_bytes())));
             if !site.is_multiple_of(ONE_IN) {
                 return false;

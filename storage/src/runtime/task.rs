@@ -26,7 +26,7 @@ pub fn spawn(name: &'static str, future: impl Future<Output = ()> + Send + 'stat
 /// # Panics
 /// When the operating system refuses the thread.
 #[cfg(not(madsim))]
-pub fn spawn_apart(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
+pub fn spawn_dedicated(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let runtime = runtime.expect("a runtime without a network needs memory only");
     let (running, ended) = tokio::sync::oneshot::channel::<()>();
@@ -43,7 +43,7 @@ pub fn spawn_apart(name: &'static str, future: impl Future<Output = ()> + Send +
 
 /// Starts a task that may wait for the disk. In simulation no call does.
 #[cfg(madsim)]
-pub fn spawn_apart(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
+pub fn spawn_dedicated(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
     spawn(name, future)
 }
 

@@ -125,14 +125,14 @@ fn a_thread_carries_its_name() {
 #[tokio::test]
 async fn a_task_apart_may_block_and_ends_like_any_other() {
     let (go, wait) = std::sync::mpsc::channel::<()>();
-    let blocked = spawn_apart("blocked", async move { wait.recv().unwrap() });
+    let blocked = spawn_dedicated("blocked", async move { wait.recv().unwrap() });
     // On the only thread of this test's runtime it would keep this from being said.
     go.send(()).unwrap();
     blocked.join().await;
     let ended = Arc::new(AtomicU32::new(0));
     let sleeper = || {
         let held = Counted(ended.clone());
-        spawn_apart("sleeper", async move {
+        spawn_dedicated("sleeper", async move {
             let _held = held;
             sleep(Duration::from_secs(3600)).await;
         })
@@ -141,7 +141,7 @@ async fn a_task_apart_may_block_and_ends_like_any_other() {
     assert_eq!(ended.load(Ordering::SeqCst), 1);
     drop(sleeper());
     assert_eq!(ended.load(Ordering::SeqCst), 2, "its owner may open what it held");
-    assert!(spawn_apart("panics", async { panic!("on purpose") }).finish().await.is_err());
+    assert!(spawn_dedicated("panics", async { panic!("on purpose") }).finish().await.is_err());
 }
 
 #[cfg(not(madsim))]
@@ -152,10 +152,10 @@ fn prompt_threads_go_on_while_all_others_are_blocked() {
         builder.worker_threads(1).thread_name(name).enable_all().build().unwrap()
     };
     let (common, prompt) = (build("common"), build("prompt"));
-    let runtime = Runtime::seeded(1).with_prompt_threads(Threads::of(&prompt));
+    let runtime = Runtime::seeded(1).with_priority_threads(Threads::of(&prompt));
     let (asks, asked) = std::sync::mpsc::channel();
     let blocked = common.spawn(async move {
-        runtime.prompt_threads().spawn("prompt", async move { asks.send(()).unwrap() }).detach();
+        runtime.priority_threads().spawn("prompt", async move { asks.send(()).unwrap() }).detach();
         // Blocks the one thread until the other one has answered.
         asked.recv_timeout(Duration::from_secs(60)).is_ok()
     });

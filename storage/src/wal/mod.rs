@@ -173,7 +173,7 @@ impl Wal {
     ///
     /// # Errors
     /// Those of [`Wal::salvage`].
-    pub fn read_anew(&self, group: GroupId) -> Result<Salvage> {
+    pub fn reread(&self, group: GroupId) -> Result<Salvage> {
         Salvage::read(self.inner.shared.dir(), group)
     }
     /// What a group left in the log, with what was appended since.

@@ -29,11 +29,11 @@ pub(super) struct Opened {
     pub stands_for: u64,
     pub chain: u32,
     /// The last batch, when it has records and nothing proves that it was ever synced.
-    pub unproven: Option<Unproven>,
+    pub unproven: Option<UnsyncedTail>,
 }
 
 /// The records of the last batch and how they are chained.
-pub(super) struct Unproven {
+pub(super) struct UnsyncedTail {
     pub items: Vec<Item>,
     pub stands_for: u64,
     pub previous: u32,
@@ -88,7 +88,7 @@ struct Reader<'a> {
     offset: usize,
     /// The newest segment was begun for a repetition of the last batch.
     repeating: bool,
-    last: Option<Unproven>,
+    last: Option<UnsyncedTail>,
 }
 
 /// A batch that is good.
@@ -241,7 +241,7 @@ impl<'a> Reader<'a> {
         self.offset = at + good.header.span();
         self.next = good.header.sequence + 1;
         self.chain = good.chain;
-        self.last = Some(Unproven { items, stands_for: good.header.stands_for, previous: good.header.previous });
+        self.last = Some(UnsyncedTail { items, stands_for: good.header.stands_for, previous: good.header.previous });
         Ok(())
     }
     /// Lays zeros over what follows the last good batch, so that the next one is not chained onto garbage.

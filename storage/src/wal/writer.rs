@@ -5,7 +5,7 @@
 use super::GroupId;
 use super::group::Durable;
 use super::record::{BATCH_HEADER, BLOCK, BatchWriter, Item, Place};
-use super::recovery::{Opened, Unproven};
+use super::recovery::{Opened, UnsyncedTail};
 use super::segment::{self, SegmentHeader};
 use super::shared::{Job, Shared};
 use crate::disk::{io, sync_folder};
@@ -78,7 +78,7 @@ impl Writer {
 
     /// Writes the last batch once more. It was read back, but that its sync succeeded nobody knows, and after a
     /// failed fsync the page cache shows what the disk never got.
-    pub fn repeat(&mut self, unproven: &Unproven) -> Result<()> {
+    pub fn repeat(&mut self, unproven: &UnsyncedTail) -> Result<()> {
         sometimes("the last batch is written again");
         let draft = Draft { items: &unproven.items, stands_for: unproven.stands_for, previous: unproven.previous };
         let places = self.write(&draft)?;

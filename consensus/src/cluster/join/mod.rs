@@ -9,7 +9,7 @@ use crate::{Error, Result, recovery};
 use std::collections::BTreeMap;
 use std::path::Path;
 use vivarium_storage::runtime::{Instant, Runtime, now};
-use vivarium_storage::{DataFolder, Epoch, Identity, Remains};
+use vivarium_storage::{DataFolder, Epoch, Identity, Leftovers};
 
 /// Makes a folder ready for a cluster: a new folder becomes the first node of a new one, a node that was alone
 /// gets a secret. Returns what others need to join, the same whenever it is called.
@@ -94,7 +94,7 @@ pub async fn join(
             identity.cluster
         )));
     }
-    if let Some(Remains::Node(path)) = folder.remains() {
+    if let Some(Leftovers::Node(path)) = folder.leftovers() {
         return Err(Error::Refused(format!(
             "the folder {} holds the remains of another node ({}) and not its identity; join with a new, empty folder",
             dir.display(),

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::cluster::fixture::{free_address, options};
-use crate::{CommitOptions, Consistency, Node, Part, Role, initialise, join};
+use crate::{CommitOptions, Consistency, MemberState, Node, Role, initialise, join};
 use std::path::Path;
 use tempfile::TempDir;
 use vivarium_storage::runtime::timeout;
@@ -22,7 +22,7 @@ async fn three(dir: &TempDir) -> (Vec<Node>, Vec<NodeOptions>, Token) {
         let node = Node::open(options.clone()).await.unwrap();
         let votes = || {
             node.members()
-                .is_ok_and(|members| members.iter().filter(|m| m.part == Part::Voter).count() == number as usize)
+                .is_ok_and(|members| members.iter().filter(|m| m.part == MemberState::Voter).count() == number as usize)
         };
         while !votes() {
             sleep(Duration::from_millis(20)).await;

@@ -80,8 +80,10 @@ async fn gone(old: &Weak<Inner>) {
 }
 
 /// A follower is cut off, outrun, and comes back; requests for checkpoints meet this fate.
-async fn comes_back(fate: impl Fn(&Switchboard, Deliver) -> Answer + Clone + Send + Sync + 'static) -> Cluster {
-    let cluster = Cluster::with(SEGMENT_BYTES, fate).await;
+async fn comes_back(
+    message_fault: impl Fn(&Switchboard, Deliver) -> Answer + Clone + Send + Sync + 'static,
+) -> Cluster {
+    let cluster = Cluster::with(SEGMENT_BYTES, message_fault).await;
     let leader = cluster.leader(None).await;
     write(&cluster.nodes[&leader], "a", "before").await.unwrap();
     cluster.agree().await;

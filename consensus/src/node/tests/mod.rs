@@ -38,13 +38,13 @@ impl Cluster {
     /// Three nodes with segments of so many bytes, and what becomes of each request for a part of a checkpoint.
     async fn with(
         segment_bytes: u64,
-        fate: impl Fn(&Switchboard, Deliver) -> Answer + Clone + Send + Sync + 'static,
+        message_fault: impl Fn(&Switchboard, Deliver) -> Answer + Clone + Send + Sync + 'static,
     ) -> Cluster {
         let switchboard = Switchboard::default();
         let mut cluster = Cluster { dirs: Vec::new(), switchboard, segment_bytes, nodes: BTreeMap::new() };
         for id in 1..=3 {
             cluster.dirs.push(TempDir::new().unwrap());
-            let node = cluster.open(id, fate.clone()).await;
+            let node = cluster.open(id, message_fault.clone()).await;
             cluster.nodes.insert(id, node);
         }
         cluster
@@ -60,7 +60,11 @@ impl Cluster {
         }
     }
 
-    async fn open(&self, id: u64, fate: impl Fn(&Switchboard, Deliver) -> Answer + Send + Sync + 'static) -> Node {
+    async fn open(
+        &self,
+        id: u64,
+        message_fault: impl Fn(&Switchboard, Deliver) -> Answer + Send + Sync + 'static,
+    ) -> Node {
         let outbox = Outbox::Switchboard(self.switchboard.clone(), id);
         let switchboard = self.switchboard.clone();
         let ask = Ask::new(move |peer, body, _| {
@@ -68,7 +72,7 @@ impl Cluster {
                 Some(Ok(inner)) => Ok(inner.checkpoints.answer(&body)),
                 _ => Err(RequestError::NotSent("cut off".to_owned())),
             };
-            let answer = fate(&switchboard, &deliver);
+            let answer = message_fault(&switchboard, &deliver);
             Box::pin(async move { answer })
         });
         let book = Arc::new(Book::alone());

@@ -178,15 +178,15 @@ fn messages_meet_their_fates() {
     set_network(
         move |from, _| {
             if from != 21 {
-                return Fate::Deliver;
+                return MessageFault::Deliver;
             }
             let mut turn = turn.lock().unwrap();
             *turn += 1;
             match *turn {
-                1 => Fate::Delay(Duration::from_millis(500)),
-                2 => Fate::Drop,
-                3 => Fate::Duplicate,
-                _ => Fate::Deliver,
+                1 => MessageFault::Delay(Duration::from_millis(500)),
+                2 => MessageFault::Drop,
+                3 => MessageFault::Duplicate,
+                _ => MessageFault::Deliver,
             }
         },
         |from, to| (from, to) == (23, 22),

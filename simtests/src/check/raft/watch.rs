@@ -8,7 +8,7 @@ use crate::simfs::model::{Content, Disk, Held, Ino, Op};
 use madsim::task::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use vivarium_consensus::{Deed, set_listener};
+use vivarium_consensus::{RaftEvent, set_listener};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Where a node keeps its log.
@@ -59,7 +59,7 @@ impl Watch {
     pub fn begin() -> Watch {
         let watch = Watch::default();
         let watched = Arc::clone(&watch.watched);
-        set_listener(move |node, deed| locked(&watched).hear(madsim::plugin::node(), node, deed));
+        set_listener(move |node, event| locked(&watched).hear(madsim::plugin::node(), node, event));
         watch
     }
 
@@ -162,7 +162,7 @@ impl Watched {
         Ok(())
     }
 
-    fn hear(&mut self, at: NodeId, node: u64, deed: &Deed<'_>) {
+    fn hear(&mut self, at: NodeId, node: u64, event: &RaftEvent<'_>) {
         let Some(machine) = self.machines.get_mut(&at) else { return };
         // What it does after its end nobody hears.
         if machine.drive.is_cut() || self.found.is_some() {
@@ -173,7 +173,7 @@ impl Watched {
         self.nodes.insert(node, at);
         self.lost.remove(&node);
         self.robbed.remove(&at);
-        let checked = self.look(at).and_then(|()| self.recall(at, node)).and_then(|()| self.weigh(at, node, deed));
+        let checked = self.look(at).and_then(|()| self.recall(at, node)).and_then(|()| self.weigh(at, node, event));
         self.note(checked);
     }
 
@@ -183,18 +183,20 @@ impl Watched {
         vow.map_or(Ok(()), |vow| self.chronicle.vows(node, vow))
     }
 
-    fn weigh(&mut self, at: NodeId, node: u64, deed: &Deed<'_>) -> Result<(), Violation> {
+    fn weigh(&mut self, at: NodeId, node: u64, event: &RaftEvent<'_>) -> Result<(), Violation> {
         let durable = |watched: &Watched| watched.machines.get(&at).map(|machine| machine.durable.vow);
-        match deed {
-            Deed::Votes { term, candidate } => {
+        match event {
+            RaftEvent::Voted { term, candidate } => {
                 let vow = durable(self).unwrap_or_default();
                 self.chronicle.votes(node, *term, *candidate, vow)
             }
-            Deed::Holds { term, index } => {
+            RaftEvent::Persisted { term, index } => {
                 self.machines.get(&at).map_or(Ok(()), |own| self.chronicle.holds(node, *term, *index, &own.durable))
             }
-            Deed::Leads { term, committed, term_of } => self.chronicle.leads(node, *term, *committed, term_of),
-            Deed::Commits { term, index, entry_term, voters } => {
+            RaftEvent::BecameLeader { term, committed, term_of } => {
+                self.chronicle.leads(node, *term, *committed, term_of)
+            }
+            RaftEvent::Committed { term, index, entry_term, voters } => {
                 let places: Vec<NodeId> = voters.iter().filter_map(|voter| self.nodes.get(voter).copied()).collect();
                 for place in places {
                     self.look(place)?;
@@ -209,8 +211,8 @@ impl Watched {
                 let count = Count { node, term: *term, index: *index, entry_term: *entry_term, voters };
                 self.chronicle.commits(count, &holds)
             }
-            Deed::Reconfigures { before, after } => self.chronicle.reconfigures(node, before, after),
-            Deed::Applies { index, term, payload } => {
+            RaftEvent::Reconfigured { before, after } => self.chronicle.reconfigures(node, before, after),
+            RaftEvent::Applied { index, term, payload } => {
                 self.chronicle.comes_to(*index, version_of(payload));
                 self.chronicle.applies(node, (*index, *term), xxh3_64(payload))
             }

@@ -8,7 +8,7 @@ pub const ATTEMPTS_MAX: u32 = 12;
 
 /// How a client of several nodes behaves.
 #[derive(Clone, Debug)]
-pub struct Manners {
+pub struct ClientPolicy {
     rng: Rng,
     /// How many nodes there are.
     nodes: u64,
@@ -16,18 +16,18 @@ pub struct Manners {
     at: usize,
 }
 
-impl Manners {
+impl ClientPolicy {
     /// The manners of one client of `nodes` nodes.
-    pub fn new(number: u64, nodes: u64, seed: u64) -> Manners {
+    pub fn new(number: u64, nodes: u64, seed: u64) -> ClientPolicy {
         let mut rng = Rng::stream(seed, &format!("client/c{number}"));
         let at = rng.below(nodes) as usize;
-        Manners { rng, nodes, at }
+        ClientPolicy { rng, nodes, at }
     }
 
     /// Those of the same client once more, perhaps at another node.
-    pub fn twin(&mut self) -> Manners {
+    pub fn twin(&mut self) -> ClientPolicy {
         let rng = Rng::stream(self.rng.next(), "twin");
-        Manners { rng, nodes: self.nodes, at: self.rng.below(self.nodes) as usize }
+        ClientPolicy { rng, nodes: self.nodes, at: self.rng.below(self.nodes) as usize }
     }
 
     /// Whom it asks: mostly the node that answered last.

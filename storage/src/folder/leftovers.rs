@@ -13,7 +13,7 @@ const FOUNDING_FILE: &str = "founding";
 
 /// What lies in a folder that has no identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Remains {
+pub enum Leftovers {
     /// What only a node can have left, for one in this place.
     Node(PathBuf),
     /// An attempt to join a cluster that has not ended.
@@ -22,19 +22,19 @@ pub enum Remains {
 
 impl DataFolder {
     /// What a folder without an identity holds; `None` when it is as good as new.
-    pub fn remains(&self) -> Option<Remains> {
+    pub fn leftovers(&self) -> Option<Leftovers> {
         let started = self.dir.join(STARTED_FILE);
         let ran =
             [self.log(), self.store(), self.incoming(), self.replaced(), started, self.dir.join(replacement::FILE)];
         if let Some(path) = ran.into_iter().find(|path| path.exists()) {
-            return Some(Remains::Node(path));
+            return Some(Leftovers::Node(path));
         }
         if self.dir.join(CARD_FILE).exists() {
-            return Some(Remains::Joining);
+            return Some(Leftovers::Joining);
         }
         // Whoever founds a cluster writes the identity before these.
         let met = [SECRET_FILE, PEERS_FILE].map(|file| self.dir.join(file));
-        met.into_iter().find(|path| path.exists()).map(Remains::Node)
+        met.into_iter().find(|path| path.exists()).map(Leftovers::Node)
     }
     /// True when a node has run in the folder under its number, so that it had a log.
     pub fn has_started(&self) -> bool {
@@ -111,15 +111,15 @@ mod tests {
 
     #[test]
     fn what_a_folder_without_an_identity_holds_is_told_apart() {
-        let cases: [(&[&str], Option<Remains>); 8] = [
+        let cases: [(&[&str], Option<Leftovers>); 8] = [
             (&[], None),
             (&["founding"], None),
-            (&["log"], Some(Remains::Node("log".into()))),
-            (&["card", "secret", "peers"], Some(Remains::Joining)),
-            (&["card", "started"], Some(Remains::Node("started".into()))),
-            (&["secret"], Some(Remains::Node("secret".into()))),
-            (&["peers"], Some(Remains::Node("peers".into()))),
-            (&["log.damaged-1", "replacement"], Some(Remains::Node("replacement".into()))),
+            (&["log"], Some(Leftovers::Node("log".into()))),
+            (&["card", "secret", "peers"], Some(Leftovers::Joining)),
+            (&["card", "started"], Some(Leftovers::Node("started".into()))),
+            (&["secret"], Some(Leftovers::Node("secret".into()))),
+            (&["peers"], Some(Leftovers::Node("peers".into()))),
+            (&["log.damaged-1", "replacement"], Some(Leftovers::Node("replacement".into()))),
         ];
         for (names, expected) in cases {
             let dir = scratch();
@@ -127,11 +127,11 @@ mod tests {
             for name in names {
                 std::fs::write(dir.path().join(name), "").unwrap();
             }
-            let expected = expected.map(|remains| match remains {
-                Remains::Node(name) => Remains::Node(dir.path().join(name)),
+            let expected = expected.map(|leftovers| match leftovers {
+                Leftovers::Node(name) => Leftovers::Node(dir.path().join(name)),
                 joining => joining,
             });
-            assert_eq!(folder.remains(), expected, "{names:?}");
+            assert_eq!(folder.leftovers(), expected, "{names:?}");
         }
     }
 }

@@ -8,23 +8,23 @@ pub use heard::set_listener;
 pub(crate) use heard::tell;
 
 /// One thing that a node does in its group.
-pub enum Deed<'a> {
+pub enum RaftEvent<'a> {
     /// It says that `candidate` has its vote; it is the candidate itself when it asks others for theirs.
-    Votes {
+    Voted {
         /// The term of the election.
         term: u64,
         /// Who has the vote.
         candidate: u64,
     },
     /// It says that it has all entries up to `index` on its disk.
-    Holds {
+    Persisted {
         /// The term of the leader that it says so to.
         term: u64,
         /// The last of the entries.
         index: u64,
     },
     /// It begins to lead.
-    Leads {
+    BecameLeader {
         /// The term.
         term: u64,
         /// The last entry that it knows to be committed.
@@ -33,7 +33,7 @@ pub enum Deed<'a> {
         term_of: &'a dyn Fn(u64) -> Option<u64>,
     },
     /// As a leader, it counts all entries up to `index` as committed. May be told again and again.
-    Commits {
+    Committed {
         /// The term in which it leads.
         term: u64,
         /// The last of the entries.
@@ -44,14 +44,14 @@ pub enum Deed<'a> {
         voters: Vec<u64>,
     },
     /// It goes by another configuration from here on.
-    Reconfigures {
+    Reconfigured {
         /// Who voted.
         before: Vec<u64>,
         /// Who votes.
         after: Vec<u64>,
     },
     /// It hands a committed entry on, to be applied.
-    Applies {
+    Applied {
         /// The place of the entry.
         index: u64,
         /// Its term.
@@ -64,27 +64,27 @@ pub enum Deed<'a> {
 /// Tells what a node does, if somebody listens.
 #[cfg(not(madsim))]
 #[inline(always)]
-pub(crate) fn tell<'a>(_node: u64, _deed: impl FnOnce() -> Option<Deed<'a>>) {}
+pub(crate) fn tell<'a>(_node: u64, _deed: impl FnOnce() -> Option<RaftEvent<'a>>) {}
 
 #[cfg(madsim)]
 mod heard {
-    use super::Deed;
+    use super::RaftEvent;
     use std::sync::{Arc, Mutex, PoisonError};
 
-    type Listener = dyn Fn(u64, &Deed<'_>) + Send + Sync;
+    type Listener = dyn Fn(u64, &RaftEvent<'_>) + Send + Sync;
 
     static LISTENER: Mutex<Option<Arc<Listener>>> = Mutex::new(None);
 
     /// From now on this closure hears what nodes of this process do: the number of the node, and the deed.
-    pub fn set_listener(listener: impl Fn(u64, &Deed<'_>) + Send + Sync + 'static) {
+    pub fn set_listener(listener: impl Fn(u64, &RaftEvent<'_>) + Send + Sync + 'static) {
         *LISTENER.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(listener));
     }
 
     /// Tells what a node does, if somebody listens.
-    pub(crate) fn tell<'a>(node: u64, deed: impl FnOnce() -> Option<Deed<'a>>) {
+    pub(crate) fn tell<'a>(node: u64, event: impl FnOnce() -> Option<RaftEvent<'a>>) {
         let listener = LISTENER.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some((listener, deed)) = listener.zip(deed()) {
-            listener(node, &deed);
+        if let Some((listener, event)) = listener.zip(event()) {
+            listener(node, &event);
         }
     }
 }
