@@ -4,7 +4,8 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::disallowed_methods)]
 
-#[path = "../tests/server/mod.rs"]
+#[path = "../tests/database/fixtures/server.rs"]
+#[allow(dead_code, reason = "shared with the tests")]
 mod server;
 
 use serde_json::{Value, json};

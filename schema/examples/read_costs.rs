@@ -4,9 +4,10 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::disallowed_methods)]
 
-#[path = "../tests/chinook/import.rs"]
+#[path = "../tests/database/fixtures/chinook.rs"]
 mod import;
-#[path = "../tests/server/mod.rs"]
+#[path = "../tests/database/fixtures/server.rs"]
+#[allow(dead_code, reason = "shared with the tests")]
 mod server;
 
 use serde_json::{Value, json};

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "database/fixtures/server.rs"]
+#[allow(dead_code, reason = "shared with the `database` tests")]
 mod server;
 
 use serde_json::json;

@@ -2,9 +2,9 @@
 //!
 //! The ways to write and to answer a value are tables written by hand: nothing here is computed as the server does.
 
-use super::chance::Chance;
 use super::literal::Literal;
 use super::model::Model;
+use super::rng::Rng;
 use serde_json::{Value as Json, json};
 use std::cmp::Ordering;
 
@@ -85,8 +85,8 @@ pub fn text(text: &str) -> Atom {
 }
 
 /// A string of a few pieces.
-pub fn draw_text(chance: &mut Chance) -> String {
-    (0..chance.between(1, 3)).map(|_| *chance.pick(&PIECES)).collect()
+pub fn draw_text(rng: &mut Rng) -> String {
+    (0..rng.between(1, 3)).map(|_| *rng.pick(&PIECES)).collect()
 }
 
 pub fn whole(number: i64) -> Atom {
@@ -100,50 +100,50 @@ pub fn big(number: i64) -> Atom {
 }
 
 /// A value for a field of this type.
-pub fn draw(model: &Model, of: &str, chance: &mut Chance) -> Atom {
+pub fn draw(model: &Model, of: &str, rng: &mut Rng) -> Atom {
     match of {
-        "String" => text(&draw_text(chance)),
+        "String" => text(&draw_text(rng)),
         "ID" => {
-            let name = *chance.pick(&["7", "07", "x", "X", "-1", "äöü"]);
+            let name = *rng.pick(&["7", "07", "x", "X", "-1", "äöü"]);
             let mut atom = text(name);
             if name.parse::<i64>().is_ok_and(|number| number.to_string() == name) {
                 atom.forms.push(Literal::number(name));
             }
             atom
         }
-        "Email" => text(*chance.pick(&["a@b.c", "A@b.c", "z.z@example.com", "a+b@x-y.org"])),
-        "CountryCode" => text(*chance.pick(&["DE", "FR", "US", "AD"])),
-        "Int" => whole(*chance.pick(&[i64::from(i32::MIN), -7, -1, 0, 1, 2, 3, 20, i64::from(i32::MAX)])),
-        "Float" => float(chance.pick(&FLOATS)),
+        "Email" => text(*rng.pick(&["a@b.c", "A@b.c", "z.z@example.com", "a+b@x-y.org"])),
+        "CountryCode" => text(*rng.pick(&["DE", "FR", "US", "AD"])),
+        "Int" => whole(*rng.pick(&[i64::from(i32::MIN), -7, -1, 0, 1, 2, 3, 20, i64::from(i32::MAX)])),
+        "Float" => float(rng.pick(&FLOATS)),
         "BigInt" => {
             let number =
-                *chance.pick(&[i64::MIN, i64::MIN + 1, -1, 0, 1, 255, 256, 9_007_199_254_740_993, 1 << 40, i64::MAX]);
+                *rng.pick(&[i64::MIN, i64::MIN + 1, -1, 0, 1, 255, 256, 9_007_199_254_740_993, 1 << 40, i64::MAX]);
             big(number)
         }
-        "Decimal" => decimal(*chance.pick(&DECIMALS)),
-        "DateTime" => with_forms(chance.pick(&DATE_TIMES)),
+        "Decimal" => decimal(*rng.pick(&DECIMALS)),
+        "DateTime" => with_forms(rng.pick(&DATE_TIMES)),
         "Duration" => {
-            let (micros, answered, forms) = *chance.pick(&DURATIONS);
+            let (micros, answered, forms) = *rng.pick(&DURATIONS);
             Atom {
                 rank: Rank::Whole(micros),
                 json: json!(answered),
                 forms: forms.iter().map(|form| Literal::text(*form)).collect(),
             }
         }
-        "Date" => text(*chance.pick(&["0001-01-01", "1969-12-31", "1970-01-01", "2024-02-29", "9999-12-31"])),
-        "UUID" => uuid(*chance.pick(&UUIDS)),
+        "Date" => text(*rng.pick(&["0001-01-01", "1969-12-31", "1970-01-01", "2024-02-29", "9999-12-31"])),
+        "UUID" => uuid(*rng.pick(&UUIDS)),
         "Bytes" => {
-            let (bytes, base64) = *chance.pick(&BYTES);
+            let (bytes, base64) = *rng.pick(&BYTES);
             Atom { rank: Rank::Bytes(bytes.to_vec()), json: json!(base64), forms: vec![Literal::text(base64)] }
         }
         "Boolean" => {
-            let value = chance.percent(50);
+            let value = rng.percent(50);
             Atom { rank: Rank::Whole(i64::from(value)), json: json!(value), forms: vec![Literal::Bool(value)] }
         }
-        "JSON" => document(chance, 2),
+        "JSON" => document(rng, 2),
         name => {
             let values = model.values(name);
-            let at = chance.below(values.len());
+            let at = rng.below(values.len());
             Atom {
                 rank: Rank::Whole(i64::try_from(at).unwrap()),
                 json: json!(values[at]),
@@ -154,14 +154,9 @@ pub fn draw(model: &Model, of: &str, chance: &mut Chance) -> Atom {
 }
 
 /// A Decimal of a field with `@precision(digits: 10, scale: 2)`.
-pub fn draw_precise(chance: &mut Chance) -> Atom {
-    let (given, kept) = *chance.pick(&[
-        ("0", "0.00"),
-        ("1", "1.00"),
-        ("1.5", "1.50"),
-        ("-0.01", "-0.01"),
-        ("99999999.99", "99999999.99"),
-    ]);
+pub fn draw_precise(rng: &mut Rng) -> Atom {
+    let (given, kept) =
+        *rng.pick(&[("0", "0.00"), ("1", "1.00"), ("1.5", "1.50"), ("-0.01", "-0.01"), ("99999999.99", "99999999.99")]);
     Atom { json: json!(kept), ..decimal(given) }
 }
 
@@ -260,21 +255,21 @@ pub fn json(json: &Json) -> Atom {
 }
 
 /// A JSON document. Whole numbers and short strings: how numbers compare across their kinds is tested elsewhere.
-fn document(chance: &mut Chance, depth: usize) -> Atom {
-    json(&draw_json(chance, depth))
+fn document(rng: &mut Rng, depth: usize) -> Atom {
+    json(&draw_json(rng, depth))
 }
 
-fn draw_json(chance: &mut Chance, depth: usize) -> Json {
-    match chance.below(if depth == 0 { 4 } else { 7 }) {
-        0 => json!(chance.percent(50)),
-        1 => json!(*chance.pick(&[-1, 0, 1, 2])),
-        2 | 3 => json!(*chance.pick(&["", "a", "b"])),
-        4 => Json::Array((0..chance.below(3)).map(|_| draw_json(chance, depth - 1)).collect()),
+fn draw_json(rng: &mut Rng, depth: usize) -> Json {
+    match rng.below(if depth == 0 { 4 } else { 7 }) {
+        0 => json!(rng.percent(50)),
+        1 => json!(*rng.pick(&[-1, 0, 1, 2])),
+        2 | 3 => json!(*rng.pick(&["", "a", "b"])),
+        4 => Json::Array((0..rng.below(3)).map(|_| draw_json(rng, depth - 1)).collect()),
         _ => {
-            let names = chance.some(&["a", "b", "c"], 3);
+            let names = rng.some(&["a", "b", "c"], 3);
             let member = |name: &&str| {
-                let null = chance.percent(15);
-                let value = if null { Json::Null } else { draw_json(chance, depth - 1) };
+                let null = rng.percent(15);
+                let value = if null { Json::Null } else { draw_json(rng, depth - 1) };
                 ((*name).to_owned(), value)
             };
             Json::Object(names.iter().map(member).collect())

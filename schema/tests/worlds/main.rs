@@ -7,7 +7,6 @@
 #![allow(clippy::explicit_auto_deref, reason = "`pick` from a list of texts is not inferred without it")]
 
 mod atom;
-mod chance;
 mod computed;
 mod draw;
 mod draw_filter;
@@ -23,6 +22,7 @@ mod operation;
 mod print;
 mod regressions;
 mod relate;
+mod rng;
 mod round;
 mod served;
 mod shrink;

@@ -1,8 +1,8 @@
 //! Trees as text: the operation that is sent, and its variables.
 
-use super::chance::Chance;
 use super::literal::Literal;
 use super::operation::*;
+use super::rng::Rng;
 use super::world::Id;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ pub struct Text {
 pub type Cursors<'a> = &'a dyn Fn(&List, &Id) -> String;
 
 pub struct Printer<'a> {
-    chance: Chance,
+    rng: Rng,
     cursors: Cursors<'a>,
     /// `$name: Type = default`.
     declared: Vec<String>,
@@ -34,10 +34,10 @@ pub struct Printer<'a> {
 
 impl<'a> Printer<'a> {
     pub fn new(style: u64, cursors: Cursors<'a>) -> Printer<'a> {
-        let mut chance = Chance::new(style);
-        let variables_percent = *chance.pick(&[0, 0, 15, 60]);
+        let mut rng = Rng::new(style);
+        let variables_percent = *rng.pick(&[0, 0, 15, 60]);
         Printer {
-            chance,
+            rng,
             cursors,
             declared: Vec::new(),
             variables: Map::new(),
@@ -193,7 +193,7 @@ impl<'a> Printer<'a> {
                 parts.push((name, Literal::typed("Int", Literal::number(given))));
             }
         }
-        self.chance.shuffle(&mut parts);
+        self.rng.shuffle(&mut parts);
         let parts: Vec<String> = parts.iter().map(|(name, value)| format!("{name}: {}", self.value(value))).collect();
         format!("({})", parts.join(", "))
     }
@@ -205,13 +205,13 @@ impl<'a> Printer<'a> {
         let where_type = format!("{collection}Where");
         match &list.filter {
             Some(filter) => parts.push(("where", Literal::typed(&where_type, where_literal(filter)))),
-            None if self.chance.percent(10) => {
+            None if self.rng.percent(10) => {
                 let name = self.declare(&where_type);
                 parts.push(("where", Literal::Enum(name)));
             }
             None => {}
         }
-        if !list.order.is_empty() || self.chance.percent(5) {
+        if !list.order.is_empty() || self.rng.percent(5) {
             let keys = list.order.iter().map(|key| order_literal(collection, key)).collect();
             parts.push(("orderBy", Literal::typed(format!("[{collection}Order!]"), Literal::List(keys))));
         }
@@ -219,7 +219,7 @@ impl<'a> Printer<'a> {
         for (name, given) in numbers {
             match given {
                 Some(given) => parts.push((name, number(given))),
-                None if self.chance.percent(3) => parts.push((name, Literal::Null)),
+                None if self.rng.percent(3) => parts.push((name, Literal::Null)),
                 None => {}
             }
         }
@@ -228,7 +228,7 @@ impl<'a> Printer<'a> {
                 parts.push((name, Literal::typed("String", Literal::text((self.cursors)(list, id)))));
             }
         }
-        self.chance.shuffle(&mut parts);
+        self.rng.shuffle(&mut parts);
         if parts.is_empty() {
             return String::new();
         }
@@ -241,12 +241,12 @@ impl<'a> Printer<'a> {
         match value {
             Literal::Typed(of, inner) => {
                 let spelled_out = self.spells_out_empties && inner.has_empty();
-                if self.chance.percent(self.variables_percent) && !spelled_out {
+                if self.rng.percent(self.variables_percent) && !spelled_out {
                     return self.variable(of, inner);
                 }
                 match inner.as_ref() {
                     // One element stands for a list of it.
-                    Literal::List(items) if of.starts_with('[') && items.len() == 1 && self.chance.percent(20) => {
+                    Literal::List(items) if of.starts_with('[') && items.len() == 1 && self.rng.percent(20) => {
                         match &items[0] {
                             Literal::Typed(_, inner) => self.value(inner),
                             item => self.value(item),
@@ -283,7 +283,7 @@ impl<'a> Printer<'a> {
             None => (of.to_owned(), false),
         };
         let name = format!("v{}", self.declared.len());
-        let declared = match self.chance.below(4) {
+        let declared = match self.rng.below(4) {
             // A default is as good as a value.
             0 if !strict => format!("${name}: {plain} = {}", value.graphql()),
             1 => {

@@ -1,12 +1,12 @@
 //! One round: a world by chance, served twice (with indexes and without), written to and asked in turns.
 
-use super::chance::Chance;
 use super::draw::{Drawer, plain, with};
 use super::draw_filter::Drawing;
 use super::evaluate::{CURSOR, Evaluator};
 use super::model::{self, Model, Object};
 use super::operation::*;
 use super::print::{Printer, Text};
+use super::rng::Rng;
 use super::served::Served;
 use super::shrink::simpler;
 use super::world::{Id, World};
@@ -49,7 +49,7 @@ pub struct Round {
     pub written: [usize; 2],
     /// Ways to records that the planner was seen to choose.
     pub paths: BTreeSet<&'static str>,
-    chance: Chance,
+    rng: Rng,
     /// There are more records than the server reads at once.
     many: bool,
     /// The second server has the indexes.
@@ -72,9 +72,9 @@ struct Wrong {
 
 impl Round {
     pub async fn open(seed: u64) -> Round {
-        let mut chance = Chance::new(seed);
+        let mut rng = Rng::new(seed);
         // Of few records no plan gathers many: make it change its mind early.
-        let gather_max = *chance.pick(&[0, 1, 3, 5_000]);
+        let gather_max = *rng.pick(&[0, 1, 3, 5_000]);
         let with_indexes = Served::open("with indexes", model::SCHEMA, seed, gather_max).await;
         // Another seed: an id that the first made and the second was told must not be made again there.
         let without_indexes = Served::open("without indexes", &model::without_indexes(), !seed, gather_max).await;
@@ -83,7 +83,7 @@ impl Round {
             questions: 0,
             written: [0; 2],
             paths: BTreeSet::new(),
-            chance,
+            rng,
             many: false,
             swapped: false,
             model: Model::read(),
@@ -94,7 +94,7 @@ impl Round {
 
     /// Fills the world.
     pub async fn fill(&mut self) {
-        let size = *self.chance.pick(&[1, 2, 2, 3]);
+        let size = *self.rng.pick(&[1, 2, 2, 3]);
         let counts = [("Shelf", 4), ("Label", 4), ("Item", 14), ("Card", 5), ("Note", 20), ("Item", 4), ("Shelf", 1)];
         for (collection, count) in counts {
             let mut left = count * size;
@@ -103,10 +103,10 @@ impl Round {
                 if left == 0 {
                     break;
                 }
-                let batch = self.chance.between(1, left.min(6));
+                let batch = self.rng.between(1, left.min(6));
                 let object = self.model.object(collection);
                 let drawing = Drawing { model: &self.model, world: &self.world };
-                let Some(write) = Write::create(drawing, object, batch, &mut self.chance) else { break };
+                let Some(write) = Write::create(drawing, object, batch, &mut self.rng) else { break };
                 if self.write(vec![write]).await {
                     left -= batch;
                 }
@@ -121,7 +121,7 @@ impl Round {
         while left > 0 {
             let batch = left.min(250);
             let drawing = Drawing { model: &self.model, world: &self.world };
-            let write = Write::notes(drawing, batch, &mut self.chance).expect("there are items");
+            let write = Write::notes(drawing, batch, &mut self.rng).expect("there are items");
             assert!(self.write(vec![write]).await, "nothing stands in the way of notes that nobody wrote");
             left -= batch;
         }
@@ -129,32 +129,32 @@ impl Round {
 
     /// A few writes by chance.
     pub async fn change(&mut self) {
-        let count = self.chance.between(1, 3);
+        let count = self.rng.between(1, 3);
         let mut writes = Vec::new();
         // What one deletes, the next does not name: a world without the records that are not there yet.
         let mut ahead = self.world.clone();
         for _ in 0..count {
             let objects: Vec<&Object> = self.model.collections().collect();
-            let object = objects[*self.chance.pick(&[0, 0, 0, 1, 2, 3, 4, 4])];
+            let object = objects[*self.rng.pick(&[0, 0, 0, 1, 2, 3, 4, 4])];
             let drawing = Drawing { model: &self.model, world: &ahead };
-            let chance = &mut self.chance;
-            if chance.percent(10)
-                && let Some(exchange) = Write::exchange(drawing, object, chance)
+            let rng = &mut self.rng;
+            if rng.percent(10)
+                && let Some(exchange) = Write::exchange(drawing, object, rng)
             {
                 exchange.iter().for_each(|write| drop(write.apply(&self.model, &mut ahead)));
                 writes.extend(exchange);
                 continue;
             }
-            let write = match chance.below(12) {
-                10 | 11 => Write::upsert(drawing, object, chance),
+            let write = match rng.below(12) {
+                10 | 11 => Write::upsert(drawing, object, rng),
                 0..3 => {
-                    let count = chance.between(1, 3);
-                    Write::create(drawing, object, count, chance)
+                    let count = rng.between(1, 3);
+                    Write::create(drawing, object, count, rng)
                 }
-                3..7 => Write::update(drawing, object, chance),
-                7 => Write::update_many(drawing, object, chance),
-                8 if chance.percent(50) => Write::delete_many(drawing, object, chance),
-                _ => Write::delete(drawing, object, chance),
+                3..7 => Write::update(drawing, object, rng),
+                7 => Write::update_many(drawing, object, rng),
+                8 if rng.percent(50) => Write::delete_many(drawing, object, rng),
+                _ => Write::delete(drawing, object, rng),
             };
             let Some(write) = write else { continue };
             let fits = write.is_create() || write.apply(&self.model, &mut ahead).is_ok();
@@ -170,7 +170,7 @@ impl Round {
 
     /// Writes to all, and says whether that was done. The first server gives ids; the second is told them.
     async fn write(&mut self, mut writes: Vec<Write>) -> bool {
-        let style = self.chance.next();
+        let style = self.rng.next();
         let mut done = false;
         self.questions += 1;
         for at in 0..self.served.len() {
@@ -230,9 +230,9 @@ impl Round {
     /// Asks a question by chance.
     pub async fn ask(&mut self) {
         self.questions += 1;
-        let seed = self.chance.next();
+        let seed = self.rng.next();
         let drawing = Drawing { model: &self.model, world: &self.world };
-        let drawer = Drawer::new(drawing, Chance::new(seed));
+        let drawer = Drawer::new(drawing, Rng::new(seed));
         let operation = if self.many { drawer.of_many().operation() } else { drawer.operation() };
         let Some(mut wrong) = self.difference(&operation).await else { return };
         let mut smallest = operation;
@@ -302,20 +302,20 @@ impl Round {
     pub async fn walk(&mut self) {
         let objects: Vec<&Object> = self.model.collections().collect();
         let family = &self.model.families[0];
-        let object = if self.chance.percent(20) { family } else { objects[*self.chance.pick(&[0, 0, 0, 1, 4, 4])] };
+        let object = if self.rng.percent(20) { family } else { objects[*self.rng.pick(&[0, 0, 0, 1, 4, 4])] };
         let object = object.name.clone();
         let drawing = Drawing { model: &self.model, world: &self.world };
         let declared = self.model.object(&object);
-        let (filter, order) = if self.chance.percent(60) {
-            drawing.along_an_index(declared, &mut self.chance)
+        let (filter, order) = if self.rng.percent(60) {
+            drawing.along_an_index(declared, &mut self.rng)
         } else {
-            let filter = self.chance.percent(50).then(|| drawing.filter(declared, 1, &mut self.chance));
-            (filter, drawing.order(declared, &mut self.chance))
+            let filter = self.rng.percent(50).then(|| drawing.filter(declared, 1, &mut self.rng));
+            (filter, drawing.order(declared, &mut self.rng))
         };
-        let backward = self.chance.percent(50);
-        let size = *self.chance.pick(&[1, 2, 3, 7]);
-        let disturb = self.chance.percent(40);
-        let style = self.chance.next();
+        let backward = self.rng.percent(50);
+        let size = *self.rng.pick(&[1, 2, 3, 7]);
+        let disturb = self.rng.percent(40);
+        let style = self.rng.next();
         let before = self.world.clone();
         let mut list = List { number: 1, collection: object, filter, order, ..List::default() };
         if backward {
@@ -355,7 +355,7 @@ impl Round {
             if disturb {
                 self.change().await;
             }
-            if disturb && self.chance.percent(10) {
+            if disturb && self.rng.percent(10) {
                 self.swap().await;
                 self.refused(&list, style, &seen).await;
                 return;

@@ -1,5 +1,6 @@
 //! What the specification refuses and apollo-compiler does not, in the order in which a document is read: its grammar,
-//! then its values and the fields that come together. `schema/tests/specification.rs` has a document for each rule.
+//! then its values and the fields that come together. `schema/tests/database/requests/specification.rs` has
+//! a document for each rule.
 
 mod grammar;
 mod merging;

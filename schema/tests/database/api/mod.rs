@@ -1,0 +1,5 @@
+//! Declaring a schema, and the GraphQL API that is generated from it.
+
+mod generated;
+mod sdl_errors;
+mod sdl_properties;

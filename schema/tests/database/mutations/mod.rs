@@ -1,0 +1,9 @@
+//! Writes through the GraphQL API.
+
+mod deferred_constraints;
+mod field_errors;
+mod input_errors;
+mod many_links;
+mod nested;
+mod transactions;
+mod update_operators;

@@ -1,0 +1,12 @@
+//! Reads: filters, orders, pages, aggregates and their plans.
+
+mod abstract_types;
+mod aggregates;
+mod computed;
+mod differential;
+mod embedded;
+mod explain;
+mod golden;
+mod multi_index;
+mod read_cost;
+mod snapshots;

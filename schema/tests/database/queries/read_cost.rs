@@ -1,0 +1,120 @@
+//! What an operation reads: no more than it has to, and no more than it may.
+
+use crate::fixtures::server::{Server, run};
+use serde_json::{Value, json};
+use vivarium_schema::plan::Limits;
+
+const SCHEMA: &str = "type Row @collection { id: ID! number: Int! @unique kind: Int! @index text: String! }";
+const ROWS: usize = 2_000;
+const KINDS: usize = 2;
+
+async fn open(limits: Limits) -> Server {
+    let server = Server::with(SCHEMA, limits).await;
+    let create = "mutation($rows: [RowCreate!]!) { createRows(data: $rows) { affectedCount } }";
+    for rows in (0..ROWS).collect::<Vec<_>>().chunks(1_000) {
+        // Neither the kinds nor the ids come in the order of the numbers.
+        let row = |at: &usize| {
+            let number = at * 7 % ROWS;
+            json!({ "number": number, "kind": number % KINDS, "text": "x".repeat(100) })
+        };
+        server.data(create, json!({ "rows": rows.iter().map(row).collect::<Vec<_>>() })).await;
+    }
+    server
+}
+
+fn numbers(list: &Value) -> Vec<usize> {
+    let number = |node: &Value| usize::try_from(node["number"].as_u64().unwrap()).unwrap();
+    list["nodes"].as_array().unwrap().iter().map(number).collect()
+}
+
+#[test]
+fn an_offset_and_a_count_pass_entries_of_an_index_however_far_they_go() {
+    run(async {
+        // Every record and its document would be more.
+        let server = open(Limits { rows_read_max: 2 * ROWS as u64 + 50, ..Limits::default() }).await;
+        let query = "query($offset: Int!) { rows(first: 10, offset: $offset, orderBy: { number: DESC }) \
+            { totalCount nodes { number } } }";
+        let plan = server.explain(query, json!({ "offset": 900_000 })).await;
+        assert!(plan.contains("index number") && !plan.contains("warning"), "{plan}");
+        let rows = &server.data(query, json!({ "offset": 1_900 })).await["rows"];
+        assert_eq!(rows["totalCount"], ROWS);
+        assert_eq!(numbers(rows), (90..100).rev().collect::<Vec<_>>());
+    });
+}
+
+#[test]
+fn a_page_of_some_records_in_another_order_reads_no_other_documents() {
+    run(async {
+        let of_kind = ROWS / KINDS;
+        // The entries of the kind, those of the order that lead to a page, and the page.
+        let server = open(Limits { rows_read_max: of_kind as u64 + 500, ..Limits::default() }).await;
+        let expected: Vec<usize> = (0..ROWS).filter(|number| number % KINDS == 1).collect();
+        let query = "query($first: Int, $last: Int, $offset: Int, $after: String, $before: String) {
+            rows(where: { kind: { eq: 1 } }, orderBy: { number: ASC }, first: $first, last: $last, offset: $offset,
+                after: $after, before: $before) {
+                totalCount nodes { number } pageInfo { hasNextPage hasPreviousPage startCursor endCursor } } }";
+        let first = &server.data(query, json!({ "first": 10 })).await["rows"];
+        assert_eq!((numbers(first), &first["totalCount"]), (expected[..10].to_vec(), &json!(of_kind)));
+        assert_eq!(first["pageInfo"]["hasPreviousPage"], false);
+        assert_eq!(first["pageInfo"]["hasNextPage"], true);
+        let after = &first["pageInfo"]["endCursor"];
+        let second = &server.data(query, json!({ "first": 10, "offset": 3, "after": after })).await["rows"];
+        assert_eq!(numbers(second), expected[13..23]);
+        assert_eq!(second["pageInfo"]["hasPreviousPage"], true);
+        let before = &second["pageInfo"]["startCursor"];
+        let back = &server.data(query, json!({ "last": 5, "before": before })).await["rows"];
+        assert_eq!(numbers(back), expected[8..13]);
+        let last = &server.data(query, json!({ "last": 4 })).await["rows"];
+        assert_eq!(numbers(last), expected[of_kind - 4..]);
+        assert_eq!(last["pageInfo"]["hasNextPage"], false);
+    });
+}
+
+#[test]
+fn an_operation_that_reads_too_much_is_refused_with_the_limit_named() {
+    run(async {
+        let server = open(Limits { rows_read_max: 1_500, ..Limits::default() }).await;
+        let error = server.error("{ rows(where: { text: { contains: \"y\" } }) { nodes { id } } }", json!({})).await;
+        assert_eq!(
+            (&error["extensions"]["code"], &error["extensions"]["limit"]),
+            (&json!("QUERY_TOO_COMPLEX"), &json!(1_500))
+        );
+        assert!(error["message"].as_str().unwrap().contains("limits.rows_read_max"), "{error}");
+        let delete = "mutation { deleteRows(where: { text: { contains: \"y\" } }) { affectedCount } }";
+        assert_eq!(server.error(delete, json!({})).await["extensions"]["code"], "QUERY_TOO_COMPLEX");
+        server.data("{ row(by: { number: 7 }) { id } }", json!({})).await;
+    });
+}
+
+#[test]
+fn an_operation_that_holds_too_much_is_refused_with_the_limit_named() {
+    run(async {
+        let server = open(Limits { memory_bytes_max: 100_000, ..Limits::default() }).await;
+        for query in [
+            "{ rows(first: 900) { nodes { number } } }",
+            "{ a: rows(first: 300) { nodes { number } } b: rows(first: 300) { nodes { id } } c: rows(first: 300) { nodes { id } } }",
+            "{ rows(first: 1, offset: 900, orderBy: { text: ASC }) { nodes { number } } }",
+        ] {
+            let error = server.error(query, json!({})).await;
+            assert_eq!(error["extensions"]["code"], "QUERY_TOO_COMPLEX", "{query}: {error}");
+            assert!(error["message"].as_str().unwrap().contains("limits.memory_bytes_max"), "{error}");
+        }
+        // What is passed and not kept counts for nothing.
+        server
+            .data("{ rows(first: 10, offset: 1500, orderBy: { number: ASC }) { nodes { number } } }", json!({}))
+            .await;
+    });
+}
+
+#[test]
+fn an_index_that_is_there_is_not_asked_for() {
+    run(async {
+        let server = open(Limits::default()).await;
+        for order in ["{ number: ASC }", "{ kind: DESC }"] {
+            let query =
+                format!("{{ rows(first: 1000, offset: 1000000, orderBy: {order}) {{ totalCount nodes {{ id }} }} }}");
+            let answer = server.ask(&query, json!({})).await;
+            assert!(answer["extensions"]["warnings"].is_null(), "{answer}");
+        }
+    });
+}

@@ -1,0 +1,4 @@
+//! Validation of requests, and the errors that clients receive.
+
+mod errors;
+mod specification;

@@ -1,0 +1,7 @@
+//! Changes of a schema under existing data.
+
+mod apply;
+mod conversions;
+mod online;
+mod relations;
+mod resume;

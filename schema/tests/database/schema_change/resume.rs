@@ -1,0 +1,242 @@
+//! A schema change that was interrupted goes on by itself, and no request waits for it.
+
+use serde_json::{Value as Json, json};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+use vivarium_consensus::{
+    ClusterOptions, CommitOptions, Consistency, MemberState, Node, NodeOptions, Role, Token, initialise, join,
+};
+use vivarium_schema::database::{ApplyOptions, Step, verify};
+use vivarium_schema::plan::Limits;
+use vivarium_schema::{Catalog, Database, Request, Session, sdl};
+use vivarium_storage::engine::catalog_key;
+use vivarium_storage::runtime::{self, Instant, Runtime};
+use vivarium_storage::{DataFolder, DatabaseId, Space, StoreOptions, WalOptions};
+
+const DATABASE: DatabaseId = DatabaseId(1);
+const NOTES: &str = "type Note @collection { id: ID! number: Int! text: String }";
+const INDEXED: &str = "type Note @collection { id: ID! number: Int! @index text: String }";
+/// So many batches of a backfill that it is noticed while it runs.
+const DOCUMENTS: usize = 10_000;
+const DOCUMENTS_A_MUTATION: usize = 500;
+
+fn soon() -> Instant {
+    runtime::now() + Duration::from_secs(30)
+}
+
+async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
+    let deadline = soon();
+    while !holds().await {
+        assert!(runtime::now() < deadline, "not within 30 s: {what}");
+        runtime::sleep(Duration::from_millis(2)).await;
+    }
+}
+
+struct Cluster {
+    dir: tempfile::TempDir,
+    nodes: BTreeMap<u64, Database>,
+}
+
+impl Cluster {
+    async fn of(count: u64) -> Cluster {
+        let dir = tempfile::tempdir().unwrap();
+        let token = initialise(&dir.path().join("1"), &Runtime::seeded(1)).unwrap();
+        let first = free_address();
+        let mut cluster = Cluster { dir, nodes: BTreeMap::new() };
+        cluster.open(1, first.clone()).await;
+        for number in 2..=count {
+            let listen = free_address();
+            cluster.join(number, &listen, &first, &token).await;
+            cluster.open(number, listen).await;
+        }
+        cluster
+    }
+
+    async fn join(&self, number: u64, listen: &str, member: &str, token: &Token) {
+        let options = ClusterOptions::new(listen);
+        let path = self.dir.path().join(number.to_string());
+        join(&path, &options, token, member, &Runtime::seeded(number), soon()).await.unwrap();
+    }
+
+    async fn open(&mut self, number: u64, listen: String) {
+        let cluster = Some(ClusterOptions::new(listen));
+        let node = node(&self.dir.path().join(number.to_string()), number, cluster).await;
+        let votes = |node: &Node| {
+            let members = node.members().unwrap_or_default();
+            members.iter().any(|member| member.node == number && member.part == MemberState::Voter)
+        };
+        until("it votes", || async { votes(&node) }).await;
+        let database = loop {
+            match Database::open(node.clone(), DATABASE, Limits::default()).await {
+                Ok(database) => break database,
+                Err(_) => runtime::sleep(Duration::from_millis(20)).await,
+            }
+        };
+        self.nodes.insert(number, database);
+    }
+
+    async fn leader(&self) -> u64 {
+        let leads = |database: &Database| database.node().status().role == Role::Leader;
+        until("somebody leads", || async { self.nodes.values().any(leads) }).await;
+        *self.nodes.iter().find(|(_, database)| leads(database)).unwrap().0
+    }
+}
+
+fn free_address() -> String {
+    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+}
+
+async fn node(dir: &Path, seed: u64, cluster: Option<ClusterOptions>) -> Node {
+    let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
+    let store = StoreOptions { workers: 0, ..StoreOptions::default() };
+    Node::open(NodeOptions { dir: dir.into(), store, wal, runtime: Runtime::seeded(seed), cluster }).await.unwrap()
+}
+
+async fn answer(database: &Database, query: &str, variables: Json) -> Json {
+    let request = Request { query: query.to_owned(), variables: Some(variables.to_string()), ..Request::default() };
+    let response = database.execute(request, &Session::default()).await;
+    serde_json::from_slice(&response.body).unwrap()
+}
+
+async fn fill(database: &Database) {
+    for from in (0..DOCUMENTS).step_by(DOCUMENTS_A_MUTATION) {
+        let data: Vec<Json> = (from..from + DOCUMENTS_A_MUTATION).map(|number| json!({ "number": number })).collect();
+        let create = "mutation ($data: [NoteCreate!]!) { createNotes(data: $data) { notes { id } } }";
+        let made = answer(database, create, json!({ "data": data })).await;
+        assert!(made.get("errors").is_none(), "{made}");
+    }
+}
+
+/// Every index there, and whether it may be read.
+async fn indexes(database: &Database) -> Vec<bool> {
+    database.indexes().await.map(|indexes| indexes.iter().map(|index| index.ready).collect()).unwrap_or_default()
+}
+
+/// Begins the change on one database and gives it up in its middle, where some records are done and another one sees it.
+async fn interrupt(worker: &Database, watcher: &Database) {
+    let changing = worker.clone();
+    let change = runtime::spawn("change", async move {
+        let _ = changing.apply_schema(INDEXED, ApplyOptions::default()).await;
+    });
+    let is_under_way = || worker.schema_progress().is_some_and(|at| at.step == Step::Fill && at.records > 0);
+    until("the index is being built", || async { is_under_way() && indexes(watcher).await == [false] }).await;
+    change.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_whose_node_died_goes_on_within_seconds() {
+    let mut cluster = Cluster::of(3).await;
+    let leader = cluster.leader().await;
+    let worker = *cluster.nodes.keys().find(|number| **number != leader).unwrap();
+    let leading = cluster.nodes[&leader].clone();
+    leading.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
+    fill(&leading).await;
+    let dying = cluster.nodes.remove(&worker).unwrap();
+    interrupt(&dying, &leading).await;
+    dying.node().close().await.unwrap();
+    assert_eq!(indexes(&leading).await, [false], "its node died in the middle");
+    let died = runtime::now();
+    let first = std::cell::OnceCell::new();
+    until("the index can be read", || async {
+        if let Some(at) = leading.schema_progress() {
+            first.get_or_init(|| at.records);
+        }
+        indexes(&leading).await == [true]
+    })
+    .await;
+    assert_ne!(first.get(), Some(&0), "it went on where it was");
+    println!("the change went on and ended {} ms after its node died", died.elapsed().as_millis());
+    let report = verify(leading.node(), DATABASE).await.unwrap();
+    assert!(report.problems.is_empty(), "{report:?}");
+    assert_eq!(leading.schema().await.unwrap().0, INDEXED);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_that_nobody_waits_for_any_more_goes_on_where_it_began() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = node(&dir.path().join("data"), 1, None).await;
+    let database = Database::open(node, DATABASE, Limits::default()).await.unwrap();
+    database.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
+    fill(&database).await;
+    interrupt(&database, &database).await;
+    assert_eq!(indexes(&database).await, [false]);
+    until("the index can be read", || async { indexes(&database).await == [true] }).await;
+    let history = database.schema_history(10).await.unwrap();
+    assert_eq!(history[0].sdl, INDEXED);
+    database.node().close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_database_answers_while_a_change_goes_on_that_was_interrupted() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = node(&dir.path().join("data"), 1, None).await;
+    let database = Database::open(first.clone(), DATABASE, Limits::default()).await.unwrap();
+    database.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
+    fill(&database).await;
+    interrupt(&database, &database).await;
+    drop(database);
+    first.close().await.unwrap();
+    drop(first);
+    let folder = dir.path().join("data");
+    until("its tasks have let the folder go", || async { DataFolder::open(&folder).is_ok() }).await;
+
+    let again = node(&dir.path().join("data"), 2, None).await;
+    let database = Database::open(again, DATABASE, Limits::default()).await.unwrap();
+    assert_eq!(indexes(&database).await, [false], "it opened before the change was finished");
+    let counted = answer(&database, "{ notes { totalCount } }", json!({})).await;
+    assert_eq!(counted["data"]["notes"]["totalCount"], DOCUMENTS);
+    until("the index can be read", || async { indexes(&database).await == [true] }).await;
+    let report = verify(database.node(), DATABASE).await.unwrap();
+    assert!(report.problems.is_empty(), "{report:?}");
+    database.node().close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_goes_on_with_the_change_that_it_began() {
+    let cluster = Cluster::of(2).await;
+    let leader = cluster.leader().await;
+    let worker = *cluster.nodes.keys().find(|number| **number != leader).unwrap();
+    let (leading, working) = (&cluster.nodes[&leader], &cluster.nodes[&worker]);
+    leading.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
+    fill(leading).await;
+    interrupt(working, leading).await;
+    until("the index can be read", || async { indexes(leading).await == [true] }).await;
+    assert_eq!(leading.schema().await.unwrap().0, INDEXED);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_that_an_earlier_release_began_goes_on_while_the_database_answers() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = node(&dir.path().join("data"), 1, None).await;
+    let database = Database::open(node.clone(), DATABASE, Limits::default()).await.unwrap();
+    database.apply_schema(NOTES, ApplyOptions::default()).await.unwrap();
+    fill(&database).await;
+    drop(database);
+
+    // It served the next schema, whose index was not ready and whose required field was hidden until all records had it.
+    let wish = "type Note @collection { id: ID! number: Int! @index text: String stars: Int! @default(value: 3) }";
+    let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+    let cell = transaction.get_many(Space::Meta, &[catalog_key(DATABASE)]).await.unwrap().remove(0).unwrap();
+    let previous: Catalog = serde_json::from_slice(&cell.value).unwrap();
+    let target = sdl::declare(wish, Some(&previous)).unwrap();
+    let mut served = target.clone();
+    served.collections[0].fields.iter_mut().for_each(|field| field.hidden |= field.name == "stars");
+    let build = json!({ "target": target, "previous": previous, "conform": [target.collections[0].id] });
+    let work = json!({ "build": build, "drop_collections": [], "drop_indexes": [] });
+    transaction.put(Space::Meta, catalog_key(DATABASE), serde_json::to_vec(&served).unwrap());
+    transaction.put(Space::Meta, [&[6][..], &DATABASE.0.to_be_bytes()].concat().into(), work.to_string().into_bytes());
+    transaction.commit(CommitOptions::default(), soon()).await.unwrap();
+
+    let database = Database::open(node, DATABASE, Limits::default()).await.unwrap();
+    assert_eq!(indexes(&database).await, [false], "it opened before the change was finished");
+    let create = "mutation { createNote(data: { number: -1 }) { note { number } } }";
+    let made = answer(&database, create, json!({})).await;
+    assert_eq!(made["data"]["createNote"]["note"]["number"], -1, "{made}");
+    until("the index can be read", || async { indexes(&database).await == [true] }).await;
+    let report = verify(database.node(), DATABASE).await.unwrap();
+    assert!(report.problems.is_empty(), "{report:?}");
+    let starred = answer(&database, "{ notes(where: { stars: { eq: 3 } }) { totalCount } }", json!({})).await;
+    assert_eq!(starred["data"]["notes"]["totalCount"], DOCUMENTS + 1);
+    database.node().close().await.unwrap();
+}

@@ -1,0 +1,8 @@
+//! The write path below GraphQL, and what it leaves in storage.
+
+mod create_update;
+mod delete;
+mod encoding;
+mod model;
+mod verify;
+mod write_model;
