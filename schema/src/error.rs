@@ -124,9 +124,9 @@ impl Failure {
 
 /// Gathers what is wrong with one input.
 #[derive(Default)]
-pub(crate) struct Gathered(Option<Failure>);
+pub(crate) struct FailureCollector(Option<Failure>);
 
-impl Gathered {
+impl FailureCollector {
     /// Takes what was read, or why it cannot be.
     pub(crate) fn take<T>(&mut self, read: Result<T, Failure>) -> Option<T> {
         match read {

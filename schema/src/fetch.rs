@@ -103,7 +103,7 @@ pub(crate) fn entry_id(key: &Bytes, cell: &Cell) -> Result<DocumentId, Abort> {
 
 /// A document that was read by its key: the store has checked its bytes.
 fn vouched(collection: &Collection, id: DocumentId, cell: Option<Cell>) -> Option<Record> {
-    cell.map(|cell| Record { id, cell: compute::seen(collection, cell) })
+    cell.map(|cell| Record { id, cell: compute::with_computed(collection, cell) })
 }
 
 /// A document that came from a scan. The bytes are checked here, once.
@@ -112,7 +112,7 @@ pub(crate) fn record(collection: &Collection, id: DocumentId, cell: Option<Cell>
         None => Ok(None),
         Some(cell) => {
             Document::open(&cell.value)?;
-            Ok(Some(Record { id, cell: compute::seen(collection, cell) }))
+            Ok(Some(Record { id, cell: compute::with_computed(collection, cell) }))
         }
     }
 }

@@ -12,7 +12,7 @@ mod fetch;
 pub mod filter;
 mod global_id;
 mod input;
-mod place;
+mod input_path;
 pub mod plan;
 mod record_key;
 pub mod scalar;

@@ -3,7 +3,7 @@
 //! Queries, mutations and relations of inputs all read keys here, so that one key means one record everywhere.
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::{Code, Failure, GlobalId, Input, scalar};
 use vivarium_storage::key::{self, encode_value};
 use vivarium_storage::{Cell, DatabaseId, DocumentId, IndexId, Key, Space, Value};
@@ -16,7 +16,7 @@ pub(crate) enum RecordKey {
     /// The key of a unique entry, whose value is the id.
     Unique(Key),
     /// Nothing has this key: it is no id of the collection, or longer than any key.
-    Nobody,
+    NoMatch,
 }
 
 impl RecordKey {
@@ -25,7 +25,7 @@ impl RecordKey {
         match self {
             RecordKey::Id(id) => Some((Space::Document, key::document(database, collection.id, *id))),
             RecordKey::Unique(key) => Some((Space::Index, key.clone())),
-            RecordKey::Nobody => None,
+            RecordKey::NoMatch => None,
         }
     }
 
@@ -33,7 +33,7 @@ impl RecordKey {
     pub(crate) fn index(&self) -> Option<IndexId> {
         match self {
             RecordKey::Unique(key) => key::index_id(key).ok(),
-            RecordKey::Id(_) | RecordKey::Nobody => None,
+            RecordKey::Id(_) | RecordKey::NoMatch => None,
         }
     }
 
@@ -42,7 +42,7 @@ impl RecordKey {
         match (self, cell) {
             (RecordKey::Id(id), Some(_)) => Ok(Some(*id)),
             (RecordKey::Unique(_), Some(cell)) => key::document_id(&cell.value).map(Some),
-            (RecordKey::Nobody, _) | (_, None) => Ok(None),
+            (RecordKey::NoMatch, _) | (_, None) => Ok(None),
         }
     }
 
@@ -55,7 +55,7 @@ impl RecordKey {
         database: DatabaseId,
         collection: &Collection,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
     ) -> Result<RecordKey, Failure> {
         let Input::Object(fields) = input else {
             let message = format!("{} is an object with one key, not {}.", collection.key_type(), scalar::found(input));
@@ -73,7 +73,7 @@ impl RecordKey {
         let place = place.name(name);
         if name == "id" {
             // Ids come from anywhere, caches among them: one that is foreign names nothing.
-            return Ok(parse(collection, value).map_or(RecordKey::Nobody, RecordKey::Id));
+            return Ok(parse(collection, value).map_or(RecordKey::NoMatch, RecordKey::Id));
         }
         let Some(index) = collection.key_named(catalog, name) else {
             let message =
@@ -92,7 +92,7 @@ impl RecordKey {
         database: DatabaseId,
         (collection, index): (&Collection, &Index),
         (name, input): (&str, &Input),
-        place: &Place<'_>,
+        place: &InputPath<'_>,
     ) -> Result<RecordKey, Failure> {
         let mut bytes = key::index(database, index.id);
         if let [element] = index.elements.as_slice() {
@@ -102,7 +102,7 @@ impl RecordKey {
         } else {
             compound(catalog, (collection, index), input, place, &mut bytes)?;
         }
-        Ok(key::finish(bytes).map_or(RecordKey::Nobody, RecordKey::Unique))
+        Ok(key::finish(bytes).map_or(RecordKey::NoMatch, RecordKey::Unique))
     }
 }
 
@@ -115,7 +115,7 @@ fn key_names(catalog: &Catalog, collection: &Collection) -> String {
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.
-pub(crate) fn global_id(collection: &Collection, input: &Input, place: &Place<'_>) -> Result<DocumentId, Failure> {
+pub(crate) fn global_id(collection: &Collection, input: &Input, place: &InputPath<'_>) -> Result<DocumentId, Failure> {
     parse(collection, input).ok_or_else(|| {
         let message =
             format!("{} is no id of {}: use one that the server gave.", scalar::found(input), collection.name);
@@ -132,7 +132,7 @@ fn compound(
     catalog: &Catalog,
     (collection, index): (&Collection, &Index),
     input: &Input,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
     bytes: &mut Vec<u8>,
 ) -> Result<(), Failure> {
     let parts = collection.key_parts(catalog, index);
@@ -160,7 +160,7 @@ fn key_value(
     field: &Field,
     input: &Input,
     (owner, name): (&str, &str),
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<Value, Failure> {
     if *input == Input::Null {
         let message = format!("{owner}.{name} is needed here: null names no record.");

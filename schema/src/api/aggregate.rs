@@ -3,7 +3,7 @@
 use super::collection::value_type;
 use super::definition::{Definition, Form, Member};
 use super::filter;
-use crate::catalog::{Catalog, Collection, Field, Measure};
+use crate::catalog::{Aggregation, Catalog, Collection, Field};
 use crate::plan::Limits;
 
 /// The fields of a connection that fold its records.
@@ -61,8 +61,8 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
 pub(super) fn types() -> Vec<Definition> {
     let values = |names: &[&str]| names.iter().map(|name| Member::new(*name, "")).collect::<Vec<_>>();
     let buckets = ["HOUR", "DAY", "WEEK", "MONTH", "QUARTER", "YEAR"];
-    let mut types: Vec<Definition> = Measure::ALL.into_iter().map(of_measure).collect();
-    types.extend(Measure::ALL.into_iter().filter_map(filter_of));
+    let mut types: Vec<Definition> = Aggregation::ALL.into_iter().map(of_aggregation).collect();
+    types.extend(Aggregation::ALL.into_iter().filter_map(filter_of));
     types.push(
         Definition::new(Form::Enum, "DateTimeBucket", values(&buckets)).described(
             "A part of the calendar, in UTC. Weeks begin on Monday; a bucket is named by its first instant.",
@@ -75,26 +75,26 @@ pub(super) fn types() -> Vec<Definition> {
     types
 }
 
-fn of_measure(measure: Measure) -> Definition {
+fn of_aggregation(aggregation: Aggregation) -> Definition {
     let mut members = vec![Member::new("count", "Int!").described("Values that are not null.")];
     members.push(Member::new("countDistinct", "Int!"));
-    members.extend(measure.sum().map(|sum| Member::new("sum", sum.name())));
-    members.extend(measure.average().map(|average| Member::new("avg", average.name())));
-    if let Some(extreme) = measure.extreme() {
+    members.extend(aggregation.sum().map(|sum| Member::new("sum", sum.name())));
+    members.extend(aggregation.average().map(|average| Member::new("avg", average.name())));
+    if let Some(extreme) = aggregation.extreme() {
         members.extend([Member::new("min", extreme.name()), Member::new("max", extreme.name())]);
     }
-    Definition::new(Form::Object(&[]), measure.type_name(), members)
+    Definition::new(Form::Object(&[]), aggregation.type_name(), members)
 }
 
-fn filter_of(measure: Measure) -> Option<Definition> {
-    let name = measure.filter_type()?;
-    let sum = filter::single_type(measure.sum()?);
+fn filter_of(aggregation: Aggregation) -> Option<Definition> {
+    let name = aggregation.filter_type()?;
+    let sum = filter::single_type(aggregation.sum()?);
     // An average of whole numbers is compared with digits behind the point.
-    let average = match measure {
-        Measure::Float => filter::single_type(crate::catalog::Scalar::Float),
+    let average = match aggregation {
+        Aggregation::Float => filter::single_type(crate::catalog::Scalar::Float),
         _ => filter::single_type(crate::catalog::Scalar::Decimal),
     };
-    let extreme = filter::single_type(measure.extreme()?);
+    let extreme = filter::single_type(aggregation.extreme()?);
     let members = vec![
         Member::new("sum", sum),
         Member::new("avg", average),
@@ -105,7 +105,7 @@ fn filter_of(measure: Measure) -> Option<Definition> {
 }
 
 fn aggregated(collection: &Collection) -> Vec<Member> {
-    let field = |field: &Field| Some(Member::new(&field.name, format!("{}!", field.measure()?.type_name())));
+    let field = |field: &Field| Some(Member::new(&field.name, format!("{}!", field.aggregation()?.type_name())));
     let mut members = vec![Member::new("count", "Int!"), Member::new("id", "CountAggregate!")];
     members.extend(collection.fields.iter().filter_map(field));
     members
@@ -120,7 +120,7 @@ fn having(collection: &Collection) -> Vec<Member> {
     members.push(Member::new("count", "IntFilter"));
     let taken: Vec<String> = members.iter().map(|member| member.name.clone()).collect();
     let free = collection.fields.iter().filter(|field| !taken.contains(&field.name));
-    members.extend(free.filter_map(|field| Some(Member::new(&field.name, field.measure()?.filter_type()?))));
+    members.extend(free.filter_map(|field| Some(Member::new(&field.name, field.aggregation()?.filter_type()?))));
     members
 }
 

@@ -78,8 +78,11 @@ fn record(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = vec![Member::new("id", "ID!")];
     members.extend(collection.fields.iter().filter(|field| !field.hidden).map(|field| output_field(catalog, field)));
     members.push(Member::new("_meta", "RecordMeta!"));
-    let families = catalog.families.iter().filter(|family| family.interface && family.members.contains(&collection.id));
-    let interfaces = families.map(|family| family.name.clone()).collect();
+    let abstract_types = catalog
+        .abstract_types
+        .iter()
+        .filter(|abstract_type| abstract_type.interface && abstract_type.members.contains(&collection.id));
+    let interfaces = abstract_types.map(|abstract_type| abstract_type.name.clone()).collect();
     let mut record = Definition::new(Form::Object(&["Node"]), &collection.name, members);
     record = record.by(&collection.name).of_types(interfaces);
     record.description.clone_from(&collection.description);

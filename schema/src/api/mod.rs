@@ -2,10 +2,10 @@
 //!
 //! Everything that could be generated is defined first; what the roots do not reach is left out when it is written.
 
+mod abstract_type;
 mod aggregate;
 mod collection;
 mod definition;
-mod family;
 mod filter;
 mod input;
 mod root;
@@ -139,8 +139,8 @@ fn definitions(catalog: &Catalog) -> Vec<Definition> {
         definitions.extend(aggregate::definitions(catalog, collection));
         definitions.extend(input::definitions(catalog, collection));
     }
-    for each in &catalog.families {
-        definitions.extend(family::definitions(catalog, each));
+    for each in &catalog.abstract_types {
+        definitions.extend(abstract_type::definitions(catalog, each));
     }
     for embedded in &catalog.embedded {
         definitions.extend(collection::embedded(catalog, embedded));

@@ -2,7 +2,7 @@
 
 use super::collection::page_arguments;
 use super::definition::{Definition, Form, Member};
-use super::{family, input};
+use super::{abstract_type, input};
 use crate::catalog::{Catalog, Collection};
 
 /// What a database without collections says of itself.
@@ -56,7 +56,7 @@ fn query(catalog: &Catalog) -> Definition {
             members.push(many.described(description).by(&collection.name));
         }
     }
-    members.extend(catalog.families.iter().map(family::root));
+    members.extend(catalog.abstract_types.iter().map(abstract_type::root));
     let query = Definition::new(Form::Object(&[]), "Query", members);
     if catalog.collections.is_empty() { query.described(EMPTY) } else { query }
 }

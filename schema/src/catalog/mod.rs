@@ -2,13 +2,13 @@
 //!
 //! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that the next release reads it.
 
+mod aggregation;
 mod conversion;
 mod lookup;
-mod measure;
 mod names;
 
+pub use aggregation::{Aggregation, KeyForm};
 pub use conversion::{Becoming, Conversion, Owner, Pairs};
-pub use measure::{KeyForm, Measure};
 pub use names::capitalize;
 pub(crate) use names::is_made_whole;
 
@@ -35,8 +35,8 @@ pub struct Catalog {
     /// Enums, ascending by id.
     pub enums: Vec<EnumType>,
     /// Interfaces and unions, by name.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub families: Vec<Family>,
+    #[serde(rename = "families", default, skip_serializing_if = "Vec::is_empty")]
+    pub abstract_types: Vec<AbstractType>,
     /// The next number for a collection.
     pub next_collection: u32,
     /// The next number for an enum or embedded type.
@@ -79,7 +79,7 @@ pub struct Collection {
 /// An interface or a union: records of several collections that are listed together. It has nothing of its own, so that
 /// it has no number.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Family {
+pub struct AbstractType {
     /// The GraphQL type: "Authored".
     pub name: String,
     /// The field of many: "authoreds".
@@ -89,14 +89,14 @@ pub struct Family {
     /// Those of an interface are in its type; those of a union are what all its members have alike.
     pub interface: bool,
     /// The fields that all members have, `id` left out, in SDL order.
-    pub fields: Vec<FamilyField>,
+    pub fields: Vec<SharedField>,
     /// The collections, ascending.
     pub members: Vec<CollectionId>,
 }
 
 /// A field that all members of a family have, with the same type.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct FamilyField {
+pub struct SharedField {
     /// Its GraphQL name.
     pub name: String,
     /// What the interface says of it.

@@ -2,7 +2,7 @@
 //!
 //! The generator, the planner and the writer all take them from here, so that they cannot disagree.
 
-use super::{Catalog, Collection, Embedded, EnumType, Family, Field, FieldKind, Index, Scalar};
+use super::{AbstractType, Catalog, Collection, Embedded, EnumType, Field, FieldKind, Index, Scalar};
 use std::collections::BTreeSet;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
@@ -267,7 +267,7 @@ impl Collection {
     }
 }
 
-impl Family {
+impl AbstractType {
     /// `AuthoredWhere`.
     pub fn where_type(&self) -> String {
         format!("{}Where", self.name)

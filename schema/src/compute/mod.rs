@@ -8,7 +8,7 @@ mod resolve;
 mod view;
 
 pub(crate) use resolve::{Found, Holds, resolve};
-pub(crate) use view::{is_over_virtual, is_virtual, read, seen, stored};
+pub(crate) use view::{is_over_virtual, is_virtual, read, stored, with_computed};
 
 use serde::{Deserialize, Serialize};
 use vivarium_storage::FieldId;

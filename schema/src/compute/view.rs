@@ -48,7 +48,7 @@ fn is_kept(held: &Value, value: &Value) -> bool {
 }
 
 /// A cell as it is read: with what is worked out then.
-pub(crate) fn seen(collection: &Collection, cell: Cell) -> Cell {
+pub(crate) fn with_computed(collection: &Collection, cell: Cell) -> Cell {
     // A planted bug: what is worked out when a record is read is not, of what the transaction wrote itself.
     if cell.version == Transaction::OWN && mutant("comp-02") {
         return cell;

@@ -1,17 +1,16 @@
 //! One database: the way in for every request, and for everything that the control plane does.
 
-mod answer;
 pub mod bulk;
-mod declare;
+mod compiled_schema;
 mod fingerprint;
+mod index_usage;
 mod mutate;
 mod operation;
 mod request;
-mod serving;
+mod response;
+mod schema_change;
 mod size;
-mod steward;
 mod sweep;
-mod uses;
 mod verify;
 
 use crate::Catalog;
@@ -19,21 +18,21 @@ use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::write::Sequences;
 use arc_swap::ArcSwap;
-use serving::Serving;
+use compiled_schema::CompiledSchema;
+use index_usage::IndexUsage;
+use schema_change::ActiveChanges;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use steward::Underway;
 use tracing::Instrument;
-use uses::Uses;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
-pub use declare::{Applied, ApplyOptions, Board, Change, Progress, Safety, SchemaVersion, Step, apply, resume};
+pub use index_usage::IndexUse;
 pub use request::{Explain, Request, Response, Session, Timing};
+pub use schema_change::{Applied, ApplyOptions, Board, Change, Progress, Safety, SchemaVersion, Step, apply, resume};
 pub use size::Size;
-pub use uses::IndexUse;
 pub use verify::{IndexInfo, VerifyReport, verify};
 
 /// A database served by a node. Cheap to clone.
@@ -47,9 +46,9 @@ struct Inner {
     id: DatabaseId,
     limits: Limits,
     sequences: Sequences,
-    serving: ArcSwap<Serving>,
-    underway: Underway,
-    uses: Uses,
+    compiled_schema: ArcSwap<CompiledSchema>,
+    active_changes: ActiveChanges,
+    uses: IndexUsage,
 }
 
 /// What the control plane's calls answer when they cannot do what was asked.
@@ -96,16 +95,16 @@ impl Database {
     /// # Errors
     /// Those of the node.
     pub async fn open(node: Node, database: DatabaseId, limits: Limits) -> Result<Database, Error> {
-        declare::adopt(&node, database).await?;
-        let empty = Serving::new(Version(0), Catalog::default(), &limits);
+        schema_change::adopt(&node, database).await?;
+        let empty = CompiledSchema::new(Version(0), Catalog::default(), &limits);
         let sequences = Sequences::new(node.clone(), database);
-        let serving = ArcSwap::from_pointee(empty);
-        let (underway, uses) = (Underway::default(), Uses::default());
-        let inner = Inner { node, id: database, limits, sequences, serving, underway, uses };
+        let compiled_schema = ArcSwap::from_pointee(empty);
+        let (active_changes, uses) = (ActiveChanges::default(), IndexUsage::default());
+        let inner = Inner { node, id: database, limits, sequences, compiled_schema, active_changes, uses };
         let opened = Database { inner: Arc::new(inner) };
         opened.newest().await?;
-        runtime::spawn("steward", steward::attend(Arc::downgrade(&opened.inner))).detach();
-        runtime::spawn("sweep", sweep::attend(Arc::downgrade(&opened.inner))).detach();
+        runtime::spawn("schema change", schema_change::resume_interrupted(Arc::downgrade(&opened.inner))).detach();
+        runtime::spawn("sweep", sweep::run(Arc::downgrade(&opened.inner))).detach();
         Ok(opened)
     }
 
@@ -133,13 +132,13 @@ impl Database {
     /// # Errors
     /// Those of the node.
     pub async fn api(&self) -> Result<(Arc<str>, u32), Error> {
-        let serving = self.newest().await?;
-        Ok((serving.api.clone(), serving.catalog.version))
+        let compiled_schema = self.newest().await?;
+        Ok((compiled_schema.api.clone(), compiled_schema.catalog.version))
     }
 
     /// The version of the schema that it served last; 0 before any.
     pub fn served(&self) -> u32 {
-        self.inner.serving.load().catalog.version
+        self.inner.compiled_schema.load().catalog.version
     }
 
     /// The node that serves it.
@@ -153,16 +152,16 @@ impl Database {
     }
 
     /// What the newest catalog serves.
-    async fn newest(&self) -> Result<Arc<Serving>, Error> {
+    async fn newest(&self) -> Result<Arc<CompiledSchema>, Error> {
         let deadline = runtime::now() + Duration::from_millis(self.inner.limits.timeout_ms);
         let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
         transaction.read_only();
-        Ok(self.serving(&mut transaction).await?)
+        Ok(self.compiled_schema(&mut transaction).await?)
     }
 
     /// What the catalog of a transaction's snapshot serves. Derived anew when it has changed.
-    async fn serving(&self, transaction: &mut Transaction) -> vivarium_consensus::Result<Arc<Serving>> {
-        let current = self.inner.serving.load_full();
+    async fn compiled_schema(&self, transaction: &mut Transaction) -> vivarium_consensus::Result<Arc<CompiledSchema>> {
+        let current = self.inner.compiled_schema.load_full();
         let version = transaction.catalog_version(self.id());
         if version == current.version {
             return Ok(current);
@@ -176,9 +175,9 @@ impl Database {
             None => (version, Catalog::default()),
             Some(cell) => (cell.version, read_catalog(&cell.value)?),
         };
-        let serving = Arc::new(Serving::new(version, catalog, &self.inner.limits));
-        self.inner.serving.store(serving.clone());
-        Ok(serving)
+        let compiled_schema = Arc::new(CompiledSchema::new(version, catalog, &self.inner.limits));
+        self.inner.compiled_schema.store(compiled_schema.clone());
+        Ok(compiled_schema)
     }
 }
 

@@ -1,11 +1,11 @@
 //! Mutations: one transaction for the whole operation, run again when it conflicts, remembered under its key.
 
 use super::Database;
-use super::answer::{self, Extensions};
-use super::declare;
 use super::fingerprint::{self, Fingerprint, hash};
-use super::operation::{Ready, new_writing, too_large};
+use super::operation::{PreparedOperation, new_writing, too_large};
 use super::request::{Request, Response};
+use super::response::{self, Extensions};
+use super::schema_change;
 use crate::catalog::{Catalog, Collection};
 use crate::execute::mutation::{Attempt, BoundWrite};
 use crate::execute::{Answer, Patch};
@@ -14,7 +14,7 @@ use crate::plan::bind::{Binder, bad_input};
 use crate::plan::template::Template;
 use crate::plan::tree::{Action, Root, WritePlan};
 use crate::plan::variables::Variables;
-use crate::plan::{Statistics, uses};
+use crate::plan::{Statistics, index_usage};
 use crate::write::{Conflict, Deferred, Edit, Overwrite};
 use crate::{Abort, Code, Failure, Input, PathItem, scalar};
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ pub(super) async fn remembered(
 
 /// An answer as it is remembered, without what the commit decides.
 #[derive(Serialize, Deserialize)]
-struct Remembered {
+struct StoredResponse {
     /// Of the request: another one under the same key is a mistake.
     fingerprint: Fingerprint,
     data: Vec<u8>,
@@ -68,7 +68,7 @@ struct Remembered {
 }
 
 /// How a mutation ends.
-pub(super) enum Ended {
+pub(super) enum MutationResult {
     Answered(Response),
     /// Another catalog than it was planned with: plan it again.
     CatalogChanged,
@@ -78,23 +78,23 @@ pub(super) enum Ended {
 pub(super) async fn run(
     database: &Database,
     request: &Request,
-    ready: Ready,
+    ready: PreparedOperation,
     transaction: Transaction,
     deadline: Instant,
-) -> Ended {
+) -> MutationResult {
     let mutation = match Mutation::new(database, request, ready, deadline) {
         Ok(mutation) => mutation,
-        Err(failures) => return Ended::Answered(answer::refused(request, true, failures)),
+        Err(failures) => return MutationResult::Answered(response::refused(request, true, failures)),
     };
-    Ended::Answered(match mutation.outcome(transaction).await {
+    MutationResult::Answered(match mutation.outcome(transaction).await {
         Ok(Some(response)) => response,
-        Ok(None) => return Ended::CatalogChanged,
+        Ok(None) => return MutationResult::CatalogChanged,
         Err(abort) => {
-            let failure = answer::failure(abort);
+            let failure = response::failure(abort);
             match failure.code {
                 // Nothing of it was decided by the data: HTTP has statuses for these.
-                Code::DeadlineExceeded | Code::Unavailable => answer::refused(request, true, failure.all()),
-                _ => answer::rolled_back(request, failure.all()),
+                Code::DeadlineExceeded | Code::Unavailable => response::refused(request, true, failure.all()),
+                _ => response::rolled_back(request, failure.all()),
             }
         }
     })
@@ -103,7 +103,7 @@ pub(super) async fn run(
 struct Mutation<'a> {
     database: &'a Database,
     request: &'a Request,
-    ready: Ready,
+    ready: PreparedOperation,
     writes: Vec<Option<BoundWrite>>,
     key: Option<IdempotencyKey>,
     deadline: Instant,
@@ -113,7 +113,7 @@ impl<'a> Mutation<'a> {
     fn new(
         database: &'a Database,
         request: &'a Request,
-        ready: Ready,
+        ready: PreparedOperation,
         deadline: Instant,
     ) -> Result<Mutation<'a>, Vec<Failure>> {
         let mut writes = Vec::with_capacity(ready.plan.roots.len());
@@ -195,7 +195,7 @@ impl<'a> Mutation<'a> {
     /// A transaction under the catalog that the operation was planned with, if that is still the newest.
     async fn begin(&self) -> Result<Option<Transaction>, Abort> {
         let mut transaction = self.database.node().begin(Consistency::Strong, self.deadline).await?;
-        let planned = transaction.catalog_version(self.database.id()) == self.ready.serving.version;
+        let planned = transaction.catalog_version(self.database.id()) == self.ready.compiled_schema.version;
         Ok(planned.then_some(transaction))
     }
 
@@ -218,7 +218,7 @@ impl<'a> Mutation<'a> {
         writing.shown = Transaction::OWN;
         let runtime = database.node().runtime();
         let mut attempt = Attempt {
-            catalog: &ready.serving.catalog,
+            catalog: &ready.compiled_schema.catalog,
             database: database.id(),
             transaction: &mut transaction,
             runtime,
@@ -239,7 +239,7 @@ impl<'a> Mutation<'a> {
             }
             return Err(abort);
         }
-        declare::follow(database, &mut transaction, &ready.serving.catalog).await?;
+        schema_change::follow(database, &mut transaction, &ready.compiled_schema.catalog).await?;
         let extensions = ready.extensions(self.request);
         let options = CommitOptions {
             idempotency: self.key.clone(),
@@ -258,12 +258,12 @@ impl<'a> Mutation<'a> {
             // An earlier commit under the same key may have won: its answer is the answer.
             return self.replayed(&outcome);
         }
-        Ok(answer::executed(self.request, writing.answer, &extensions, outcome.version, true))
+        Ok(response::executed(self.request, writing.answer, &extensions, outcome.version, true))
     }
 
     /// The indexes that led it to records.
     fn indexes(&self) -> Vec<IndexId> {
-        let mut found = uses::indexes(&self.ready.plan, &self.ready.bound);
+        let mut found = index_usage::indexes(&self.ready.plan, &self.ready.bound);
         found.extend(self.writes.iter().flatten().filter_map(|write| write.by.as_ref()?.index()));
         found
     }
@@ -273,7 +273,7 @@ impl<'a> Mutation<'a> {
             let place = |(at, patch): &(usize, Patch)| (*patch == wanted).then(|| u32::try_from(*at).ok()).flatten();
             answer.patches.iter().filter_map(place).collect()
         };
-        let remembered = Remembered {
+        let remembered = StoredResponse {
             fingerprint: fingerprint::of(self.request),
             data: answer.data.clone(),
             versions: places(Patch::Version),
@@ -292,7 +292,7 @@ impl<'a> Mutation<'a> {
 
 /// The answer that was given to the first request under a key.
 fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Abort> {
-    let remembered: Remembered = postcard::from_bytes(&outcome.answer).map_err(|error| unreadable(&error))?;
+    let remembered: StoredResponse = postcard::from_bytes(&outcome.answer).map_err(|error| unreadable(&error))?;
     if !fingerprint::is_of(&remembered.fingerprint, request) {
         let message = "The idempotency key was used with another operation: choose a new key for each.";
         return Err(Failure::new(Code::BadUserInput, message).into());
@@ -303,7 +303,7 @@ fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Abort> {
     patches.sort_unstable_by_key(|(at, _)| *at);
     let answer = Answer { data: remembered.data, patches, failures: Vec::new() };
     let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, plan: None };
-    Ok(answer::executed(request, answer, &extensions, outcome.version, true))
+    Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }
 
 fn unreadable(error: &postcard::Error) -> Abort {
@@ -311,7 +311,7 @@ fn unreadable(error: &postcard::Error) -> Abort {
 }
 
 /// The operation's idempotency key, scoped to its database.
-fn key(database: &Database, request: &Request, ready: &Ready) -> Result<Option<IdempotencyKey>, Failure> {
+fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, Failure> {
     let directive = ready.plan.idempotency.as_ref().and_then(|template| template.bind(&ready.variables));
     let text = match (directive, &request.idempotency_key) {
         (Some(Input::String(text)), _) => text,
@@ -331,8 +331,8 @@ fn scoped(database: &Database, text: &str) -> Result<IdempotencyKey, Failure> {
 }
 
 /// The arguments of a root field, as far as they can be checked before anything is read.
-fn bind(database: &Database, ready: &Ready, plan: &WritePlan) -> Result<BoundWrite, Failure> {
-    let catalog = &ready.serving.catalog;
+fn bind(database: &Database, ready: &PreparedOperation, plan: &WritePlan) -> Result<BoundWrite, Failure> {
+    let catalog = &ready.compiled_schema.catalog;
     let collection = catalog.collection(plan.collection).expect("a plan is used with its own catalog");
     let variables = &ready.variables;
     let limits = &database.inner.limits;

@@ -1,10 +1,10 @@
 //! One request from its text to its answer. Reads are answered here, mutations in `mutate`.
 
 use super::Database;
-use super::answer::{self, DATA, Extensions};
-use super::mutate::{self, Ended};
+use super::compiled_schema::CompiledSchema;
+use super::mutate::{self, MutationResult};
 use super::request::{Explain, Request, Response, Timing};
-use super::serving::Serving;
+use super::response::{self, DATA, Extensions};
 use super::size;
 use crate::catalog::Scalar;
 use crate::execute::{Answer, Memory, Reader, Writing, read_roots};
@@ -13,7 +13,7 @@ use crate::plan::bind::{Binder, Bound};
 use crate::plan::document::Prepared;
 use crate::plan::explain::Explained;
 use crate::plan::variables::Variables;
-use crate::plan::{Limits, Plan, Statistics, uses};
+use crate::plan::{Limits, Plan, Statistics, index_usage};
 use crate::{Abort, Code, Failure, Input, scalar};
 use apollo_compiler::introspection;
 use apollo_compiler::validation::Valid;
@@ -43,8 +43,8 @@ pub(super) fn preparing(request: &Request) -> Duration {
 }
 
 /// An operation that is ready to run.
-pub(super) struct Ready {
-    pub(super) serving: Arc<Serving>,
+pub(super) struct PreparedOperation {
+    pub(super) compiled_schema: Arc<CompiledSchema>,
     pub(super) prepared: Arc<Prepared>,
     pub(super) plan: Arc<Plan>,
     pub(super) variables: Variables,
@@ -54,19 +54,23 @@ pub(super) struct Ready {
     prepare: Duration,
 }
 
-impl Ready {
+impl PreparedOperation {
     /// Everything that can be refused before anything is read.
-    async fn new(database: &Database, serving: Arc<Serving>, request: &Request) -> Result<Ready, Vec<Failure>> {
+    async fn new(
+        database: &Database,
+        compiled_schema: Arc<CompiledSchema>,
+        request: &Request,
+    ) -> Result<PreparedOperation, Vec<Failure>> {
         let (limits, began) = (&database.inner.limits, runtime::now());
-        let (prepared, known) = serving.prepare(limits, &request.query, request.operation_name.as_deref())?;
-        let (schema, operation) = (&serving.schema, &prepared.operation);
+        let (prepared, known) = compiled_schema.prepare(limits, &request.query, request.operation_name.as_deref())?;
+        let (schema, operation) = (&compiled_schema.schema, &prepared.operation);
         if request.read_only && !operation.is_query() {
             let message = "Only queries can be sent with GET: send this with POST.";
             return Err(vec![Failure::new(Code::OperationNotAllowed, message)]);
         }
         let variables = Variables::coerce(schema, operation, request.variables.as_deref())?;
-        let plan = prepared.plan(schema, &serving.catalog, limits, &variables)?;
-        let mut bound = bind(database, &serving, &variables, &plan)?;
+        let plan = prepared.plan(schema, &compiled_schema.catalog, limits, &variables)?;
+        let mut bound = bind(database, &compiled_schema, &variables, &plan)?;
         if bound.cost > limits.cost_max {
             if let Ok(sizes) = Box::pin(size::of_plan(database, &plan)).await {
                 bound.count(&plan, &sizes);
@@ -75,7 +79,16 @@ impl Ready {
         }
         bound.analysis = (request.explain == Some(Explain::Analyze)).then(Analysis::default);
         let freshness = Freshness::of(&plan, &bound, &variables).map_err(|failure| vec![failure])?;
-        Ok(Ready { serving, prepared, plan, variables, bound, freshness, known, prepare: runtime::now() - began })
+        Ok(PreparedOperation {
+            compiled_schema,
+            prepared,
+            plan,
+            variables,
+            bound,
+            freshness,
+            known,
+            prepare: runtime::now() - began,
+        })
     }
 
     /// What goes beside the data, as far as it is known by now.
@@ -85,7 +98,7 @@ impl Ready {
     }
 
     fn explained(&self) -> Explained<'_> {
-        Explained { plan: &self.plan, bound: &self.bound, catalog: &self.serving.catalog }
+        Explained { plan: &self.plan, bound: &self.bound, catalog: &self.compiled_schema.catalog }
     }
 
     /// What `__schema` and `__type` answer, by response key.
@@ -94,10 +107,10 @@ impl Ready {
             return Ok(Vec::new());
         }
         let failed = |message: String| Failure::new(Code::BadUserInput, message);
-        let (schema, operation) = (&self.serving.schema, &self.prepared.operation);
+        let (schema, operation) = (&self.compiled_schema.schema, &self.prepared.operation);
         // They were coerced by our own rules, which keep all digits.
         let values = Valid::assume_valid(self.variables.plain(&operation.variables));
-        let (document, implementers) = (&self.prepared.document, &self.serving.implementers);
+        let (document, implementers) = (&self.prepared.document, &self.compiled_schema.implementers);
         let answer = introspection::partial_execute(schema, implementers, document, operation, &values)
             .map_err(|error| failed(error.message().to_string()))?;
         let text = |value| serde_json::to_vec(value).expect("introspection answers JSON");
@@ -105,9 +118,14 @@ impl Ready {
     }
 }
 
-fn bind(database: &Database, serving: &Serving, variables: &Variables, plan: &Plan) -> Result<Bound, Vec<Failure>> {
+fn bind(
+    database: &Database,
+    compiled_schema: &CompiledSchema,
+    variables: &Variables,
+    plan: &Plan,
+) -> Result<Bound, Vec<Failure>> {
     let (limits, statistics) = (&database.inner.limits, &Statistics::of(database.node()));
-    Binder { catalog: &serving.catalog, database: database.id(), limits, variables, statistics }.bind(plan)
+    Binder { catalog: &compiled_schema.catalog, database: database.id(), limits, variables, statistics }.bind(plan)
 }
 
 /// Answers a request. A panic on the way is caught and told as an error.
@@ -116,7 +134,7 @@ pub(super) async fn execute(database: &Database, request: &Request) -> Response 
         Ok(response) => response,
         Err(reason) => {
             let failure = Failure::new(Code::InternalServerError, format!("a panic: {reason}"));
-            answer::refused(request, is_mutation(&request.query), vec![failure])
+            response::refused(request, is_mutation(&request.query), vec![failure])
         }
     }
 }
@@ -139,7 +157,7 @@ async fn run(database: &Database, request: &Request) -> Response {
             Err(refused) => {
                 return match mutate::remembered(database, request, deadline).await {
                     Ok(earlier) => earlier.unwrap_or(refused),
-                    Err(abort) => answer::refused(request, true, vec![answer::failure(abort)]),
+                    Err(abort) => response::refused(request, true, vec![response::failure(abort)]),
                 };
             }
         };
@@ -152,7 +170,7 @@ async fn run(database: &Database, request: &Request) -> Response {
         };
         if request.explain == Some(Explain::Plan) {
             let (version, extensions) = (transaction.version(), ready.extensions(request));
-            return answer::planned(request, &extensions, version, ready.plan.mutation);
+            return response::planned(request, &extensions, version, ready.plan.mutation);
         }
         if !ready.plan.mutation {
             match read(database, request, &ready, transaction, deadline).await {
@@ -161,15 +179,15 @@ async fn run(database: &Database, request: &Request) -> Response {
                     runtime::sometimes("a query is run again on a node that was opened again");
                     continue;
                 }
-                Err(abort) => return answer::refused(request, false, vec![answer::failure(abort)]),
+                Err(abort) => return response::refused(request, false, vec![response::failure(abort)]),
             }
         }
         match Box::pin(mutate::run(database, request, ready, transaction, deadline)).await {
-            Ended::Answered(response) => return timed(response),
-            Ended::CatalogChanged => {}
+            MutationResult::Answered(response) => return timed(response),
+            MutationResult::CatalogChanged => {}
         }
     }
-    answer::rolled_back(request, vec![answer::failure(Error::Conflict.into())])
+    response::rolled_back(request, vec![response::failure(Error::Conflict.into())])
 }
 
 fn deadline(limits: &Limits, request: &Request) -> Instant {
@@ -178,14 +196,18 @@ fn deadline(limits: &Limits, request: &Request) -> Instant {
 }
 
 /// Prepares the operation against the catalog of the snapshot that it will read.
-async fn begin(database: &Database, request: &Request, deadline: Instant) -> Result<(Ready, Transaction), Response> {
+async fn begin(
+    database: &Database,
+    request: &Request,
+    deadline: Instant,
+) -> Result<(PreparedOperation, Transaction), Response> {
     let mut changes = 0;
     loop {
         match try_begin(database, request, deadline).await {
             Ok(Ok(begun)) => return Ok(begun),
-            Ok(Err((mutation, failures))) => return Err(answer::refused(request, mutation, failures)),
+            Ok(Err((mutation, failures))) => return Err(response::refused(request, mutation, failures)),
             Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
-            Err(abort) => return Err(answer::refused(request, false, vec![answer::failure(abort)])),
+            Err(abort) => return Err(response::refused(request, false, vec![response::failure(abort)])),
         }
     }
 }
@@ -248,12 +270,12 @@ impl Freshness {
     }
 }
 
-type Begun = Result<(Ready, Transaction), (bool, Vec<Failure>)>;
+type StartedOperation = Result<(PreparedOperation, Transaction), (bool, Vec<Failure>)>;
 
 /// An operation prepared against the catalog of some version, or what is wrong with it.
-type Drafted = (Result<Ready, Vec<Failure>>, Version);
+type DraftPlan = (Result<PreparedOperation, Vec<Failure>>, Version);
 
-async fn try_begin(database: &Database, request: &Request, deadline: Instant) -> Result<Begun, Abort> {
+async fn try_begin(database: &Database, request: &Request, deadline: Instant) -> Result<StartedOperation, Abort> {
     let mut drafted = draft(database, request).await;
     if matches!(&drafted, (Ok(ready), _) if ready.plan.mutation) {
         // A mutation need not ask the others for the newest snapshot: the leader checks what it read when it
@@ -277,35 +299,39 @@ async fn try_begin(database: &Database, request: &Request, deadline: Instant) ->
 }
 
 /// True when a read goes on from a page of a version that this node does not have yet.
-fn leads_on(database: &Database, (ready, _): &Drafted, version: Version) -> bool {
+fn leads_on(database: &Database, (ready, _): &DraftPlan, version: Version) -> bool {
     let goes_on = ready.as_ref().is_ok_and(|ready| ready.bound.cursors().max() == Some(version));
     goes_on && database.node().store().is_ok_and(|store| store.position().version < version)
 }
 
 /// Most requests meet a catalog that is known: their plan says how fresh they want to read.
-async fn draft(database: &Database, request: &Request) -> Drafted {
-    let current = database.inner.serving.load_full();
+async fn draft(database: &Database, request: &Request) -> DraftPlan {
+    let current = database.inner.compiled_schema.load_full();
     let version = current.version;
-    (Ready::new(database, current, request).await, version)
+    (PreparedOperation::new(database, current, request).await, version)
 }
 
 /// Begins at a snapshot, and prepares anew what was prepared against another catalog than the snapshot's.
 async fn begin_at(
     database: &Database,
     request: &Request,
-    (ready, drafted_version): Drafted,
+    (ready, drafted_version): DraftPlan,
     consistency: Consistency,
     deadline: Instant,
-) -> Result<Begun, Abort> {
+) -> Result<StartedOperation, Abort> {
     let mut transaction = database.node().begin(consistency, deadline).await?;
-    let serving = database.serving(&mut transaction).await?;
-    let ready = if serving.version == drafted_version { ready } else { Ready::new(database, serving, request).await };
+    let compiled_schema = database.compiled_schema(&mut transaction).await?;
+    let ready = if compiled_schema.version == drafted_version {
+        ready
+    } else {
+        PreparedOperation::new(database, compiled_schema, request).await
+    };
     let ready = match ready {
         Ok(ready) => ready,
         Err(failures) => return Ok(Err((is_mutation(&request.query), failures))),
     };
     if let Freshness::Snapshot(version) = ready.freshness {
-        if version < ready.serving.version {
+        if version < ready.compiled_schema.version {
             let message = "The schema has changed since the cursor's page was read: start from the first page, or \
                 leave out the level SNAPSHOT.";
             return Ok(Err((false, vec![Failure::new(Code::InvalidCursor, message)])));
@@ -323,7 +349,7 @@ fn is_mutation(query: &str) -> bool {
 async fn read(
     database: &Database,
     request: &Request,
-    ready: &Ready,
+    ready: &PreparedOperation,
     mut transaction: Transaction,
     deadline: Instant,
 ) -> Result<Response, Abort> {
@@ -333,7 +359,7 @@ async fn read(
     let introspection = ready.introspection()?;
     let (plan, bound) = (&ready.plan, &ready.bound);
     let mut reader = Reader {
-        catalog: &ready.serving.catalog,
+        catalog: &ready.compiled_schema.catalog,
         database: database.id(),
         transaction: &mut transaction,
         bound,
@@ -350,8 +376,8 @@ async fn read(
         writing.answer.data.truncate(DATA.len());
         writing.answer.data.extend_from_slice(b"null");
     }
-    database.note_use(&uses::indexes(plan, bound));
-    Ok(answer::executed(request, writing.answer, &ready.extensions(request), version, false))
+    database.note_use(&index_usage::indexes(plan, bound));
+    Ok(response::executed(request, writing.answer, &ready.extensions(request), version, false))
 }
 
 /// An empty answer of the size that most have.

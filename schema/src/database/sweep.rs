@@ -21,7 +21,7 @@ const TOMBSTONES: usize = 1_000;
 const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Looks for work for as long as the database lives.
-pub(super) async fn attend(database: Weak<Inner>) {
+pub(super) async fn run(database: Weak<Inner>) {
     loop {
         sleep(LOOK_EVERY).await;
         let Some(inner) = database.upgrade() else { return };

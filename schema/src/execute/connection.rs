@@ -1,16 +1,16 @@
 //! Pages of records: the one at the root, or one for each parent.
 
 use super::Reader;
-use super::among::Among;
-use super::best::Best;
-use super::gather::Reached;
+use super::index_ids::CandidateIds;
 use super::merge::{merge, needs_of, part_of};
+use super::ordered_ids::OrderedIdScan;
 use super::reader::BATCH;
 use super::sort::SortKeys;
 use super::stream::{Ordered, Stream};
+use super::top_k::TopK;
 use crate::catalog::Index;
 use crate::filter::Record;
-use crate::plan::access::{Access, Bound, Choice, Element};
+use crate::plan::access::{Access, AccessPath, Bound, Element};
 use crate::plan::bind::BoundList;
 use crate::plan::order::Order;
 use crate::plan::paging::Paging;
@@ -57,7 +57,7 @@ pub(super) struct Part {
 
 /// Which part of a list is wanted.
 #[derive(Clone, Copy)]
-pub(super) struct Want {
+pub(super) struct PageWindow {
     pub(super) offset: usize,
     pub(super) count: usize,
     /// Whether there are further ones has to be known.
@@ -78,13 +78,13 @@ impl Reader<'_> {
         if needs == Needs::default() {
             return Ok(Pages { pages: vec![Page::default()], ..Pages::default() });
         }
-        let (choice, began) = (&list.choice, self.began());
-        let (mut records, mut page) = if choice.streams() && !(needs.total && choice.residual.is_some()) {
-            self.streamed_page(Asked { order: &list.order, paging: &list.paging, needs }, choice).await?
+        let (access_path, began) = (&list.access_path, self.began());
+        let (mut records, mut page) = if access_path.streams() && !(needs.total && access_path.residual.is_some()) {
+            self.streamed_page(Asked { order: &list.order, paging: &list.paging, needs }, access_path).await?
         } else {
             self.sorted_page(list, needs).await?
         };
-        self.came_to(choice, 0, began);
+        self.came_to(access_path, 0, began);
         page.count = records.len();
         if !needs.records {
             records.clear();
@@ -94,15 +94,19 @@ impl Reader<'_> {
     }
 
     /// A page of rows that come in one sorted stream or in several.
-    async fn streamed_page(&mut self, asked: Asked<'_>, choice: &Choice) -> Result<(Vec<Record>, Page), Abort> {
+    async fn streamed_page(
+        &mut self,
+        asked: Asked<'_>,
+        access_path: &AccessPath,
+    ) -> Result<(Vec<Record>, Page), Abort> {
         let Asked { order, paging, needs } = asked;
         let part = part_of(paging);
         let wanted = Asked { order, paging: &part, needs: needs_of(needs) };
         let mut parts = Vec::new();
-        match &choice.access {
-            Access::Union { parts: choices, .. } => {
-                for choice in choices {
-                    let (records, page) = Box::pin(self.streamed_page(wanted, choice)).await?;
+        match &access_path.access {
+            Access::Union { parts: access_paths, .. } => {
+                for access_path in access_paths {
+                    let (records, page) = Box::pin(self.streamed_page(wanted, access_path)).await?;
                     parts.push(self.sorted(order, records, page).await?);
                 }
             }
@@ -110,14 +114,14 @@ impl Reader<'_> {
                 let elements = self.resolved(elements).await?;
                 let streams = streams(elements);
                 if let [elements] = streams.as_slice() {
-                    return self.ordered_page(asked, choice, elements, None).await;
+                    return self.ordered_page(asked, access_path, elements, None).await;
                 }
                 for elements in streams {
-                    let (records, page) = self.ordered_page(wanted, choice, &elements, None).await?;
+                    let (records, page) = self.ordered_page(wanted, access_path, &elements, None).await?;
                     parts.push(self.sorted(order, records, page).await?);
                 }
             }
-            _ => return self.ordered_page(asked, choice, &[], None).await,
+            _ => return self.ordered_page(asked, access_path, &[], None).await,
         }
         let merged = merge(parts, true, (paging.backward, paging.offset, paging.count));
         Ok((merged.rows.into_iter().map(|(_, _, record)| record).collect(), merged.page))
@@ -135,19 +139,19 @@ impl Reader<'_> {
     pub(super) async fn ordered_page(
         &mut self,
         asked: Asked<'_>,
-        choice: &Choice,
+        access_path: &AccessPath,
         elements: &[Element],
-        mut among: Option<&mut Among<'_>>,
+        mut among: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<(Vec<Record>, Page), Abort> {
         let Asked { order, paging, needs } = asked;
-        let Some(ordered) = Ordered::of(self.database, choice, elements, None) else {
+        let Some(ordered) = Ordered::of(self.database, access_path, elements, None) else {
             return Ok((Vec::new(), Page::default()));
         };
-        let fixed = self.fixed_keys(choice, elements, order);
+        let fixed = self.fixed_keys(access_path, elements, order);
         let mut places = [None, None];
         for (place, cursor) in places.iter_mut().zip([&paging.after, &paging.before]) {
             if let Some(cursor) = cursor {
-                *place = Some(self.place(&ordered, choice, &fixed, order, &cursor.position).await?);
+                *place = Some(self.place(&ordered, access_path, &fixed, order, &cursor.position).await?);
             }
         }
         let [after, before] = places;
@@ -163,8 +167,8 @@ impl Reader<'_> {
         let mut stream = Stream::new(ordered.space, window, ordered.reverse != paging.backward);
         let more = if paging.backward { needs.previous } else { needs.next };
         let part = if needs.records || needs.next || needs.previous {
-            let want = Want { offset: paging.offset, count: paging.count, more };
-            self.part(&mut stream, choice, among.as_deref_mut(), want).await?
+            let want = PageWindow { offset: paging.offset, count: paging.count, more };
+            self.part(&mut stream, access_path, among.as_deref_mut(), want).await?
         } else {
             Part { records: Vec::new(), skipped: 0, more: false }
         };
@@ -181,16 +185,16 @@ impl Reader<'_> {
         let mut page = Page::default();
         if needs.previous {
             let known = if paging.backward { part.more } else { part.skipped > 0 };
-            page.previous = known || self.any(ordered.space, earlier, choice, among.as_deref_mut()).await?;
+            page.previous = known || self.any(ordered.space, earlier, access_path, among.as_deref_mut()).await?;
         }
         if needs.next {
             let known = if paging.backward { part.skipped > 0 } else { part.more };
-            page.next = known || self.any(ordered.space, later, choice, among.as_deref_mut()).await?;
+            page.next = known || self.any(ordered.space, later, access_path, among.as_deref_mut()).await?;
         }
         if needs.total && among.is_none() {
-            page.total = match &choice.access {
-                Access::Documents { .. } => self.size(choice.collection).await?,
-                Access::Index { elements, .. } if elements.is_empty() => self.size(choice.collection).await?,
+            page.total = match &access_path.access {
+                Access::Documents { .. } => self.size(access_path.collection).await?,
+                Access::Index { elements, .. } if elements.is_empty() => self.size(access_path.collection).await?,
                 _ => Stream::new(ordered.space, ordered.range.clone(), false).count(self).await?,
             };
         }
@@ -223,21 +227,21 @@ impl Reader<'_> {
     async fn part(
         &mut self,
         stream: &mut Stream,
-        choice: &Choice,
-        among: Option<&mut Among<'_>>,
-        want: Want,
+        access_path: &AccessPath,
+        among: Option<&mut OrderedIdScan<'_>>,
+        want: PageWindow,
     ) -> Result<Part, Abort> {
         if let Some(among) = among {
-            return self.part_among(stream, choice.collection, among, want).await;
+            return self.part_among(stream, access_path.collection, among, want).await;
         }
-        let Want { offset, count, more: more_wanted } = want;
-        let Some(filter) = &choice.residual else {
+        let PageWindow { offset, count, more: more_wanted } = want;
+        let Some(filter) = &access_path.residual else {
             let skipped = stream.skip(self, offset).await?;
             let mut rows = stream.next(self, count + usize::from(more_wanted)).await?;
-            self.came_to(choice, rows.len(), None);
+            self.came_to(access_path, rows.len(), None);
             let more = rows.len() > count;
             rows.truncate(count);
-            let records = stream.records(self, choice.collection, rows).await?;
+            let records = stream.records(self, access_path.collection, rows).await?;
             return Ok(Part { records, skipped, more });
         };
         let (mut records, mut skipped) = (Vec::new(), 0);
@@ -245,18 +249,18 @@ impl Reader<'_> {
         if mutant("idx-07") {
             let rows = stream.next(self, offset + count + usize::from(more_wanted)).await?;
             let more = rows.len() > offset + count;
-            let found = stream.records(self, choice.collection, rows).await?;
+            let found = stream.records(self, access_path.collection, rows).await?;
             let mut records = self.matching(Some(filter), found).await?;
             records.truncate(count);
             return Ok(Part { records, skipped: offset, more });
         }
         loop {
             let rows = stream.next(self, batch).await?;
-            self.came_to(choice, rows.len(), None);
+            self.came_to(access_path, rows.len(), None);
             if rows.is_empty() {
                 return Ok(Part { records, skipped, more: false });
             }
-            let mut found = stream.records(self, choice.collection, rows).await?;
+            let mut found = stream.records(self, access_path.collection, rows).await?;
             if mutant("idx-04") && found.len() == batch {
                 found.pop();
             }
@@ -281,69 +285,69 @@ impl Reader<'_> {
         &mut self,
         space: Space,
         range: KeyRange,
-        choice: &Choice,
-        among: Option<&mut Among<'_>>,
+        access_path: &AccessPath,
+        among: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<bool, Abort> {
         let mut stream = Stream::new(space, range, false);
-        let want = Want { offset: 0, count: 0, more: true };
-        Ok(self.part(&mut stream, choice, among, want).await?.more)
+        let want = PageWindow { offset: 0, count: 0, more: true };
+        Ok(self.part(&mut stream, access_path, among, want).await?.more)
     }
 
     /// A page of records that have to be sorted: all are read, the best are kept.
     async fn sorted_page(&mut self, list: &BoundList, needs: Needs) -> Result<(Vec<Record>, Page), Abort> {
-        let choice = &list.choice;
-        let mut best = Best::new(list);
-        if let Access::Documents { .. } = choice.access {
-            let range = key::documents(self.database, choice.collection);
+        let access_path = &list.access_path;
+        let mut best = TopK::new(list);
+        if let Access::Documents { .. } = access_path.access {
+            let range = key::documents(self.database, access_path.collection);
             let mut stream = Stream::new(Space::Document, range, false);
             loop {
                 let rows = stream.next(self, BATCH).await?;
-                self.came_to(choice, rows.len(), None);
+                self.came_to(access_path, rows.len(), None);
                 if rows.is_empty() {
                     break;
                 }
-                let found = stream.records(self, choice.collection, rows).await?;
-                let records = self.matching(choice.residual.as_ref(), found).await?;
+                let found = stream.records(self, access_path.collection, rows).await?;
+                let records = self.matching(access_path.residual.as_ref(), found).await?;
                 let keys = self.sort_keys(&list.order, &records).await?;
                 best.add(records, keys);
                 self.memory.check(best.bytes())?;
             }
         } else {
             let asked = Asked { order: &list.order, paging: &list.paging, needs };
-            let most = choice.otherwise.as_ref().map_or(usize::MAX, |(most, _)| *most);
-            let reached = match (self.reached(choice, most).await?, &choice.otherwise) {
+            let most = access_path.fallback.as_ref().map_or(usize::MAX, |(most, _)| *most);
+            let reached = match (self.reached(access_path, most).await?, &access_path.fallback) {
                 (Some(reached), _) => reached,
-                (None, Some((_, otherwise))) => return self.streamed_page(asked, otherwise).await,
+                (None, Some((_, fallback))) => return self.streamed_page(asked, fallback).await,
                 (None, None) => unreachable!("nothing is more than the most"),
             };
-            let Reached { mut ids, followed } = reached;
-            if let (Some((_, otherwise)), None) = (&choice.otherwise, choice.left(followed))
-                && let Some(found) = self.page_among(asked, otherwise, &ids).await?
+            let CandidateIds { mut ids, followed } = reached;
+            if let (Some((_, fallback)), None) = (&access_path.fallback, access_path.left(followed))
+                && let Some(found) = self.page_among(asked, fallback, &ids).await?
             {
                 return Ok(found);
             }
             let backward = (list.order.ids == Direction::Descending) != list.paging.backward;
-            if choice.ordered && backward {
+            if access_path.ordered && backward {
                 ids.reverse();
             }
             // In the order of their ids no more are fetched than the page takes.
-            let mut batch = if choice.ordered { (2 * (best.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
+            let mut batch = if access_path.ordered { (2 * (best.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
             let mut left = ids.as_slice();
             while let Some((ids, rest)) = left.split_at_checked(batch.min(left.len())).filter(|_| !left.is_empty()) {
                 (left, batch) = (rest, (2 * batch).min(BATCH));
                 self.check_deadline()?;
-                let found = self.records(choice.collection, ids).await?;
-                let records = self.matching(choice.left(followed), found).await?;
+                let found = self.records(access_path.collection, ids).await?;
+                let records = self.matching(access_path.left(followed), found).await?;
                 let keys = self.sort_keys(&list.order, &records).await?;
                 best.add(records, keys);
                 self.memory.check(best.bytes())?;
-                if choice.ordered && !needs.total && best.within > best.wanted() {
+                if access_path.ordered && !needs.total && best.within > best.wanted() {
                     break;
                 }
             }
         }
         let (records, page) = best.page();
-        Ok((self.with_documents(choice.collection, records).await?, page))
+        Ok((self.with_documents(access_path.collection, records).await?, page))
     }
 
     /// Records with their documents, where these were let go.
@@ -370,18 +374,18 @@ impl Reader<'_> {
         let mut distinct = parents.to_vec();
         distinct.sort_unstable();
         distinct.dedup();
-        let elements = match &list.choice.access {
+        let elements = match &list.access_path.access {
             Access::Index { elements, .. } => self.resolved(elements).await?,
             _ => Vec::new(),
         };
         let paging = &list.paging;
-        let plain = list.choice.residual.is_none() && paging.after.is_none() && paging.before.is_none();
-        let mut pages = if list.choice.ordered && plain {
+        let plain = list.access_path.residual.is_none() && paging.after.is_none() && paging.before.is_none();
+        let mut pages = if list.access_path.ordered && plain {
             self.plain_pages(list, needs, &elements, &distinct).await?
         } else {
             self.picked_pages(list, &elements, &distinct).await?
         };
-        self.came_to(&list.choice, 0, began);
+        self.came_to(&list.access_path, 0, began);
         if needs.cursors {
             pages.keys = self.sort_keys(&list.order, &pages.records).await?;
         }
@@ -402,12 +406,12 @@ impl Reader<'_> {
         elements: &[Element],
         parents: &[DocumentId],
     ) -> Result<Pages, Abort> {
-        let (choice, paging) = (&list.choice, &list.paging);
+        let (access_path, paging) = (&list.access_path, &list.paging);
         // One more tells whether there is another page. A total is mostly small: then it is known at once.
         let shown = paging.offset + paging.count + 1;
         let limit = if needs.total { shown.max(TOTAL) } else { shown };
         let nothing = KeyRange { start: Box::default(), end: Box::default() };
-        let scan = |parent: &DocumentId| match Ordered::of(self.database, choice, elements, Some(*parent)) {
+        let scan = |parent: &DocumentId| match Ordered::of(self.database, access_path, elements, Some(*parent)) {
             Some(ordered) => Scan { range: ordered.range, reverse: ordered.reverse != paging.backward, limit },
             None => Scan { range: nothing.clone(), reverse: false, limit: 0 },
         };
@@ -424,7 +428,7 @@ impl Reader<'_> {
             let passed = paging.offset.min(rows.len());
             let shown = &rows[passed..rows.len().min(passed + paging.count)];
             let (more, skipped) = (rows.len() > passed + paging.count, passed > 0);
-            self.came_to(choice, rows.len(), None);
+            self.came_to(access_path, rows.len(), None);
             for (key, cell) in shown {
                 ids.push(fetch::entry_id(key, cell)?);
             }
@@ -435,7 +439,8 @@ impl Reader<'_> {
             pages.push(Page { start, count: shown.len(), next, previous, total });
         }
         let records = if needs.records {
-            let found = fetch::records(self.transaction, self.catalog, self.database, choice.collection, &ids).await?;
+            let found =
+                fetch::records(self.transaction, self.catalog, self.database, access_path.collection, &ids).await?;
             whole(found)?
         } else {
             Vec::new()
@@ -450,17 +455,17 @@ impl Reader<'_> {
         elements: &[Element],
         parents: &[DocumentId],
     ) -> Result<Pages, Abort> {
-        let choice = &list.choice;
-        let pairs = self.pairs_under(choice, elements, parents).await?;
-        let mut best: Vec<Best<'_>> = parents.iter().map(|_| Best::new(list)).collect();
-        let most = best.first().map_or(0, Best::most).saturating_mul(parents.len());
+        let access_path = &list.access_path;
+        let pairs = self.pairs_under(access_path, elements, parents).await?;
+        let mut best: Vec<TopK<'_>> = parents.iter().map(|_| TopK::new(list)).collect();
+        let most = best.first().map_or(0, TopK::most).saturating_mul(parents.len());
         self.memory.check(pairs.len().min(most) * size_of::<(Vec<u8>, Record)>())?;
         for pairs in pairs.chunks(BATCH) {
             self.check_deadline()?;
             let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
             ids.dedup();
-            let found = self.records(choice.collection, &ids).await?;
-            let matched = self.matching(choice.residual.as_ref(), found).await?;
+            let found = self.records(access_path.collection, &ids).await?;
+            let matched = self.matching(access_path.residual.as_ref(), found).await?;
             let keys = self.sort_keys(&list.order, &matched).await?;
             for (id, parent) in pairs {
                 if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
@@ -476,25 +481,26 @@ impl Reader<'_> {
             pages.records.extend(records);
             pages.pages.push(page);
         }
-        pages.records = self.with_documents(choice.collection, pages.records).await?;
+        pages.records = self.with_documents(access_path.collection, pages.records).await?;
         Ok(pages)
     }
 
     /// The records under each parent, by number, ascending and each pair once.
     pub(super) async fn pairs_under(
         &mut self,
-        choice: &Choice,
+        access_path: &AccessPath,
         elements: &[Element],
         parents: &[DocumentId],
     ) -> Result<Vec<(DocumentId, usize)>, Abort> {
         let mut under = Vec::with_capacity(parents.len());
         let mut all = Vec::with_capacity(parents.len());
         for parent in parents {
-            let ranges = match &choice.access {
+            let ranges = match &access_path.access {
                 Access::Index { index, .. } => spans(key::index(self.database, *index), elements, Some(*parent)),
-                _ => {
-                    Ordered::of(self.database, choice, elements, Some(*parent)).map(|it| it.range).into_iter().collect()
-                }
+                _ => Ordered::of(self.database, access_path, elements, Some(*parent))
+                    .map(|it| it.range)
+                    .into_iter()
+                    .collect(),
             };
             under.push(ranges.len());
             all.extend(ranges);
@@ -508,7 +514,7 @@ impl Reader<'_> {
         self.memory.check(size_of_val(pairs.as_slice()))?;
         pairs.sort_unstable();
         pairs.dedup();
-        self.came_to(choice, pairs.len(), None);
+        self.came_to(access_path, pairs.len(), None);
         Ok(pairs)
     }
 }

@@ -1,10 +1,10 @@
 //! A fold under way: which group a record belongs to, what each group has come to, and which are answered.
 
-use super::tally::{Room, Tally, Total, typed};
+use super::accumulator::{Accumulator, AggregateBudget, Total, typed};
 use crate::filter::Truth;
 use crate::plan::access::Access;
-use crate::plan::fold::MeasurePlan;
-use crate::plan::groups::{BoundFold, BoundGroups, Column, GroupKey, GroupOrder, Ordered};
+use crate::plan::aggregate::AggregationPlan;
+use crate::plan::groups::{BoundAggregate, BoundGroups, Column, GroupKey, GroupOrder, Ordered};
 use crate::plan::having::{Judged, Part};
 use crate::{Abort, Code, Failure};
 use std::cmp::Ordering;
@@ -20,17 +20,17 @@ const INDEX_BYTES: usize = 8;
 /// What records were folded to: all of them, or a group.
 #[derive(Debug)]
 pub(crate) struct Row {
-    /// By the numbers of [`BoundFold::keys`].
+    /// By the numbers of [`BoundAggregate::keys`].
     pub(crate) keys: Vec<Value>,
     pub(crate) count: u64,
-    /// By the numbers of [`BoundFold::measures`].
-    pub(crate) measures: Vec<Measured>,
+    /// By the numbers of [`BoundAggregate::aggregations`].
+    pub(crate) aggregations: Vec<AggregationResult>,
     encoded: Vec<u8>,
 }
 
 /// What the values of one field were folded to.
 #[derive(Debug)]
-pub(crate) struct Measured {
+pub(crate) struct AggregationResult {
     pub(crate) count: u64,
     pub(crate) distinct: u64,
     pub(crate) sum: Total,
@@ -42,8 +42,8 @@ impl Judged for Row {
     fn count(&self) -> i64 {
         i64::try_from(self.count).unwrap_or(i64::MAX)
     }
-    fn part(&self, measure: usize, part: Part) -> ValueRef<'_> {
-        let measured = &self.measures[measure];
+    fn part(&self, aggregation: usize, part: Part) -> ValueRef<'_> {
+        let measured = &self.aggregations[aggregation];
         let extreme = |of: fn(&(Value, Value)) -> &Value| {
             measured.extremes.as_ref().map_or(ValueRef::Null, |both| of(both).scalar().expect("extremes are scalars"))
         };
@@ -57,8 +57,8 @@ impl Judged for Row {
 }
 
 /// One fold under way.
-pub(super) struct Fold<'b> {
-    bound: &'b BoundFold,
+pub(super) struct Aggregator<'b> {
+    bound: &'b BoundAggregate,
     groups: Vec<Group>,
     /// The groups by their keys.
     places: BTreeMap<Box<[u8]>, usize>,
@@ -78,20 +78,20 @@ pub(super) struct Fold<'b> {
 struct Group {
     key: Box<[u8]>,
     count: u64,
-    tallies: Vec<Tally>,
+    accumulators: Vec<Accumulator>,
 }
 
-impl<'b> Fold<'b> {
-    pub(super) fn new(bound: &'b BoundFold) -> Fold<'b> {
-        let mut sorted = vec![false; bound.measures.len()];
+impl<'b> Aggregator<'b> {
+    pub(super) fn new(bound: &'b BoundAggregate) -> Aggregator<'b> {
+        let mut sorted = vec![false; bound.aggregations.len()];
         for column in bound.columns.iter().flatten() {
-            if let Some(measure) = column.measure {
-                sorted[measure] = column.sorted && matches!(bound.choice.access, Access::Index { .. });
+            if let Some(aggregation) = column.aggregation {
+                sorted[aggregation] = column.sorted && matches!(bound.access_path.access, Access::Index { .. });
             }
         }
         let buckets = bound.keys.iter().map(|_| None).collect();
         let place = |at: usize| bound.columns.iter().flatten().position(|column| column.key == Some(at));
-        let mut fold = Fold {
+        let mut aggregate = Aggregator {
             bound,
             groups: Vec::new(),
             places: BTreeMap::new(),
@@ -105,9 +105,9 @@ impl<'b> Fold<'b> {
             ends: Vec::new(),
         };
         if bound.groups.is_none() {
-            fold.groups.push(fold.group());
+            aggregate.groups.push(aggregate.group());
         }
-        fold
+        aggregate
     }
 
     /// True where the entries of an index tell all.
@@ -116,13 +116,13 @@ impl<'b> Fold<'b> {
     }
 
     fn group(&self) -> Group {
-        let tally = |(plan, sorted): (_, &bool)| Tally::new(plan, *sorted);
-        let tallies = self.bound.measures.iter().zip(&self.sorted).map(tally).collect();
-        Group { key: self.key.as_slice().into(), count: 0, tallies }
+        let accumulator = |(plan, sorted): (_, &bool)| Accumulator::new(plan, *sorted);
+        let accumulators = self.bound.aggregations.iter().zip(&self.sorted).map(accumulator).collect();
+        Group { key: self.key.as_slice().into(), count: 0, accumulators }
     }
 
     /// Counts the record whose keys are at hand, in its group.
-    fn place(&mut self, room: &mut Room) -> Result<usize, Abort> {
+    fn place(&mut self, room: &mut AggregateBudget) -> Result<usize, Abort> {
         if self.bound.groups.is_some() && self.groups.get(self.last).is_none_or(|group| *group.key != *self.key) {
             // A planted bug: a group whose keys come again after those of another one begins anew.
             self.last = match self.places.get(self.key.as_slice()) {
@@ -140,37 +140,37 @@ impl<'b> Fold<'b> {
     }
 
     /// Adds a record.
-    pub(super) fn document(&mut self, document: Document<'_>, room: &mut Room) -> Result<(), Abort> {
+    pub(super) fn document(&mut self, document: Document<'_>, room: &mut AggregateBudget) -> Result<(), Abort> {
         let bound = self.bound;
         self.key.clear();
         for (at, key) in bound.keys.iter().enumerate() {
             self.push_key(at, key, document.field(key.field));
         }
         let place = self.place(room)?;
-        for (plan, tally) in bound.measures.iter().zip(&mut self.groups[place].tallies) {
+        for (plan, accumulator) in bound.aggregations.iter().zip(&mut self.groups[place].accumulators) {
             let Some(field) = plan.looks_at() else { continue };
             let value = document.field(field);
             if value.is_null() {
                 continue;
             }
-            tally.count += 1;
+            accumulator.count += 1;
             if plan.wants.sum {
-                tally.add(&value);
+                accumulator.add(&value);
             }
             if plan.wants.distinct || plan.wants.extremes {
                 self.encoded.clear();
                 key::encode(value, Direction::Ascending, &mut self.encoded);
-                tally.tell_apart(&self.encoded, room)?;
+                accumulator.tell_apart(&self.encoded, room)?;
             }
             if plan.wants.extremes {
-                tally.compare(&self.encoded);
+                accumulator.compare(&self.encoded);
             }
         }
         Ok(())
     }
 
     /// Adds an entry of the index that tells all.
-    pub(super) fn entry(&mut self, entry: &[u8], room: &mut Room) -> Result<(), Abort> {
+    pub(super) fn entry(&mut self, entry: &[u8], room: &mut AggregateBudget) -> Result<(), Abort> {
         let bound = self.bound;
         let columns = bound.columns.as_deref().unwrap_or_default();
         // Where each element ends that counts.
@@ -197,21 +197,22 @@ impl<'b> Fold<'b> {
         }
         let place = self.place(room)?;
         for (at, column) in columns.iter().enumerate() {
-            let (Some(measure), found) = (column.measure, element(at)) else { continue };
-            let (plan, tally) = (&bound.measures[measure], &mut self.groups[place].tallies[measure]);
+            let (Some(aggregation), found) = (column.aggregation, element(at)) else { continue };
+            let (plan, accumulator) =
+                (&bound.aggregations[aggregation], &mut self.groups[place].accumulators[aggregation]);
             if column.is_null(found) {
                 // A planted bug: where an index tells all, nulls are values.
-                tally.count += u64::from(mutant("agg-02"));
+                accumulator.count += u64::from(mutant("agg-02"));
                 continue;
             }
-            tally.count += 1;
+            accumulator.count += 1;
             // Bytes of one direction tell values apart as well as those of the other.
-            tally.tell_apart(found, room)?;
+            accumulator.tell_apart(found, room)?;
             if plan.wants.extremes {
-                tally.compare(found);
+                accumulator.compare(found);
             }
             if plan.wants.sum {
-                tally.add_encoded(found, column.direction())?;
+                accumulator.add_encoded(found, column.direction())?;
             }
         }
         self.ends = ends;
@@ -276,7 +277,7 @@ impl Column {
     }
 }
 
-fn row(bound: &BoundFold, group: Group) -> Result<Row, Abort> {
+fn row(bound: &BoundAggregate, group: Group) -> Result<Row, Abort> {
     let mut keys = Vec::with_capacity(bound.keys.len());
     let mut rest: &[u8] = &group.key;
     for key in &bound.keys {
@@ -286,19 +287,19 @@ fn row(bound: &BoundFold, group: Group) -> Result<Row, Abort> {
             None => value,
         });
     }
-    let measured = |(at, (plan, tally)): (usize, (&MeasurePlan, Tally))| {
-        let column = bound.columns.iter().flatten().find(|column| column.measure == Some(at));
+    let measured = |(at, (plan, accumulator)): (usize, (&AggregationPlan, Accumulator))| {
+        let column = bound.columns.iter().flatten().find(|column| column.aggregation == Some(at));
         let direction = column.map_or(Direction::Ascending, Column::direction);
         let looked_at = plan.looks_at().is_some();
-        let count = if looked_at { tally.count } else { group.count };
+        let count = if looked_at { accumulator.count } else { group.count };
         // No two records have one id.
-        let distinct = if looked_at { tally.distinct() } else { group.count };
-        let (sum, average) = (tally.sum(plan), tally.average());
-        Ok(Measured { count, distinct, sum, average, extremes: tally.extremes(plan, direction)? })
+        let distinct = if looked_at { accumulator.distinct() } else { group.count };
+        let (sum, average) = (accumulator.sum(plan), accumulator.average());
+        Ok(AggregationResult { count, distinct, sum, average, extremes: accumulator.extremes(plan, direction)? })
     };
-    let tallies = bound.measures.iter().zip(group.tallies).enumerate();
-    let measures = tallies.map(measured).collect::<Result<Vec<Measured>, Abort>>()?;
-    Ok(Row { keys, count: group.count, measures, encoded: group.key.into_vec() })
+    let accumulators = bound.aggregations.iter().zip(group.accumulators).enumerate();
+    let aggregations = accumulators.map(measured).collect::<Result<Vec<AggregationResult>, Abort>>()?;
+    Ok(Row { keys, count: group.count, aggregations, encoded: group.key.into_vec() })
 }
 
 /// The groups that are asked for, in order.
@@ -326,11 +327,11 @@ fn compared(order: &GroupOrder, one: &Row, other: &Row) -> Ordering {
         match order.by {
             Ordered::Count => ValueRef::Int(row.count()),
             Ordered::Key(key) => row.keys[key].scalar().expect("keys are scalars"),
-            Ordered::Sum(measure) => row.part(measure, Part::Sum),
+            Ordered::Sum(aggregation) => row.part(aggregation, Part::Sum),
         }
     }
     let compare = |one: &Row, other: &Row| match order.by {
-        Ordered::Sum(measure) => one.measures[measure].sum.compare(&other.measures[measure].sum),
+        Ordered::Sum(aggregation) => one.aggregations[aggregation].sum.compare(&other.aggregations[aggregation].sum),
         Ordered::Count | Ordered::Key(_) => value(order, one).compare(&value(order, other)),
     };
     let nulls = if order.nulls_first { Ordering::Less } else { Ordering::Greater };

@@ -1,8 +1,8 @@
 //! What was read for one node of the plan: records, and below them the levels of its children.
 
 use super::Reader;
+use super::aggregate::AggregateLevel;
 use super::connection::{Page, Pages};
-use super::fold::FoldLevel;
 use super::sort::SortKeys;
 use crate::filter::Record;
 use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordPlan};
@@ -41,7 +41,7 @@ pub(crate) struct ConnectionLevel {
     pub(crate) pages: Vec<Page>,
     /// What was read below the records, for each view.
     pub(crate) views: Vec<Vec<Child>>,
-    pub(crate) folds: Vec<FoldLevel>,
+    pub(crate) aggregates: Vec<AggregateLevel>,
 }
 
 impl Level {
@@ -108,7 +108,7 @@ impl Reader<'_> {
                     let list = bound.list(connection.slot);
                     let pages = self.child_pages(list, connection.needs, &parents).await?;
                     let mut level = self.views(connection, pages).await?;
-                    level.folds = self.child_folds(connection, &parents).await?;
+                    level.aggregates = self.child_aggregates(connection, &parents).await?;
                     self.came_to(connection, level.records.len(), began);
                     Child::Connection(level)
                 }
@@ -124,7 +124,7 @@ impl Reader<'_> {
             views.push(self.children(view, &pages.records).await?);
         }
         let Pages { records, keys, pages } = pages;
-        Ok(ConnectionLevel { records, keys, pages, views, folds: Vec::new() })
+        Ok(ConnectionLevel { records, keys, pages, views, aggregates: Vec::new() })
     }
 }
 

@@ -2,27 +2,27 @@
 //!
 //! Reading comes first, one batch for each node of the plan; then one pass writes what was read.
 
-mod among;
-mod best;
+mod abstract_type;
+mod accumulator;
+mod aggregate;
 mod connection;
-mod exact;
-mod family;
-mod fold;
-mod gather;
+mod cursor_seek;
+mod exact_sum;
 mod groups;
+mod index_ids;
 mod level;
 mod memory;
 mod merge;
 pub(crate) mod mutation;
-mod place;
+mod ordered_ids;
 mod reader;
 mod roots;
-mod since;
 mod sort;
 mod stream;
-mod tally;
+mod top_k;
+mod unchanged_since;
 mod write;
-mod write_fold;
+mod write_aggregate;
 
 pub(crate) use memory::Memory;
 pub(crate) use reader::Reader;

@@ -137,36 +137,36 @@ impl Attempt<'_> {
         let touched = match plan.action {
             Action::Create => {
                 let data = bound.data.first().expect("a create has its data");
-                Touched::created(self.writer().create_one(collection, data, &path("data")).await?)
+                AffectedRecords::created(self.writer().create_one(collection, data, &path("data")).await?)
             }
             Action::CreateMany => {
                 let conflict = bound.conflict.as_ref();
                 let created = self.writer().create_unless(collection, &bound.data, conflict, &path("data")).await?;
-                Touched { ids: created.ids, affected: created.affected, created: true }
+                AffectedRecords { ids: created.ids, affected: created.affected, created: true }
             }
             Action::Upsert => match self.found(collection, bound).await? {
                 Some(record) => {
-                    let touched = Touched::found(vec![record.id]);
+                    let touched = AffectedRecords::found(vec![record.id]);
                     self.writer().update_read(collection, vec![record], &bound.edit).await?;
                     touched
                 }
-                None => Touched::created(self.create_at(collection, bound).await?),
+                None => AffectedRecords::created(self.create_at(collection, bound).await?),
             },
             Action::Update => {
                 let record = self.target(collection, bound).await?;
-                let touched = Touched::found(vec![record.id]);
+                let touched = AffectedRecords::found(vec![record.id]);
                 self.writer().update_read(collection, vec![record], &bound.edit).await?;
                 touched
             }
             Action::UpdateMany => {
                 let records = self.chosen(plan).await?;
-                let touched = Touched::found(ids(&records));
+                let touched = AffectedRecords::found(ids(&records));
                 self.writer().update_read(collection, records, &bound.edit).await?;
                 touched
             }
             Action::Delete => {
                 let record = self.target(collection, bound).await?;
-                let touched = Touched::found(vec![record.id]);
+                let touched = AffectedRecords::found(vec![record.id]);
                 // What is answered is the record as it was; what is asked beside it sees it gone.
                 let before = self.levels(plan, &touched.ids).await?;
                 self.writer().delete_read(collection, vec![record], &path("by")).await?;
@@ -174,7 +174,7 @@ impl Attempt<'_> {
             }
             Action::DeleteMany => {
                 let records = self.chosen(plan).await?;
-                let touched = Touched::found(ids(&records));
+                let touched = AffectedRecords::found(ids(&records));
                 self.writer().delete_read(collection, records, &path("where")).await?;
                 touched
             }
@@ -185,7 +185,7 @@ impl Attempt<'_> {
 
     /// The record that a write's key names, if there is one.
     async fn found(&mut self, collection: &Collection, bound: &BoundWrite) -> Result<Option<Record>, Abort> {
-        let key = bound.by.as_ref().unwrap_or(&RecordKey::Nobody);
+        let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
         let Some(id) = self.reader().find(key).await? else { return Ok(None) };
         let found = fetch::records(self.transaction, self.catalog, self.database, collection.id, &[id]).await?;
         Ok(found.into_iter().flatten().next())
@@ -219,7 +219,7 @@ impl Attempt<'_> {
         if found.records.len() > limit {
             // What a client asks a person with has to be the number, as far as one operation could write them.
             let paging = Paging { count: AFFECTED_MAX + 1, ..list.paging.clone() };
-            let all = BoundList { order: list.order.clone(), paging, choice: list.choice.clone() };
+            let all = BoundList { order: list.order.clone(), paging, access_path: list.access_path.clone() };
             let matching = self.reader().root_page(&all, needs).await?.records.len();
             let (more, shown) = if matching > AFFECTED_MAX { ("More than ", AFFECTED_MAX) } else { ("", matching) };
             let message = format!("{more}{shown} records match, and maxAffected allows {limit}: nothing was written.");
@@ -294,7 +294,7 @@ impl Attempt<'_> {
     async fn rendered(
         &mut self,
         plan: &WritePlan,
-        Touched { ids, affected, created }: &Touched,
+        AffectedRecords { ids, affected, created }: &AffectedRecords,
         mut levels: Vec<PayloadLevel>,
         writing: &mut Writing<'_>,
     ) -> Result<Result<(), Null>, Abort> {
@@ -338,7 +338,7 @@ impl Attempt<'_> {
 }
 
 /// The records that a write was about.
-struct Touched {
+struct AffectedRecords {
     ids: Vec<DocumentId>,
     /// How many of them were written.
     affected: usize,
@@ -346,13 +346,13 @@ struct Touched {
     created: bool,
 }
 
-impl Touched {
-    fn created(id: DocumentId) -> Touched {
-        Touched { ids: vec![id], affected: 1, created: true }
+impl AffectedRecords {
+    fn created(id: DocumentId) -> AffectedRecords {
+        AffectedRecords { ids: vec![id], affected: 1, created: true }
     }
 
-    fn found(ids: Vec<DocumentId>) -> Touched {
-        Touched { affected: ids.len(), ids, created: false }
+    fn found(ids: Vec<DocumentId>) -> AffectedRecords {
+        AffectedRecords { affected: ids.len(), ids, created: false }
     }
 }
 

@@ -3,7 +3,7 @@
 use super::memory::Memory;
 use crate::catalog::Catalog;
 use crate::filter::{Filter, Record};
-use crate::plan::analysis::Began;
+use crate::plan::analysis::StepStart;
 use crate::plan::bind::Bound;
 use crate::{Abort, fetch};
 use vivarium_consensus::Transaction;
@@ -33,13 +33,13 @@ impl Reader<'_> {
     }
 
     /// When the reading of a part of the plan begins, if that is measured.
-    pub(super) fn began(&self) -> Option<Began> {
-        let now = |_| Began { at: runtime::now(), batches: self.transaction.batches() };
+    pub(super) fn began(&self) -> Option<StepStart> {
+        let now = |_| StepStart { at: runtime::now(), batches: self.transaction.batches() };
         self.bound.analysis.as_ref().map(now)
     }
 
     /// What a part of the plan came to, if that is measured.
-    pub(super) fn came_to<T>(&self, part: &T, rows: usize, began: Option<Began>) {
+    pub(super) fn came_to<T>(&self, part: &T, rows: usize, began: Option<StepStart>) {
         if let Some(analysis) = &self.bound.analysis {
             analysis.add(part, rows, began, self.transaction.batches());
         }

@@ -1,7 +1,7 @@
 //! The roots of an operation: each is read with everything below it.
 
 use super::Reader;
-use super::family::FamilyLevel;
+use super::abstract_type::AbstractTypeLevel;
 use super::level::{ConnectionLevel, Level};
 use crate::Abort;
 use crate::plan::tree::{Root, Selected};
@@ -20,7 +20,7 @@ pub(crate) enum RootLevel {
     Unanswered,
     Get(Level),
     List(ConnectionLevel),
-    Family(FamilyLevel),
+    AbstractType(AbstractTypeLevel),
     /// Of each id: which variant, and the place among its records.
     Nodes {
         places: Vec<Option<(usize, usize)>>,
@@ -59,11 +59,13 @@ impl Reader<'_> {
                 // Boxed: a record by its key needs none of the room that a list takes.
                 let pages = Box::pin(self.root_page(bound.list(connection.slot), connection.needs)).await?;
                 let mut level = Box::pin(self.views(connection, pages)).await?;
-                level.folds = Box::pin(self.root_folds(connection)).await?;
+                level.aggregates = Box::pin(self.root_aggregates(connection)).await?;
                 self.came_to(connection, level.records.len(), began);
                 RootLevel::List(level)
             }
-            Root::Family(family) => RootLevel::Family(Box::pin(self.family(family, bound.family(family.slot))).await?),
+            Root::AbstractType(abstract_type) => RootLevel::AbstractType(
+                Box::pin(self.abstract_type(abstract_type, bound.abstract_type(abstract_type.slot))).await?,
+            ),
             Root::Node { slot, variants } | Root::Nodes { slot, variants } => {
                 self.nodes(bound.ids(*slot), variants).await?
             }
@@ -75,7 +77,7 @@ impl Reader<'_> {
         Ok(match key {
             RecordKey::Id(id) => Some(*id),
             RecordKey::Unique(key) => fetch::unique(self.transaction, std::slice::from_ref(key)).await?.pop().flatten(),
-            RecordKey::Nobody => None,
+            RecordKey::NoMatch => None,
         })
     }
 

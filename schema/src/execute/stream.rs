@@ -2,7 +2,7 @@
 
 use super::Reader;
 use crate::filter::Record;
-use crate::plan::access::{Access, Bound, Choice, Element};
+use crate::plan::access::{Access, AccessPath, Bound, Element};
 use crate::plan::ranges::spans;
 use crate::{Abort, fetch};
 use vivarium_storage::engine::{Bytes, Scan};
@@ -120,13 +120,13 @@ impl Ordered {
     /// `elements` are those of the access, resolved. `None` when nothing can be there.
     pub(super) fn of(
         database: DatabaseId,
-        choice: &Choice,
+        access_path: &AccessPath,
         elements: &[Element],
         parent: Option<DocumentId>,
     ) -> Option<Ordered> {
-        match &choice.access {
+        match &access_path.access {
             Access::Documents { reverse } => {
-                let range = key::documents(database, choice.collection);
+                let range = key::documents(database, access_path.collection);
                 Some(Ordered { space: Space::Document, prefix: Vec::new(), range, reverse: *reverse, null: false })
             }
             Access::Links { index, reverse } => {
@@ -145,7 +145,7 @@ impl Ordered {
                 let null = elements[..fixed].iter().any(is_null);
                 Some(Ordered { space: Space::Index, prefix, range, reverse: *reverse, null })
             }
-            Access::Ids(_) | Access::Back { .. } | Access::Intersection(_) | Access::Union { .. } => {
+            Access::Ids(_) | Access::SemiJoin { .. } | Access::Intersection(_) | Access::Union { .. } => {
                 unreachable!("these come in no order, or in several streams")
             }
         }

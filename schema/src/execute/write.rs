@@ -2,8 +2,8 @@
 //!
 //! A null where the type allows none takes its nearest nullable ancestor with it, exactly as the specification says.
 
+use super::abstract_type::AbstractTypeLevel;
 use super::connection::Page;
-use super::family::FamilyLevel;
 use super::level::{Child, ConnectionLevel, Level};
 use super::roots::RootLevel;
 use super::sort::SortKeys;
@@ -124,7 +124,7 @@ impl Writing<'_> {
                 let found = introspection.iter().find(|(key, _)| **key == *root.key);
                 self.raw(found.map_or(b"null", |(_, json)| json.as_slice()))
             }
-            (Root::Family(plan), RootLevel::Family(level)) => self.family(plan, level),
+            (Root::AbstractType(plan), RootLevel::AbstractType(level)) => self.abstract_type(plan, level),
             (Root::Get { record, .. }, RootLevel::Get(level)) => match level.records.first() {
                 Some(found) => self.nullable(|writing| writing.record(record, found, &level.children, 0)),
                 None => self.null(),
@@ -296,18 +296,18 @@ impl Writing<'_> {
                 writing.page_info(fields, &writing.bound.list(plan.slot).order, &level.keys, page)
             }
             ConnectionField::TotalCount => writing.raw(page.total.to_string().as_bytes()),
-            ConnectionField::Aggregate { fold, fields } => {
-                writing.aggregate(&plan.folds[*fold], fields, &level.folds[*fold], parent)
+            ConnectionField::Aggregate { aggregate, fields } => {
+                writing.aggregate(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
-            ConnectionField::Groups { fold, fields } => {
-                writing.groups(&plan.folds[*fold], fields, &level.folds[*fold], parent)
+            ConnectionField::Groups { aggregate, fields } => {
+                writing.groups(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
         })
     }
 
     /// Writes a page of records of several collections.
-    fn family(&mut self, plan: &FamilyPlan, level: &FamilyLevel) -> Written {
-        let order = &self.bound.family(plan.slot).lists[0].order;
+    fn abstract_type(&mut self, plan: &AbstractTypePlan, level: &AbstractTypeLevel) -> Written {
+        let order = &self.bound.abstract_type(plan.slot).lists[0].order;
         let all = 0..level.order.len();
         let node = |writing: &mut Self, view: usize, at: usize| {
             let (member, place) = level.order[at];

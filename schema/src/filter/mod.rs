@@ -2,8 +2,8 @@
 //!
 //! Truth has three values, as in SQL: what is compared with null is unknown, and only what is true matches.
 
+mod case_fold;
 mod compile;
-mod fold;
 mod json;
 mod predicate;
 mod relations;

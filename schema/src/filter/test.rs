@@ -1,6 +1,6 @@
 //! Tests of one value: the operators of a scalar's or an enum's filter.
 
-use super::fold::fold;
+use super::case_fold::fold;
 use super::predicate::Truth;
 use regex::Regex;
 use std::borrow::Cow;

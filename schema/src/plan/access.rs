@@ -15,7 +15,7 @@ pub(super) const MERGED_MAX: usize = 20_000;
 
 /// How the records of one list are reached, and what is left to do with them.
 #[derive(Clone, Debug)]
-pub(crate) struct Choice {
+pub(crate) struct AccessPath {
     pub(crate) collection: CollectionId,
     pub(crate) access: Access,
     /// What the access does not make sure of.
@@ -30,7 +30,7 @@ pub(crate) struct Choice {
     pub(crate) cost: f64,
     /// What to do instead when the access leads to more entries than these: read in order and stop early. With fewer it may
     /// tell in which order they come.
-    pub(crate) otherwise: Option<(usize, Box<Choice>)>,
+    pub(crate) fallback: Option<(usize, Box<AccessPath>)>,
 }
 
 /// A way to records.
@@ -55,12 +55,12 @@ pub(crate) enum Access {
     /// The whole collection by id.
     Documents { reverse: bool },
     /// Records that others lead to: select those, then follow the relation back.
-    Back { relation: BackRelation, from: Box<Choice> },
+    SemiJoin { relation: SemiJoinRelation, from: Box<AccessPath> },
     /// Records that every one of these leads to, the narrowest first. Filters of the parts are not asked.
-    Intersection(Vec<Choice>),
+    Intersection(Vec<AccessPath>),
     /// Records that one of these leads to.
     Union {
-        parts: Vec<Choice>,
+        parts: Vec<AccessPath>,
         /// Each part comes in order and is filtered by itself: they are merged, and stop early.
         merged: bool,
     },
@@ -68,7 +68,7 @@ pub(crate) enum Access {
 
 /// How a relation is followed back.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum BackRelation {
+pub(crate) enum SemiJoinRelation {
     /// The reference in the documents that were selected.
     Reference(FieldId),
     /// Links keyed by what was selected.
@@ -90,20 +90,20 @@ pub(crate) enum Bound {
     /// The id of the parent.
     Parent,
     /// The ids of records of another collection.
-    Selected(Box<Choice>),
+    Selected(Box<AccessPath>),
     /// Between two values; nulls are outside.
     Range { lower: Option<(Value, bool)>, upper: Option<(Value, bool)> },
     /// Strings that begin so.
     Prefix(String),
 }
 
-impl Choice {
+impl AccessPath {
     /// Its rows come as sorted streams, to be read no further than they are needed.
     pub(crate) fn streams(&self) -> bool {
         let streams = match &self.access {
             Access::Index { .. } | Access::Documents { .. } | Access::Links { .. } => true,
             Access::Union { merged, .. } => *merged,
-            Access::Ids(_) | Access::Back { .. } | Access::Intersection(_) => false,
+            Access::Ids(_) | Access::SemiJoin { .. } | Access::Intersection(_) => false,
         };
         self.ordered && streams
     }
@@ -124,9 +124,9 @@ impl Choice {
     }
 
     /// The choices that it is made of.
-    pub(crate) fn parts(&self) -> Vec<&Choice> {
+    pub(crate) fn parts(&self) -> Vec<&AccessPath> {
         match &self.access {
-            Access::Back { from, .. } => vec![from],
+            Access::SemiJoin { from, .. } => vec![from],
             Access::Intersection(parts) | Access::Union { parts, .. } => parts.iter().collect(),
             Access::Index { elements, .. } => elements.iter().filter_map(Element::selected).collect(),
             Access::Ids(_) | Access::Links { .. } | Access::Documents { .. } => Vec::new(),
@@ -150,7 +150,7 @@ impl Element {
         match &self.bound {
             Bound::Values(values) => values.len() == 1,
             Bound::Parent => true,
-            Bound::Selected(choice) => choice.is_point(),
+            Bound::Selected(access_path) => access_path.is_point(),
             Bound::Range { .. } | Bound::Prefix(_) => false,
         }
     }
@@ -160,9 +160,9 @@ impl Element {
     }
 
     /// The records of another collection that it is bound to.
-    fn selected(&self) -> Option<&Choice> {
+    fn selected(&self) -> Option<&AccessPath> {
         match &self.bound {
-            Bound::Selected(choice) => Some(choice),
+            Bound::Selected(access_path) => Some(access_path),
             _ => None,
         }
     }

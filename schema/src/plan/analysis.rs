@@ -23,14 +23,14 @@ pub(crate) struct Actual {
 
 /// When the reading of a part began, and how many batches had been read by then.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Began {
+pub(crate) struct StepStart {
     pub(crate) at: Instant,
     pub(crate) batches: u64,
 }
 
 impl Analysis {
     /// Adds to what is known of a node of the plan, or of a choice in its bound slots.
-    pub(crate) fn add<T>(&self, node: &T, rows: usize, began: Option<Began>, batches: u64) {
+    pub(crate) fn add<T>(&self, node: &T, rows: usize, began: Option<StepStart>, batches: u64) {
         let mut nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let actual = nodes.entry(std::ptr::from_ref(node).addr()).or_default();
         actual.rows += rows as u64;

@@ -1,22 +1,22 @@
 //! Plan and variables together: everything that can be refused before anything is read.
 
 use super::Limits;
-use super::access::{Access, Choice};
-use super::amount::{self, Sizes};
+use super::access::{Access, AccessPath};
+use super::aggregate::AggregateSlot;
 use super::analysis::Analysis;
-use super::choice::{Planning, Wanted};
-use super::fold::FoldSlot;
-use super::groups::{BoundFold, GroupBinder, columns, looked_at};
+use super::cardinality::{self, Sizes};
+use super::groups::{BoundAggregate, GroupBinder, columns, looked_at};
+use super::optimizer::{Planning, Requirements};
 use super::order::Order;
 use super::paging::Paging;
 use super::statistics::Statistics;
 use super::suggest::suggestion;
 use super::template::Template;
-use super::tree::{ChosenSlot, ListSlot, Needs, Plan, Slot};
+use super::tree::{BulkWriteSlot, ListSlot, Needs, Plan, Slot};
 use super::variables::Variables;
 use crate::catalog::{Catalog, Collection};
 use crate::filter::Filter;
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::{Code, Failure, GlobalId, Input, PathItem};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Version};
@@ -25,7 +25,7 @@ use vivarium_storage::{CollectionId, DatabaseId, IndexId, Version};
 const IDS_MAX: usize = 1_000;
 
 /// Records that a page of a family may skip: all members read as many.
-const FAMILY_OFFSET_MAX: usize = 10_000;
+const ABSTRACT_TYPE_OFFSET_MAX: usize = 10_000;
 
 /// Records that one write of several may change at most: they are all in memory, and in one log entry.
 pub(crate) const AFFECTED_MAX: usize = 10_000;
@@ -49,8 +49,8 @@ pub(crate) struct Bound {
 #[derive(Debug)]
 pub(crate) enum BoundSlot {
     List(Box<BoundList>),
-    Fold(Box<BoundFold>),
-    Family(Box<BoundFamily>),
+    Aggregate(Box<BoundAggregate>),
+    AbstractType(Box<BoundAbstractType>),
     Key(RecordKey),
     /// `None` for what is no id of this database.
     Ids(Vec<Option<GlobalId>>),
@@ -65,12 +65,12 @@ pub(crate) enum BoundSlot {
 pub(crate) struct BoundList {
     pub(crate) order: Order,
     pub(crate) paging: Paging,
-    pub(crate) choice: Choice,
+    pub(crate) access_path: AccessPath,
 }
 
 /// The arguments of a list of a family's records, compiled.
 #[derive(Debug)]
-pub(crate) struct BoundFamily {
+pub(crate) struct BoundAbstractType {
     /// For each member: its part of the page and of what is skipped, and one record more.
     pub(crate) lists: Vec<BoundList>,
     pub(crate) backward: bool,
@@ -90,7 +90,7 @@ pub(crate) struct Binder<'a> {
 impl Bound {
     /// Corrects its cost: pages may have room for more than there is.
     pub(crate) fn count(&mut self, plan: &Plan, sizes: &Sizes) {
-        self.cost = self.cost.min(amount::of(plan, &self.slots, Some(sizes)));
+        self.cost = self.cost.min(cardinality::of(plan, &self.slots, Some(sizes)));
     }
 
     /// # Errors
@@ -110,7 +110,7 @@ impl Bound {
     pub(crate) fn cursors(&self) -> impl Iterator<Item = Version> {
         let lists = self.slots.iter().flat_map(|slot| match slot {
             BoundSlot::List(list) => std::slice::from_ref(&**list),
-            BoundSlot::Family(family) => &family.lists,
+            BoundSlot::AbstractType(abstract_type) => &abstract_type.lists,
             _ => &[],
         });
         let cursors = lists.flat_map(|list| [&list.paging.after, &list.paging.before]).flatten();
@@ -127,15 +127,15 @@ impl Bound {
             _ => unreachable!("the plan numbers its slots"),
         }
     }
-    pub(crate) fn fold(&self, slot: usize) -> &BoundFold {
+    pub(crate) fn aggregate(&self, slot: usize) -> &BoundAggregate {
         match &self.slots[slot] {
-            BoundSlot::Fold(fold) => fold,
+            BoundSlot::Aggregate(aggregate) => aggregate,
             _ => unreachable!("the plan numbers its slots"),
         }
     }
-    pub(crate) fn family(&self, slot: usize) -> &BoundFamily {
+    pub(crate) fn abstract_type(&self, slot: usize) -> &BoundAbstractType {
         match &self.slots[slot] {
-            BoundSlot::Family(family) => family,
+            BoundSlot::AbstractType(abstract_type) => abstract_type,
             _ => unreachable!("the plan numbers its slots"),
         }
     }
@@ -189,7 +189,7 @@ impl Binder<'_> {
         if !failures.is_empty() {
             return Err(failures);
         }
-        bound.cost = amount::of(plan, &bound.slots, None);
+        bound.cost = cardinality::of(plan, &bound.slots, None);
         Ok(bound)
     }
 
@@ -202,21 +202,21 @@ impl Binder<'_> {
                 })?;
                 BoundSlot::List(Box::new(list))
             }
-            Slot::Fold(slot) => {
-                let fold = self.fold(slot, warnings).map_err(|mut failure| {
+            Slot::Aggregate(slot) => {
+                let aggregate = self.aggregate(slot, warnings).map_err(|mut failure| {
                     failure.locations = vec![slot.location];
                     failure
                 })?;
-                BoundSlot::Fold(Box::new(fold))
+                BoundSlot::Aggregate(Box::new(aggregate))
             }
-            Slot::Family(slots) => {
-                let family = self.family(slots, warnings).map_err(|mut failure| {
+            Slot::AbstractType(slots) => {
+                let abstract_type = self.abstract_type(slots, warnings).map_err(|mut failure| {
                     failure.locations = vec![slots[0].location];
                     failure
                 })?;
-                BoundSlot::Family(Box::new(family))
+                BoundSlot::AbstractType(Box::new(abstract_type))
             }
-            Slot::Chosen(slot) => {
+            Slot::BulkWrite(slot) => {
                 let list = self.chosen(slot, warnings).map_err(|mut failure| {
                     failure.locations = vec![slot.location];
                     failure
@@ -262,7 +262,7 @@ impl Binder<'_> {
     }
 
     /// The lists of all members, with cursors that fit each of them.
-    fn family(&self, slots: &[ListSlot], warnings: &mut Vec<String>) -> Result<BoundFamily, Failure> {
+    fn abstract_type(&self, slots: &[ListSlot], warnings: &mut Vec<String>) -> Result<BoundAbstractType, Failure> {
         let orders = slots.iter().map(|slot| self.order(slot)).collect::<Result<Vec<_>, _>>()?;
         let hash = Order::merged_hash(orders.iter());
         let mut lists = Vec::with_capacity(slots.len());
@@ -271,15 +271,15 @@ impl Binder<'_> {
             lists.push(self.list_in(slot, Order { hash, ..order }, filter, warnings)?);
         }
         let Paging { backward, count, offset, .. } = lists.first().expect("a family has members").paging;
-        if offset > FAMILY_OFFSET_MAX {
-            let message = format!("An offset is at most {FAMILY_OFFSET_MAX} here: page with a cursor instead.");
+        if offset > ABSTRACT_TYPE_OFFSET_MAX {
+            let message = format!("An offset is at most {ABSTRACT_TYPE_OFFSET_MAX} here: page with a cursor instead.");
             return Err(bad_input(&message, &[name("offset")]));
         }
         for list in &mut lists {
             list.paging.count = offset + count + 1;
             list.paging.offset = 0;
         }
-        Ok(BoundFamily { lists, backward, count, offset })
+        Ok(BoundAbstractType { lists, backward, count, offset })
     }
 
     fn list_in(
@@ -293,7 +293,7 @@ impl Binder<'_> {
         let paging = Paging::bind(slot, &order, self.limits, self.variables)?;
         // One more tells whether there is a next page.
         let enough = Some(paging.offset + paging.count + 1);
-        let wanted = Wanted {
+        let wanted = Requirements {
             filter: filter.as_ref(),
             order: &order,
             enough,
@@ -302,29 +302,29 @@ impl Binder<'_> {
             via: slot.via,
             gather_max: self.limits.gather_max,
         };
-        let choice = Choice::of(&self.planning(), collection, &wanted);
+        let access_path = AccessPath::of(&self.planning(), collection, &wanted);
         // When nothing but folds is selected, they alone say how they read.
         if slot.needs != Needs::default() {
-            self.warn_of_scans(&choice, Some(&order), &slot.name, warnings)?;
+            self.warn_of_scans(&access_path, Some(&order), &slot.name, warnings)?;
         }
-        Ok(BoundList { order, paging, choice })
+        Ok(BoundList { order, paging, access_path })
     }
 
-    fn fold(&self, slot: &FoldSlot, warnings: &mut Vec<String>) -> Result<BoundFold, Failure> {
+    fn aggregate(&self, slot: &AggregateSlot, warnings: &mut Vec<String>) -> Result<BoundAggregate, Failure> {
         let collection = self.collection(slot.collection);
         let filter = self.condition(collection, slot.filter.as_ref())?;
-        let mut measures = slot.measures.clone();
+        let mut aggregations = slot.aggregations.clone();
         let (keys, groups) = match &slot.groups {
             None => (Vec::new(), None),
             Some(templates) => {
                 let (catalog, limits, variables) = (self.catalog, self.limits, self.variables);
                 let binder = GroupBinder { catalog, collection, limits, variables };
-                let (keys, groups) = binder.bind(templates, &mut measures)?;
+                let (keys, groups) = binder.bind(templates, &mut aggregations)?;
                 (keys, Some(groups))
             }
         };
         let order = Order::by_ids(collection);
-        let wanted = Wanted {
+        let wanted = Requirements {
             filter: filter.as_ref(),
             order: &order,
             enough: None,
@@ -333,26 +333,26 @@ impl Binder<'_> {
             via: slot.via,
             gather_max: usize::MAX,
         };
-        let covering = Choice::covering(&self.planning(), collection, &wanted, &looked_at(&keys, &measures));
-        let choice = Choice::of(&self.planning(), collection, &wanted);
-        let (choice, columns) = match covering.filter(|covering| covering.cost <= choice.cost) {
+        let covering = AccessPath::covering(&self.planning(), collection, &wanted, &looked_at(&keys, &aggregations));
+        let access_path = AccessPath::of(&self.planning(), collection, &wanted);
+        let (access_path, columns) = match covering.filter(|covering| covering.cost <= access_path.cost) {
             Some(covering) => {
-                let columns = columns(collection, &covering, &keys, &measures);
+                let columns = columns(collection, &covering, &keys, &aggregations);
                 (covering, Some(columns))
             }
-            None => (choice, None),
+            None => (access_path, None),
         };
-        if slot.via.is_none() && columns.is_none() && matches!(choice.access, Access::Documents { .. }) {
-            let what = if choice.residual.is_some() { "filter" } else { slot.noun() };
+        if slot.via.is_none() && columns.is_none() && matches!(access_path.access, Access::Documents { .. }) {
+            let what = if access_path.residual.is_some() { "filter" } else { slot.noun() };
             let what = format!("The {what} of \"{}\"", slot.name);
-            self.tell_of_scan(&what, &choice, None, warnings)?;
+            self.tell_of_scan(&what, &access_path, None, warnings)?;
         }
-        self.warn_of_parts(&choice, &slot.name, warnings)?;
-        Ok(BoundFold { choice, columns, measures, keys, groups })
+        self.warn_of_parts(&access_path, &slot.name, warnings)?;
+        Ok(BoundAggregate { access_path, columns, aggregations, keys, groups })
     }
 
     /// The records that a write of several is about: one more than it may change tells that there are too many.
-    fn chosen(&self, slot: &ChosenSlot, warnings: &mut Vec<String>) -> Result<BoundList, Failure> {
+    fn chosen(&self, slot: &BulkWriteSlot, warnings: &mut Vec<String>) -> Result<BoundList, Failure> {
         let collection = self.collection(slot.collection);
         let Some(filter) = self.filter(collection, Some(&slot.filter), "where")? else {
             return Err(bad_input("A write of several records says which: give it a where.", &[name("where")]));
@@ -369,7 +369,7 @@ impl Binder<'_> {
         }
         let order = Order::by_ids(collection);
         let paging = Paging { backward: false, count: count + 1, offset: 0, after: None, before: None };
-        let wanted = Wanted {
+        let wanted = Requirements {
             filter: Some(&filter),
             order: &order,
             enough: Some(count + 1),
@@ -378,50 +378,50 @@ impl Binder<'_> {
             via: None,
             gather_max: self.limits.gather_max,
         };
-        let choice = Choice::of(&self.planning(), collection, &wanted);
-        self.warn_of_scans(&choice, None, &slot.name, warnings)?;
-        Ok(BoundList { order, paging, choice })
+        let access_path = AccessPath::of(&self.planning(), collection, &wanted);
+        self.warn_of_scans(&access_path, None, &slot.name, warnings)?;
+        Ok(BoundList { order, paging, access_path })
     }
 
     /// Tells, or refuses, when every record of a collection is read because no index serves what was asked.
     fn warn_of_scans(
         &self,
-        choice: &Choice,
+        access_path: &AccessPath,
         order: Option<&Order>,
         name: &str,
         warnings: &mut Vec<String>,
     ) -> Result<(), Failure> {
-        if choice.scans {
-            let what = if choice.residual.is_some() { "filter" } else { "order" };
+        if access_path.scans {
+            let what = if access_path.residual.is_some() { "filter" } else { "order" };
             let what = format!("The {what} of \"{name}\"");
-            self.tell_of_scan(&what, choice, order, warnings)?;
+            self.tell_of_scan(&what, access_path, order, warnings)?;
         }
-        self.warn_of_parts(choice, name, warnings)
+        self.warn_of_parts(access_path, name, warnings)
     }
 
     /// The same for the records of other collections that are selected on the way.
-    fn warn_of_parts(&self, choice: &Choice, name: &str, warnings: &mut Vec<String>) -> Result<(), Failure> {
-        for part in choice.parts() {
+    fn warn_of_parts(&self, access_path: &AccessPath, name: &str, warnings: &mut Vec<String>) -> Result<(), Failure> {
+        for part in access_path.parts() {
             if part.scans {
                 let what = format!("A relation's filter within \"{name}\"");
                 self.tell_of_scan(&what, part, None, warnings)?;
             }
             self.warn_of_parts(part, name, warnings)?;
         }
-        let Some((_, otherwise)) = &choice.otherwise else { return Ok(()) };
-        self.warn_of_parts(otherwise, name, warnings)
+        let Some((_, fallback)) = &access_path.fallback else { return Ok(()) };
+        self.warn_of_parts(fallback, name, warnings)
     }
 
     fn tell_of_scan(
         &self,
         what: &str,
-        choice: &Choice,
+        access_path: &AccessPath,
         order: Option<&Order>,
         warnings: &mut Vec<String>,
     ) -> Result<(), Failure> {
-        let collection = self.collection(choice.collection);
+        let collection = self.collection(access_path.collection);
         let mut message = format!("{what} reads all {}.", collection.plural);
-        let suggested = suggestion(self.catalog, collection, choice, order);
+        let suggested = suggestion(self.catalog, collection, access_path, order);
         if let Some(index) = &suggested {
             message.push_str(&format!(" An index avoids that: {index}."));
         }
@@ -474,7 +474,7 @@ impl Binder<'_> {
             && let Some(value) = value.bind(self.variables)
         {
             let index = collection.index(index).expect("a plan is used with its own catalog");
-            let (root, by) = (Place::Root(&[]), "by");
+            let (root, by) = (InputPath::Root(&[]), "by");
             let place = root.name(by);
             let place = place.name(key_name);
             return RecordKey::of(self.catalog, self.database, (collection, index), (key_name, &value), &place);
@@ -518,7 +518,7 @@ impl Binder<'_> {
         input: &Input,
         path: &[PathItem],
     ) -> Result<RecordKey, Failure> {
-        RecordKey::read(self.catalog, self.database, collection, input, &Place::Root(path))
+        RecordKey::read(self.catalog, self.database, collection, input, &InputPath::Root(path))
     }
 
     fn planning(&self) -> Planning<'_> {

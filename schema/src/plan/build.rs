@@ -151,8 +151,10 @@ impl<'d> Builder<'d> {
                     let slot = self.slot(Slot::Key { collection: collection.id, by, index });
                     return Ok(Root::Get { slot, record: self.record(collection, &field.selections())? });
                 }
-                if let Some(family) = catalog.families.iter().find(|family| family.plural == name) {
-                    return Ok(Root::Family(self.family(field, family)?));
+                if let Some(abstract_type) =
+                    catalog.abstract_types.iter().find(|abstract_type| abstract_type.plural == name)
+                {
+                    return Ok(Root::AbstractType(self.abstract_type(field, abstract_type)?));
                 }
                 let collection = catalog.collections.iter().find(|collection| collection.plural == name);
                 let collection = collection.ok_or_else(|| unplanned(field.field()))?;

@@ -1,12 +1,12 @@
 //! Candidates: every way to the records of a list that its filter and its order leave open.
 
-use super::access::{Access, BackRelation, Bound, Choice, Element, MERGED_MAX, RANGES_MAX, STREAMS_MAX};
-use super::choice::{Planning, Wanted, select};
-use super::cost::{self, FILTERED, FIRST_EQUAL, Left, part};
-use super::facts::{Fact, conjuncts, facts_of};
+use super::access::{Access, AccessPath, Bound, Element, MERGED_MAX, RANGES_MAX, STREAMS_MAX, SemiJoinRelation};
+use super::cost::{self, FILTERED, FIRST_EQUAL, ResidualWork, part};
+use super::indexable::{IndexablePredicate, conjuncts, facts_of};
+use super::optimizer::{Planning, Requirements, select};
 use super::ranges::spans;
 use super::statistics::Entries;
-use super::tree::Via;
+use super::tree::RelationPath;
 use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
 use crate::filter::{Condition, Filter, Predicate, Quantifier, RelationKind};
 use vivarium_storage::key::{self, Direction};
@@ -35,12 +35,12 @@ impl Candidate {
         Candidate { access, covered, used, ordered: false, width: 1, rows, before: 0.0, cost: 0.0 }
     }
 
-    /// As [`Choice::streams`].
+    /// As [`AccessPath::streams`].
     pub(super) fn streams(&self) -> bool {
         let streams = match &self.access {
             Access::Index { .. } | Access::Documents { .. } | Access::Links { .. } => true,
             Access::Union { merged, .. } => *merged,
-            Access::Ids(_) | Access::Back { .. } | Access::Intersection(_) => false,
+            Access::Ids(_) | Access::SemiJoin { .. } | Access::Intersection(_) => false,
         };
         self.ordered && streams
     }
@@ -52,7 +52,7 @@ impl Candidate {
 }
 
 /// What is known of the first elements of an index.
-pub(super) struct Known {
+pub(super) struct KnownPrefix {
     pub(super) elements: Vec<Element>,
     pub(super) covered: Vec<usize>,
     pub(super) used: Vec<usize>,
@@ -62,35 +62,47 @@ pub(super) struct Known {
 }
 
 /// What candidates of one list are made from.
-pub(super) struct Chooser<'a> {
+pub(super) struct PathEnumerator<'a> {
     pub(super) planning: &'a Planning<'a>,
     pub(super) collection: &'a Collection,
-    pub(super) wanted: &'a Wanted<'a>,
+    pub(super) requirements: &'a Requirements<'a>,
     /// What all has to hold.
     pub(super) conjuncts: Vec<&'a Predicate>,
     /// Relations are followed of so many of the conjuncts; the others belong to whoever unites this with others.
     pub(super) own: usize,
-    pub(super) facts: Vec<Fact>,
+    pub(super) facts: Vec<IndexablePredicate>,
     /// Records that the collection is thought to have.
     pub(super) records: f64,
     /// What was looked up: the conjuncts that an access makes use of, and how much it leads to.
     pub(super) sizes: Vec<(Vec<usize>, f64)>,
 }
 
-impl<'a> Chooser<'a> {
+impl<'a> PathEnumerator<'a> {
     /// Of all that is wanted.
-    pub(super) fn of(planning: &'a Planning<'a>, collection: &'a Collection, wanted: &'a Wanted<'a>) -> Chooser<'a> {
-        let conjuncts = wanted.filter.map(|filter| conjuncts(&filter.root)).unwrap_or_default();
+    pub(super) fn of(
+        planning: &'a Planning<'a>,
+        collection: &'a Collection,
+        requirements: &'a Requirements<'a>,
+    ) -> PathEnumerator<'a> {
+        let conjuncts = requirements.filter.map(|filter| conjuncts(&filter.root)).unwrap_or_default();
         let (own, records) = (conjuncts.len(), planning.statistics.thought(planning.database, collection.id));
-        let mut chooser =
-            Chooser { planning, collection, wanted, conjuncts, own, facts: Vec::new(), records, sizes: Vec::new() };
+        let mut chooser = PathEnumerator {
+            planning,
+            collection,
+            requirements,
+            conjuncts,
+            own,
+            facts: Vec::new(),
+            records,
+            sizes: Vec::new(),
+        };
         chooser.learn();
         chooser
     }
 
     /// Learns the facts of its own conjuncts.
     pub(super) fn learn(&mut self) {
-        let Some(filter) = self.wanted.filter else { return };
+        let Some(filter) = self.requirements.filter else { return };
         for (at, conjunct) in self.conjuncts.iter().enumerate().take(self.own) {
             facts_of(self.planning, filter, conjunct, at, &[], &mut self.facts);
         }
@@ -98,28 +110,28 @@ impl<'a> Chooser<'a> {
 
     /// Every single access, priced by guesses.
     pub(super) fn singles(&mut self) -> Vec<Candidate> {
-        let wanted = self.wanted;
-        if let Some(Via::Links { index }) = wanted.via {
-            let reverse = wanted.order.ids == Direction::Descending;
+        let requirements = self.requirements;
+        if let Some(RelationPath::Links { index }) = requirements.via {
+            let reverse = requirements.order.ids == Direction::Descending;
             let links = Candidate::new(Access::Links { index, reverse }, Vec::new(), self.records * FIRST_EQUAL);
-            return self.priced(vec![Candidate { ordered: wanted.order.by_id(), ..links }]);
+            return self.priced(vec![Candidate { ordered: requirements.order.by_id(), ..links }]);
         }
         let indexes = self.collection.indexes.iter().filter(|index| index.ready);
         let mut candidates: Vec<Candidate> = indexes.flat_map(|index| self.by_index(index)).collect();
-        if wanted.via.is_none() {
+        if requirements.via.is_none() {
             candidates.extend(self.by_ids());
             let back = self.back();
             self.sizes.extend(back.iter().map(|back| (back.used.clone(), back.rows)));
             candidates.extend(back);
-            let reverse = wanted.order.ids == Direction::Descending;
+            let reverse = requirements.order.ids == Direction::Descending;
             let scan = Candidate::new(Access::Documents { reverse }, Vec::new(), self.records);
-            candidates.push(Candidate { ordered: wanted.order.by_id(), ..scan });
+            candidates.push(Candidate { ordered: requirements.order.by_id(), ..scan });
         }
         self.priced(candidates)
     }
 
     /// Looks up how much the accesses by an index lead to, and prices all anew.
-    pub(super) fn look(&mut self, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
+    pub(super) fn refine_estimates(&mut self, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
         for candidate in &mut candidates {
             let Access::Index { index, elements, .. } = &candidate.access else { continue };
             let plain = |element: &Element| !matches!(element.bound, Bound::Parent | Bound::Selected(_));
@@ -146,16 +158,16 @@ impl<'a> Chooser<'a> {
 
     pub(super) fn cost(&self, candidate: &Candidate) -> f64 {
         let left = self.conjuncts.iter().enumerate().filter(|(at, _)| !candidate.covered.contains(at));
-        let left = Left {
+        let left = ResidualWork {
             filters: candidate.covered.len() < self.conjuncts.len(),
             follows: left.into_iter().any(|(_, conjunct)| conjunct.follows_relations()),
             passing: self.passing(&candidate.covered),
         };
-        cost::cost(candidate, &left, self.wanted)
+        cost::cost(candidate, &left, self.requirements)
     }
 
     /// What a candidate leaves to be done.
-    pub(super) fn choice(&self, candidate: Candidate) -> Choice {
+    pub(super) fn access_path(&self, candidate: Candidate) -> AccessPath {
         let Candidate { access, covered, ordered, rows, cost, .. } = candidate;
         let residual = self.residual(&covered);
         let bound = match &access {
@@ -171,7 +183,7 @@ impl<'a> Chooser<'a> {
             _ => None,
         };
         let collection = self.collection.id;
-        Choice { collection, access, residual, wide, ordered, scans, rows, cost, otherwise: None }
+        AccessPath { collection, access, residual, wide, ordered, scans, rows, cost, fallback: None }
     }
 
     fn by_ids(&self) -> Option<Candidate> {
@@ -181,18 +193,20 @@ impl<'a> Chooser<'a> {
         };
         let (at, ids) = self.conjuncts.iter().enumerate().find_map(among)?;
         let rows = ids.len() as f64;
-        Some(Candidate { ordered: self.wanted.order.by_id(), ..Candidate::new(Access::Ids(ids), vec![at], rows) })
+        Some(Candidate { ordered: self.requirements.order.by_id(), ..Candidate::new(Access::Ids(ids), vec![at], rows) })
     }
 
     /// Through the records at the far end of a to-many relation, when some of them have to match.
     fn back(&self) -> Option<Candidate> {
-        let filter = self.wanted.filter?;
+        let filter = self.requirements.filter?;
         let candidate = |(at, conjunct): (usize, &&Predicate)| {
             let Predicate::Related(number) = conjunct else { return None };
             let relation = &filter.relations[*number];
             let relation_back = match relation.kind {
-                RelationKind::Many { field, .. } | RelationKind::Unique { field, .. } => BackRelation::Reference(field),
-                RelationKind::Links { inverse, .. } => BackRelation::Links(inverse),
+                RelationKind::Many { field, .. } | RelationKind::Unique { field, .. } => {
+                    SemiJoinRelation::Reference(field)
+                }
+                RelationKind::Links { inverse, .. } => SemiJoinRelation::Links(inverse),
                 RelationKind::Reference { .. } => return None,
             };
             let (Condition::Quantified(Quantifier::Some, inner) | Condition::Matches(inner)) = &relation.condition
@@ -204,7 +218,7 @@ impl<'a> Chooser<'a> {
                 return None;
             }
             let (rows, before) = (from.rows * 2.0, from.cost);
-            let access = Access::Back { relation: relation_back, from: Box::new(from) };
+            let access = Access::SemiJoin { relation: relation_back, from: Box::new(from) };
             let back = Candidate { before, ordered: false, ..Candidate::new(access, vec![at], rows) };
             Some(Candidate { cost: self.cost(&back), ..back })
         };
@@ -219,19 +233,19 @@ impl<'a> Chooser<'a> {
         if index.elements.iter().any(|element| element.each) || !fields.iter().all(has) {
             return None;
         }
-        let Known { elements, covered, used, rows, before, .. } = self.known_of(index)?;
+        let KnownPrefix { elements, covered, used, rows, before, .. } = self.known_of(index)?;
         if self.residual(&covered).is_some() {
             return None;
         }
         let (rest, keys) = (Vec::new(), Vec::new());
         let access = Access::Index { index: index.id, unique: index.unique, elements, rest, keys, reverse: false };
-        let cost = before + cost::folding(rows, index.elements.len());
+        let cost = before + cost::aggregating(rows, index.elements.len());
         Some(Candidate { used, before, cost, ..Candidate::new(access, covered, rows) })
     }
 
     /// What is known of the first elements of an index; `None` when it does not lead from a parent to its records.
-    fn known_of(&self, index: &Index) -> Option<Known> {
-        let mut known = Known {
+    fn known_of(&self, index: &Index) -> Option<KnownPrefix> {
+        let mut known = KnownPrefix {
             elements: Vec::new(),
             covered: Vec::new(),
             used: Vec::new(),
@@ -243,7 +257,7 @@ impl<'a> Chooser<'a> {
             let Some((bound, fact)) = self.bound(element, known.ranges) else { break };
             match &bound {
                 Bound::Values(values) => known.ranges *= values.len().max(1),
-                Bound::Selected(choice) => known.before += choice.cost,
+                Bound::Selected(access_path) => known.before += access_path.cost,
                 _ => {}
             }
             known.rows *= part(&bound, known.elements.is_empty());
@@ -259,7 +273,7 @@ impl<'a> Chooser<'a> {
                 break;
             }
         }
-        if let Some(Via::Reference { .. }) = self.wanted.via
+        if let Some(RelationPath::Reference { .. }) = self.requirements.via
             && !matches!(known.elements.first(), Some(Element { bound: Bound::Parent, .. }))
         {
             return None;
@@ -281,7 +295,7 @@ impl<'a> Chooser<'a> {
     }
 
     fn through(&self, index: &Index) -> Option<Candidate> {
-        let Known { elements, covered, used, mut rows, before, ranges } = self.known_of(index)?;
+        let KnownPrefix { elements, covered, used, mut rows, before, ranges } = self.known_of(index)?;
         // An entry for each element of a list: the same record several times, or not at all.
         let each = index.elements.iter().position(|element| element.each);
         if each.is_some_and(|at| at >= elements.len()) {
@@ -298,36 +312,37 @@ impl<'a> Chooser<'a> {
         let fixed = elements.iter().take_while(|element| element.is_equal()).count();
         let rest = index.elements[fixed..].iter().map(|element| element.direction).collect();
         let ordered = served.is_some();
-        let Served { reverse, keys, streams } =
-            served.unwrap_or(Served { reverse: false, keys: Vec::new(), streams: 1 });
+        let OrderMatch { reverse, keys, streams } =
+            served.unwrap_or(OrderMatch { reverse: false, keys: Vec::new(), streams: 1 });
         let access = Access::Index { index: index.id, unique: index.unique, elements, rest, keys, reverse };
         Some(Candidate { used, before, ordered, width: streams, ..Candidate::new(access, covered, rows) })
     }
 
     /// What is known of an element, and the fact that says so.
-    fn bound(&self, element: &IndexElement, ranges: usize) -> Option<(Bound, Option<&Fact>)> {
-        if let Some(Via::Reference { field, .. }) = self.wanted.via
+    fn bound(&self, element: &IndexElement, ranges: usize) -> Option<(Bound, Option<&IndexablePredicate>)> {
+        if let Some(RelationPath::Reference { field, .. }) = self.requirements.via
             && element.path == [field]
         {
             return Some((Bound::Parent, None));
         }
-        let fits = |fact: &&Fact| {
+        let fits = |fact: &&IndexablePredicate| {
             let few = match &fact.bound {
                 Bound::Values(values) => ranges * values.len() <= RANGES_MAX,
                 _ => true,
             };
             fact.path == element.path && fact.json == element.json && fact.each == element.each && few
         };
-        let equal = |fact: &&Fact| fits(fact) && !matches!(fact.bound, Bound::Range { .. } | Bound::Prefix(_));
+        let equal =
+            |fact: &&IndexablePredicate| fits(fact) && !matches!(fact.bound, Bound::Range { .. } | Bound::Prefix(_));
         let fact = self.facts.iter().find(equal).or_else(|| self.facts.iter().find(fits))?;
         Some((fact.bound.clone(), Some(fact)))
     }
 
     /// Whether the entries come in the order that is wanted, in one stream or for each of several values in one.
-    fn serves_order(&self, index: &Index, elements: &[Element]) -> Option<Served> {
-        let order = self.wanted.order;
+    fn serves_order(&self, index: &Index, elements: &[Element]) -> Option<OrderMatch> {
+        let order = self.requirements.order;
         let fixed = elements.iter().take_while(|element| element.is_equal()).count();
-        let merges = |values: &[Value]| self.wanted.via.is_none() && !values.is_empty();
+        let merges = |values: &[Value]| self.requirements.via.is_none() && !values.is_empty();
         let streams = elements[..fixed].iter().try_fold(1, |streams, element| match &element.bound {
             _ if element.is_single() => Some(streams),
             Bound::Values(values) if merges(values) => Some(streams * values.len()),
@@ -370,25 +385,25 @@ impl<'a> Chooser<'a> {
         if distinct && keys.len() >= rest.len() {
             // No two entries are alike, so what follows decides nothing.
             let reverse = reverse.unwrap_or(order.ids == Direction::Descending);
-            return Some(Served { reverse, keys: serving(), streams });
+            return Some(OrderMatch { reverse, keys: serving(), streams });
         }
         if keys.len() > rest.len() || !whole {
             return None;
         }
         let turned = order.ids == Direction::Descending;
-        (reverse.unwrap_or(turned) == turned).then(|| Served { reverse: turned, keys: serving(), streams })
+        (reverse.unwrap_or(turned) == turned).then(|| OrderMatch { reverse: turned, keys: serving(), streams })
     }
 
     /// So many streams are worth being merged: each gives a page, and all of them are in memory.
     pub(super) fn merges(&self, streams: usize) -> bool {
         let merged = |enough: usize| streams.saturating_mul(enough) <= MERGED_MAX;
-        streams <= STREAMS_MAX && self.wanted.enough.is_some_and(merged)
+        streams <= STREAMS_MAX && self.requirements.enough.is_some_and(merged)
     }
 
     /// The part of records that what is left of the filter is thought to let through.
     fn passing(&self, covered: &[usize]) -> f64 {
         let known = |conjunct: usize| self.sizes.iter().any(|(used, _)| *used == [conjunct]);
-        let guesses = |fact: &&Fact| !covered.contains(&fact.conjunct) && !known(fact.conjunct);
+        let guesses = |fact: &&IndexablePredicate| !covered.contains(&fact.conjunct) && !known(fact.conjunct);
         let guessed = self.facts.iter().filter(guesses).map(|fact| part(&fact.bound, true));
         let open = |used: &[usize]| used.iter().any(|conjunct| !covered.contains(conjunct));
         let sizes = self.sizes.iter().filter(|(used, _)| open(used)).map(|(_, rows)| rows / self.records);
@@ -396,7 +411,7 @@ impl<'a> Chooser<'a> {
     }
 
     fn residual(&self, covered: &[usize]) -> Option<Filter> {
-        let filter = self.wanted.filter?;
+        let filter = self.requirements.filter?;
         let left = |(at, conjunct): (usize, &&Predicate)| (!covered.contains(&at)).then(|| (*conjunct).clone());
         let left: Vec<Predicate> = self.conjuncts.iter().enumerate().filter_map(left).collect();
         if left.is_empty() {
@@ -409,7 +424,7 @@ impl<'a> Chooser<'a> {
 }
 
 /// How an index serves an order.
-struct Served {
+struct OrderMatch {
     reverse: bool,
     /// The keys of the order that the elements behind the fixed ones stand for.
     keys: Vec<usize>,

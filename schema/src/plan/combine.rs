@@ -1,10 +1,10 @@
 //! Candidates of several accesses: records that all of them lead to, or that one of them leads to.
 
-use super::access::{Access, Bound, Choice};
-use super::candidate::{Candidate, Chooser};
-use super::choice::cheapest;
+use super::access::{Access, AccessPath, Bound};
+use super::candidate::{Candidate, PathEnumerator};
 use super::cost;
-use super::facts::conjuncts;
+use super::indexable::conjuncts;
+use super::optimizer::cheapest;
 use crate::filter::Predicate;
 
 /// Accesses that are intersected: a further one mostly costs more than it saves.
@@ -14,11 +14,11 @@ const BRANCHES_MAX: usize = 16;
 /// Lists of `or` that are tried: what the others say is asked of the records.
 const UNIONS_MAX: usize = 4;
 
-impl<'a> Chooser<'a> {
+impl<'a> PathEnumerator<'a> {
     /// Accesses that have nothing in common, each of which leaves out more than reading it costs.
     pub(super) fn intersection(&self, candidates: &[Candidate]) -> Option<Candidate> {
         let meets = |candidate: &&Candidate| {
-            matches!(candidate.access, Access::Index { .. } | Access::Back { .. }) && !candidate.used.is_empty()
+            matches!(candidate.access, Access::Index { .. } | Access::SemiJoin { .. }) && !candidate.used.is_empty()
         };
         let mut parts: Vec<&Candidate> = candidates.iter().filter(meets).collect();
         parts.sort_by(|one, other| cost::gathering(one).total_cmp(&cost::gathering(other)));
@@ -45,9 +45,10 @@ impl<'a> Chooser<'a> {
         if chosen.len() < 2 {
             return None;
         }
-        let parts = chosen.into_iter().map(|part| bare(self.choice(part.clone()), cost::gathering(part))).collect();
+        let parts =
+            chosen.into_iter().map(|part| bare(self.access_path(part.clone()), cost::gathering(part))).collect();
         whole.access = Access::Intersection(parts);
-        whole.ordered = self.wanted.order.by_id();
+        whole.ordered = self.requirements.order.by_id();
         whole.width = 1;
         whole.cost = self.cost(&whole);
         Some(whole)
@@ -72,13 +73,13 @@ impl<'a> Chooser<'a> {
                 merged = merged.zip(branch.sorted()).map(pushed);
             }
             candidates.extend(gathered.map(|parts| self.union(at, parts)));
-            let stops = |parts: &Vec<Choice>| self.merges(parts.len()) && !self.wanted.counted;
+            let stops = |parts: &Vec<AccessPath>| self.merges(parts.len()) && !self.requirements.counted;
             candidates.extend(merged.filter(stops).map(|parts| self.merge(at, parts)));
         }
         candidates
     }
 
-    fn union(&self, at: usize, parts: Vec<(Choice, f64)>) -> Candidate {
+    fn union(&self, at: usize, parts: Vec<(AccessPath, f64)>) -> Candidate {
         let before = parts.iter().map(|(_, gathering)| gathering).sum();
         let rows = parts.iter().map(|(part, _)| part.rows).sum();
         let whole = parts.iter().all(|(part, _)| part.residual.is_none());
@@ -87,11 +88,11 @@ impl<'a> Chooser<'a> {
         // Each part leads to what fits its branch and all that holds beside it, or the whole filter is asked again.
         let covered = if whole { (0..self.conjuncts.len()).collect() } else { Vec::new() };
         let union = Candidate { before, ..Candidate::new(access, covered, rows) };
-        let union = Candidate { used: vec![at], ordered: self.wanted.order.by_id(), ..union };
+        let union = Candidate { used: vec![at], ordered: self.requirements.order.by_id(), ..union };
         Candidate { cost: self.cost(&union), ..union }
     }
 
-    fn merge(&self, at: usize, parts: Vec<Choice>) -> Candidate {
+    fn merge(&self, at: usize, parts: Vec<AccessPath>) -> Candidate {
         let rows = parts.iter().map(|part| part.rows).sum();
         let access = Access::Union { parts, merged: true };
         let merge = Candidate { used: vec![at], ordered: true, ..Candidate::new(access, Vec::new(), rows) };
@@ -101,19 +102,20 @@ impl<'a> Chooser<'a> {
 
 /// One branch of an `or`, with all that holds beside it.
 struct Branch<'a> {
-    chooser: Chooser<'a>,
+    chooser: PathEnumerator<'a>,
     candidates: Vec<Candidate>,
 }
 
 impl<'a> Branch<'a> {
-    fn of(whole: &Chooser<'a>, at: usize, branch: &'a Predicate) -> Branch<'a> {
+    fn of(whole: &PathEnumerator<'a>, at: usize, branch: &'a Predicate) -> Branch<'a> {
         let mut all = conjuncts(branch);
         let own = all.len();
         let beside = whole.conjuncts.iter().enumerate().filter(|(other, _)| *other != at);
         all.extend(beside.map(|(_, conjunct)| *conjunct));
-        let (planning, collection, wanted) = (whole.planning, whole.collection, whole.wanted);
+        let (planning, collection, requirements) = (whole.planning, whole.collection, whole.requirements);
         let (facts, records, sizes) = (Vec::new(), whole.records, Vec::new());
-        let mut chooser = Chooser { planning, collection, wanted, conjuncts: all, own, facts, records, sizes };
+        let mut chooser =
+            PathEnumerator { planning, collection, requirements, conjuncts: all, own, facts, records, sizes };
         chooser.learn();
         // Records that others lead to are selected once, not once for each branch.
         let plain = whole.facts.iter().filter(|fact| fact.conjunct != at && !matches!(fact.bound, Bound::Selected(_)));
@@ -122,29 +124,29 @@ impl<'a> Branch<'a> {
             fact
         }));
         let candidates = chooser.singles();
-        let mut candidates = chooser.look(candidates);
+        let mut candidates = chooser.refine_estimates(candidates);
         candidates.extend(chooser.intersection(&candidates));
         candidates.retain(|candidate| candidate.used.iter().any(|conjunct| *conjunct < own));
         Branch { chooser, candidates }
     }
 
     /// The cheapest access whose records are gathered, and what knowing their ids costs.
-    fn gathered(&self) -> Option<(Choice, f64)> {
+    fn gathered(&self) -> Option<(AccessPath, f64)> {
         let price = |candidate: &Candidate| cost::gathering(candidate) + cost::fetching(candidate.rows, false);
         let cheapest = self.candidates.iter().min_by(|one, other| price(one).total_cmp(&price(other)))?;
-        Some((self.chooser.choice(cheapest.clone()), cost::gathering(cheapest)))
+        Some((self.chooser.access_path(cheapest.clone()), cost::gathering(cheapest)))
     }
 
     /// The cheapest access whose records come in the order that is wanted.
-    fn sorted(&self) -> Option<Choice> {
+    fn sorted(&self) -> Option<AccessPath> {
         let at = cheapest(&self.candidates, Candidate::streams)?;
-        Some(self.chooser.choice(self.candidates[at].clone()))
+        Some(self.chooser.access_path(self.candidates[at].clone()))
     }
 }
 
 /// A part of which only the ids are asked, in no order: what is left to do is done with the whole.
-fn bare(part: Choice, gathering: f64) -> Choice {
-    Choice { residual: None, ordered: false, cost: gathering, ..part }
+fn bare(part: AccessPath, gathering: f64) -> AccessPath {
+    AccessPath { residual: None, ordered: false, cost: gathering, ..part }
 }
 
 /// The predicates of which one has to hold.

@@ -4,7 +4,7 @@
 
 use super::access::{Access, Bound};
 use super::candidate::Candidate;
-use super::choice::Wanted;
+use super::optimizer::Requirements;
 
 /// The part of a collection that one value of an index's first element leads to.
 pub(super) const FIRST_EQUAL: f64 = 0.01;
@@ -32,7 +32,7 @@ const SORT: f64 = 0.5;
 const STREAM: f64 = 5.0;
 
 /// What is left to do with what a candidate leads to.
-pub(super) struct Left {
+pub(super) struct ResidualWork {
     /// A filter is left.
     pub(super) filters: bool,
     /// It follows relations.
@@ -42,17 +42,17 @@ pub(super) struct Left {
 }
 
 /// What reading a candidate's records costs.
-pub(super) fn cost(candidate: &Candidate, left: &Left, wanted: &Wanted<'_>) -> f64 {
+pub(super) fn cost(candidate: &Candidate, left: &ResidualWork, requirements: &Requirements<'_>) -> f64 {
     let Candidate { rows, before, ordered, .. } = *candidate;
     if let Access::Union { parts, merged: true } = &candidate.access {
         return parts.iter().map(|part| part.cost + STREAM).sum();
     }
     let streams = candidate.streams() && !left.filters;
-    let stops = ordered && (streams || !wanted.counted);
+    let stops = ordered && (streams || !requirements.counted);
     // Every stream has to give as many.
     let wide = candidate.width.max(1) as f64;
-    let enough = wanted.enough.filter(|_| stops).map(|enough| enough as f64);
-    let counting = if wanted.counted && streams { rows * ENTRY } else { 0.0 };
+    let enough = requirements.enough.filter(|_| stops).map(|enough| enough as f64);
+    let counting = if requirements.counted && streams { rows * ENTRY } else { 0.0 };
     let read = match enough {
         Some(enough) if left.filters => {
             let expected = rows.min(wide * enough / left.passing);
@@ -67,7 +67,7 @@ pub(super) fn cost(candidate: &Candidate, left: &Left, wanted: &Wanted<'_>) -> f
         _ => 1.0,
     };
     // What an offset passes in one stream is not looked at.
-    let passed = if enough.is_some() && streams && wide == 1.0 { read.min(wanted.passed as f64) } else { 0.0 };
+    let passed = if enough.is_some() && streams && wide == 1.0 { read.min(requirements.passed as f64) } else { 0.0 };
     let each = entry + FETCH + if left.follows { FOLLOW } else { 0.0 };
     let sorting = if ordered { 0.0 } else { rows * SORT };
     let opening = (wide - 1.0) * STREAM;
@@ -92,7 +92,7 @@ pub(super) fn fetching(rows: f64, follows: bool) -> f64 {
 }
 
 /// What folding the entries of an index costs, each of which has so many elements.
-pub(super) fn folding(rows: f64, elements: usize) -> f64 {
+pub(super) fn aggregating(rows: f64, elements: usize) -> f64 {
     rows * ENTRY * (1.0 + elements as f64 / 100.0)
 }
 
@@ -102,7 +102,7 @@ pub(super) fn part(bound: &Bound, first: bool) -> f64 {
     let part = match bound {
         Bound::Values(values) => values.len() as f64 * equal,
         Bound::Parent => equal,
-        Bound::Selected(choice) => choice.rows * equal,
+        Bound::Selected(access_path) => access_path.rows * equal,
         Bound::Range { lower, upper } => BOUND.powi(i32::from(lower.is_some()) + i32::from(upper.is_some())),
         Bound::Prefix(_) => PREFIX,
     };

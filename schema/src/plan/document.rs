@@ -88,7 +88,7 @@ impl Prepared {
             return Err(told.map(|mistake| mistaken(Code::GraphqlValidationFailed, mistake)).collect());
         }
         let operation = operation_named(&document, operation_name).map_err(|failure| vec![failure])?;
-        measure(&document, &operation, limits).map_err(|failure| vec![failure])?;
+        check_size(&document, &operation, limits).map_err(|failure| vec![failure])?;
         introspection::check_max_depth(&document, &operation)
             .map_err(|_| vec![Failure::new(Code::QueryTooComplex, INTROSPECTION_TOO_DEEP)])?;
         let conditions = condition_variables(&document, &operation);
@@ -187,7 +187,7 @@ fn operation_named(document: &ExecutableDocument, name: Option<&str>) -> Result<
 }
 
 /// Holds an operation against the limits that its form alone decides.
-fn measure(document: &ExecutableDocument, operation: &Operation, limits: &Limits) -> Result<(), Failure> {
+fn check_size(document: &ExecutableDocument, operation: &Operation, limits: &Limits) -> Result<(), Failure> {
     let mut size = Size { directives: operation.directives.len(), ..Size::default() };
     size.add(&operation.selection_set);
     for fragment in document.fragments.values() {

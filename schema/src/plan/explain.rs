@@ -1,8 +1,8 @@
 //! EXPLAIN: a bound plan as a tree of steps, with what it is thought to cost and what it came to.
 
-use super::access::{Access, BackRelation, Bound as ElementBound, Choice, Element};
+use super::access::{Access, AccessPath, Bound as ElementBound, Element, SemiJoinRelation};
+use super::aggregate::AggregatePlan;
 use super::bind::{Bound, BoundList};
-use super::fold::FoldPlan;
 use super::order::{Order, OrderLeaf, Step};
 use super::plan_node::{Estimate, PlanNode};
 use super::suggest::suggestion;
@@ -48,12 +48,12 @@ impl Explained<'_> {
                 let how = match self.bound.key(*slot) {
                     RecordKey::Id(_) => "by id, rows=1",
                     RecordKey::Unique(_) => "by unique key, rows=1",
-                    RecordKey::Nobody => "nothing, rows=0",
+                    RecordKey::NoMatch => "nothing, rows=0",
                 };
                 self.record("Get", format!("{key}: {name} {how}"), record)
             }
             Root::List(connection) => self.connection(key, connection),
-            Root::Family(family) => self.family(key, family),
+            Root::AbstractType(abstract_type) => self.abstract_type(key, abstract_type),
             Root::Node { variants, .. } | Root::Nodes { variants, .. } => {
                 let children = variants.iter().flat_map(|variant| self.below(variant)).collect();
                 PlanNode { children, ..PlanNode::new("Get", format!("{key}: records by id")) }
@@ -139,22 +139,22 @@ impl Explained<'_> {
             self.list(list, &mut node.children);
         }
         node.children.extend(connection.views.iter().flat_map(|view| self.below(view)));
-        node.children.extend(connection.folds.iter().map(|fold| self.fold(fold)));
+        node.children.extend(connection.aggregates.iter().map(|aggregate| self.aggregate(aggregate)));
         node
     }
 
     /// How a list is read, and sorted.
     fn list(&self, list: &BoundList, nodes: &mut Vec<PlanNode>) {
-        self.choice(&list.choice, Some(&list.order), nodes);
-        if !list.choice.ordered {
-            let order = self.order(self.collection(list.choice.collection), &list.order);
+        self.access_path(&list.access_path, Some(&list.order), nodes);
+        if !list.access_path.ordered {
+            let order = self.order(self.collection(list.access_path.collection), &list.order);
             nodes.push(PlanNode::new("Sort", format!("sort by {order}")));
         }
     }
 
-    fn fold(&self, fold: &FoldPlan) -> PlanNode {
-        let bound = self.bound.fold(fold.slot);
-        let collection = self.collection(bound.choice.collection);
+    fn aggregate(&self, aggregate: &AggregatePlan) -> PlanNode {
+        let bound = self.bound.aggregate(aggregate.slot);
+        let collection = self.collection(bound.access_path.collection);
         let name = |id| collection.field(id).map_or("", |field| field.name.as_str());
         let (op, mut text) = match &bound.groups {
             None => ("Aggregate", "aggregate".to_owned()),
@@ -168,30 +168,30 @@ impl Explained<'_> {
             text.push_str(" from entries alone");
         }
         let mut node = PlanNode::new(op, text);
-        node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(fold));
-        self.choice(&bound.choice, None, &mut node.children);
-        node.children.extend(fold.relations.iter().flat_map(|relation| self.below(&relation.record)));
+        node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(aggregate));
+        self.access_path(&bound.access_path, None, &mut node.children);
+        node.children.extend(aggregate.relations.iter().flat_map(|relation| self.below(&relation.record)));
         node
     }
 
-    fn family(&self, key: &str, family: &FamilyPlan) -> PlanNode {
-        let bound = self.bound.family(family.slot);
-        let names: Vec<&str> = family.members.iter().map(|id| self.collection(*id).name.as_str()).collect();
+    fn abstract_type(&self, key: &str, abstract_type: &AbstractTypePlan) -> PlanNode {
+        let bound = self.bound.abstract_type(abstract_type.slot);
+        let names: Vec<&str> = abstract_type.members.iter().map(|id| self.collection(*id).name.as_str()).collect();
         let end = if bound.backward { "last" } else { "first" };
         let detail = format!("{key}: {} merged, {end} {}", names.join(" and "), bound.count);
         let mut node = PlanNode::new("Family", detail);
-        node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(family));
+        node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(abstract_type));
         bound.lists.iter().for_each(|list| self.list(list, &mut node.children));
-        node.children.extend(family.views.iter().flatten().flat_map(|view| self.below(view)));
+        node.children.extend(abstract_type.views.iter().flatten().flat_map(|view| self.below(view)));
         node
     }
 
     /// The records that a write of several is about.
     fn chosen(&self, slot: usize) -> PlanNode {
         let list = self.bound.list(slot);
-        let name = &self.collection(list.choice.collection).name;
+        let name = &self.collection(list.access_path.collection).name;
         let mut node = PlanNode::new("Connection", format!("at most {} {name}", list.paging.count - 1));
-        self.choice(&list.choice, None, &mut node.children);
+        self.access_path(&list.access_path, None, &mut node.children);
         node
     }
 
@@ -211,64 +211,64 @@ impl Explained<'_> {
     }
 
     /// How records are reached, and what is done instead when that leads to too many.
-    fn choice(&self, choice: &Choice, order: Option<&Order>, nodes: &mut Vec<PlanNode>) {
-        let collection = self.collection(choice.collection);
-        let (op, mut text) = self.access(choice);
+    fn access_path(&self, access_path: &AccessPath, order: Option<&Order>, nodes: &mut Vec<PlanNode>) {
+        let collection = self.collection(access_path.collection);
+        let (op, mut text) = self.access(access_path);
         let mut node = PlanNode::new(op, String::new());
-        if let Access::Index { index, .. } = &choice.access {
+        if let Access::Index { index, .. } = &access_path.access {
             node.index = collection.index(*index).map(|index| index.name.clone());
         }
-        let reverse = match &choice.access {
+        let reverse = match &access_path.access {
             Access::Index { reverse, .. } | Access::Links { reverse, .. } | Access::Documents { reverse } => *reverse,
             _ => false,
         };
         if reverse {
             text.push_str(" reversed");
         }
-        match choice.width() {
-            _ if !choice.ordered => {}
+        match access_path.width() {
+            _ if !access_path.ordered => {}
             1 => text.push_str(" in order"),
             width => text.push_str(&format!(" in order merged from {width} streams")),
         }
-        if choice.residual.is_some() {
+        if access_path.residual.is_some() {
             text.push_str(" then filter");
         }
-        if choice.scans {
+        if access_path.scans {
             let mut warning = format!("Reads all {}.", collection.plural);
-            if let Some(index) = suggestion(self.catalog, collection, choice, order) {
+            if let Some(index) = suggestion(self.catalog, collection, access_path, order) {
                 warning.push_str(&format!(" An index avoids that: {index}"));
             }
             node.warning = Some(warning);
         }
         node.detail = text;
-        node.estimate = Some(Estimate { rows: choice.rows, cost: choice.cost });
-        node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(choice));
-        choice.parts().into_iter().for_each(|part| self.choice(part, None, &mut node.children));
+        node.estimate = Some(Estimate { rows: access_path.rows, cost: access_path.cost });
+        node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(access_path));
+        access_path.parts().into_iter().for_each(|part| self.access_path(part, None, &mut node.children));
         nodes.push(node);
-        if let Some((most, otherwise)) = &choice.otherwise {
+        if let Some((most, fallback)) = &access_path.fallback {
             let when = match *most {
                 usize::MAX => "in order, where there are many, by:".to_owned(),
                 most => format!("beyond {most} entries instead:"),
             };
             let mut node = PlanNode::new("Otherwise", when);
-            self.choice(otherwise, order, &mut node.children);
+            self.access_path(fallback, order, &mut node.children);
             // It is read no further than a full page takes, because many match.
             node.children.iter_mut().for_each(|child| child.warning = None);
             nodes.push(node);
         }
     }
 
-    fn access(&self, choice: &Choice) -> (&'static str, String) {
-        let collection = self.collection(choice.collection);
+    fn access(&self, access_path: &AccessPath) -> (&'static str, String) {
+        let collection = self.collection(access_path.collection);
         let name = &collection.name;
-        match &choice.access {
+        match &access_path.access {
             Access::Ids(ids) => ("Get", format!("{name} by {} ids", ids.len())),
             Access::Documents { .. } => ("Scan", format!("scan of all {name}")),
             Access::Links { .. } => ("Links", "links of each parent".to_owned()),
-            Access::Back { relation: BackRelation::Reference(_), .. } => {
+            Access::SemiJoin { relation: SemiJoinRelation::Reference(_), .. } => {
                 ("SemiJoin", format!("{name} that selected records refer to"))
             }
-            Access::Back { relation: BackRelation::Links(_), .. } => {
+            Access::SemiJoin { relation: SemiJoinRelation::Links(_), .. } => {
                 ("SemiJoin", format!("{name} linked to selected records"))
             }
             Access::Intersection(parts) => {

@@ -1,8 +1,8 @@
 //! The arguments of `groups`, bound: keys, what has to hold of a group, order, page; and how a fold reads.
 
-use super::access::{Access, Choice};
+use super::access::{Access, AccessPath};
+use super::aggregate::{AggregateSlot, AggregationPlan, GroupTemplates, RequiredStatistics, measured};
 use super::bind::bad_input;
-use super::fold::{FoldSlot, GroupTemplates, MeasurePlan, Wants, measured};
 use super::template::Template;
 use super::variables::Variables;
 use super::{Limits, having};
@@ -21,11 +21,11 @@ const OFFSET_MAX: i64 = 1_000_000;
 
 /// A fold, ready to be executed.
 #[derive(Debug)]
-pub(crate) struct BoundFold {
-    pub(crate) choice: Choice,
+pub(crate) struct BoundAggregate {
+    pub(crate) access_path: AccessPath,
     /// The entries of the chosen index tell all: for each of its elements what it is good for, no longer than needed.
     pub(crate) columns: Option<Vec<Column>>,
-    pub(crate) measures: Vec<MeasurePlan>,
+    pub(crate) aggregations: Vec<AggregationPlan>,
     /// What groups have in common; empty where there is one row.
     pub(crate) keys: Vec<GroupKey>,
     pub(crate) groups: Option<BoundGroups>,
@@ -36,7 +36,7 @@ pub(crate) struct BoundFold {
 pub(crate) struct Column {
     pub(crate) descending: bool,
     pub(crate) key: Option<usize>,
-    pub(crate) measure: Option<usize>,
+    pub(crate) aggregation: Option<usize>,
     /// Values come in order within each group: the same ones stand together.
     pub(crate) sorted: bool,
 }
@@ -72,9 +72,9 @@ pub(crate) struct GroupOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ordered {
     Count,
-    /// A number in [`BoundFold::keys`].
+    /// A number in [`BoundAggregate::keys`].
     Key(usize),
-    /// A number in [`BoundFold::measures`].
+    /// A number in [`BoundAggregate::aggregations`].
     Sum(usize),
 }
 
@@ -91,16 +91,16 @@ impl GroupBinder<'_> {
     pub(super) fn bind(
         &self,
         templates: &GroupTemplates,
-        measures: &mut Vec<MeasurePlan>,
+        aggregations: &mut Vec<AggregationPlan>,
     ) -> Result<(Vec<GroupKey>, BoundGroups), Failure> {
         let keys = self.keys(&templates.by)?;
         let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)) {
             None | Some(Input::Null) => None,
-            Some(input) => having::compile(self.catalog, self.collection, &input, measures)?,
+            Some(input) => having::compile(self.catalog, self.collection, &input, aggregations)?,
         };
         let order = match self.given("orderBy", templates.order.as_ref())? {
             None => Vec::new(),
-            Some(input) => self.order(&input, &keys, measures)?,
+            Some(input) => self.order(&input, &keys, aggregations)?,
         };
         let first = self.number("first", templates.first.as_ref())?;
         let first = first.map_or(Limits::GROUPS_DEFAULT.min(self.limits.page_max), |first| {
@@ -188,7 +188,7 @@ impl GroupBinder<'_> {
         &self,
         input: &Input,
         keys: &[GroupKey],
-        measures: &mut Vec<MeasurePlan>,
+        aggregations: &mut Vec<AggregationPlan>,
     ) -> Result<Vec<GroupOrder>, Failure> {
         let elements = one_or_many(input);
         if elements.len() > ORDER_MAX {
@@ -200,7 +200,7 @@ impl GroupBinder<'_> {
             let mut path = vec![name("orderBy"), PathItem::Index(at)];
             let (field, value) = single(element, &path)?;
             path.push(name(field));
-            let by = self.ordered(field, keys, measures).map_err(|message| bad_input(&message, &path))?;
+            let by = self.ordered(field, keys, aggregations).map_err(|message| bad_input(&message, &path))?;
             let (Input::Enum(word) | Input::String(word)) = value else {
                 return Err(bad_input("Give a direction: ASC or DESC.", &path));
             };
@@ -216,7 +216,12 @@ impl GroupBinder<'_> {
         Ok(order)
     }
 
-    fn ordered(&self, word: &str, keys: &[GroupKey], measures: &mut Vec<MeasurePlan>) -> Result<Ordered, String> {
+    fn ordered(
+        &self,
+        word: &str,
+        keys: &[GroupKey],
+        aggregations: &mut Vec<AggregationPlan>,
+    ) -> Result<Ordered, String> {
         if word == "count" {
             return Ok(Ordered::Count);
         }
@@ -227,59 +232,60 @@ impl GroupBinder<'_> {
             });
         }
         let summed = |field: &&crate::catalog::Field| field.sum_order().is_some_and(|order| order == word);
-        let plan = self.collection.fields.iter().find(summed).and_then(MeasurePlan::of);
+        let plan = self.collection.fields.iter().find(summed).and_then(AggregationPlan::of);
         let plan = plan.ok_or_else(|| format!("Groups are not ordered by \"{word}\"."))?;
-        let wants = Wants { sum: true, ..Wants::default() };
-        Ok(Ordered::Sum(measured(measures, MeasurePlan { wants, ..plan })))
+        let wants = RequiredStatistics { sum: true, ..RequiredStatistics::default() };
+        Ok(Ordered::Sum(measured(aggregations, AggregationPlan { wants, ..plan })))
     }
 }
 
 /// The fields whose values a fold looks at.
-pub(super) fn looked_at(keys: &[GroupKey], measures: &[MeasurePlan]) -> Vec<FieldId> {
-    keys.iter().map(|key| key.field).chain(measures.iter().filter_map(MeasurePlan::looks_at)).collect()
+pub(super) fn looked_at(keys: &[GroupKey], aggregations: &[AggregationPlan]) -> Vec<FieldId> {
+    keys.iter().map(|key| key.field).chain(aggregations.iter().filter_map(AggregationPlan::looks_at)).collect()
 }
 
 /// What the elements of the chosen index are good for, when its entries tell all that a fold looks at.
 pub(super) fn columns(
     collection: &Collection,
-    choice: &Choice,
+    access_path: &AccessPath,
     keys: &[GroupKey],
-    measures: &[MeasurePlan],
+    aggregations: &[AggregationPlan],
 ) -> Vec<Column> {
-    let Access::Index { index, elements: bound, .. } = &choice.access else { return Vec::new() };
+    let Access::Index { index, elements: bound, .. } = &access_path.access else { return Vec::new() };
     let index = collection.index(*index).expect("a choice is used with its own catalog");
     let mut columns = Vec::with_capacity(index.elements.len());
     // As long as everything in front is one value, or what groups differ by.
     let mut sorted = true;
     for (at, element) in index.elements.iter().enumerate() {
         let key = keys.iter().position(|key| element.json.is_empty() && element.path == [key.field]);
-        let looked_at = |measure: &MeasurePlan| {
-            measure.looks_at().is_some_and(|field| element.json.is_empty() && element.path == [field])
+        let looked_at = |aggregation: &AggregationPlan| {
+            aggregation.looks_at().is_some_and(|field| element.json.is_empty() && element.path == [field])
         };
-        let measure = measures.iter().position(looked_at);
+        let aggregation = aggregations.iter().position(looked_at);
         // An index may have one field twice: it counts once.
-        let measure = measure.filter(|_| !columns.iter().any(|column: &Column| column.measure == measure));
+        let aggregation =
+            aggregation.filter(|_| !columns.iter().any(|column: &Column| column.aggregation == aggregation));
         let descending = element.direction == Direction::Descending;
-        columns.push(Column { descending, key, measure, sorted });
+        columns.push(Column { descending, key, aggregation, sorted });
         let one = bound.get(at).is_some_and(super::access::Element::is_single);
         sorted &= one || key.is_some_and(|key| keys[key].bucket.is_none());
     }
-    let needed = columns.iter().rposition(|column| column.key.is_some() || column.measure.is_some());
+    let needed = columns.iter().rposition(|column| column.key.is_some() || column.aggregation.is_some());
     columns.truncate(needed.map_or(0, |last| last + 1));
     columns
 }
 
-impl FoldSlot {
+impl AggregateSlot {
     /// What a warning calls it.
     pub(super) fn noun(&self) -> &'static str {
         if self.groups.is_some() { "groups" } else { "aggregate" }
     }
 }
 
-impl MeasurePlan {
+impl AggregationPlan {
     /// The field's own scalar, of what has more than a count.
     pub(crate) fn scalar(&self) -> Option<Scalar> {
-        self.measure.extreme()
+        self.aggregation.extreme()
     }
 }
 

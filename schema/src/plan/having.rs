@@ -2,9 +2,9 @@
 //!
 //! Truth has three values, as in filters: what is compared with null is unknown, and only what is true is answered.
 
+use super::aggregate::{AggregationPlan, RequiredStatistics, measured};
 use super::bind::bad_input;
-use super::fold::{MeasurePlan, Wants, measured};
-use crate::catalog::{Catalog, Collection, Measure, Scalar};
+use crate::catalog::{Aggregation, Catalog, Collection, Scalar};
 use crate::filter::{Test, Truth};
 use crate::{Failure, Input, PathItem};
 use vivarium_storage::ValueRef;
@@ -21,8 +21,8 @@ pub(crate) enum Having {
     /// The number of records.
     Count(Test),
     /// A number in the measures of the fold, and what it was folded to.
-    Measure {
-        measure: usize,
+    Aggregation {
+        aggregation: usize,
         part: Part,
         test: Test,
     },
@@ -42,7 +42,7 @@ pub(crate) trait Judged {
     /// Its records.
     fn count(&self) -> i64;
     /// What a measure was folded to.
-    fn part(&self, measure: usize, part: Part) -> ValueRef<'_>;
+    fn part(&self, aggregation: usize, part: Part) -> ValueRef<'_>;
 }
 
 impl Having {
@@ -53,7 +53,7 @@ impl Having {
             Having::Any(parts) => parts.iter().fold(Truth::False, |truth, part| truth.or(part.truth(group))),
             Having::Not(part) => part.truth(group).not(),
             Having::Count(test) => test.truth(ValueRef::Int(group.count())),
-            Having::Measure { measure, part, test } => test.truth(group.part(*measure, *part)),
+            Having::Aggregation { aggregation, part, test } => test.truth(group.part(*aggregation, *part)),
         }
     }
 }
@@ -67,16 +67,16 @@ pub(super) fn compile(
     catalog: &Catalog,
     collection: &Collection,
     input: &Input,
-    measures: &mut Vec<MeasurePlan>,
+    aggregations: &mut Vec<AggregationPlan>,
 ) -> Result<Option<Having>, Failure> {
     let path = vec![PathItem::Name("having".to_owned())];
-    Compiler { catalog, collection, measures, path, depth: 0 }.object(input)
+    Compiler { catalog, collection, aggregations, path, depth: 0 }.object(input)
 }
 
 struct Compiler<'a> {
     catalog: &'a Catalog,
     collection: &'a Collection,
-    measures: &'a mut Vec<MeasurePlan>,
+    aggregations: &'a mut Vec<AggregationPlan>,
     path: Vec<PathItem>,
     depth: usize,
 }
@@ -102,8 +102,8 @@ impl Compiler<'_> {
             "not" => Ok(self.object(value)?.map(|inner| Having::Not(Box::new(inner)))),
             "count" => Ok(self.test(Scalar::Int, value)?.map(Having::Count)),
             _ => {
-                let plan = self.collection.field_named(name).and_then(MeasurePlan::of);
-                let Some(plan) = plan.filter(|plan| plan.measure.is_number()) else {
+                let plan = self.collection.field_named(name).and_then(AggregationPlan::of);
+                let Some(plan) = plan.filter(|plan| plan.aggregation.is_number()) else {
                     return Err(self.failure(&format!("There is no field \"{name}\" to compare groups by.")));
                 };
                 Ok(all(self.each(value, |compiler, name, value| compiler.part(&plan, name, value))?))
@@ -111,21 +111,21 @@ impl Compiler<'_> {
         }
     }
 
-    fn part(&mut self, plan: &MeasurePlan, name: &str, value: &Input) -> Result<Option<Having>, Failure> {
-        let measure = plan.measure;
-        let average = if measure == Measure::Float { Scalar::Float } else { Scalar::Decimal };
+    fn part(&mut self, plan: &AggregationPlan, name: &str, value: &Input) -> Result<Option<Having>, Failure> {
+        let aggregation = plan.aggregation;
+        let average = if aggregation == Aggregation::Float { Scalar::Float } else { Scalar::Decimal };
         let (part, scalar) = match name {
-            "sum" => (Part::Sum, measure.sum()),
+            "sum" => (Part::Sum, aggregation.sum()),
             "avg" => (Part::Average, Some(average)),
-            "min" => (Part::Least, measure.extreme()),
-            "max" => (Part::Greatest, measure.extreme()),
+            "min" => (Part::Least, aggregation.extreme()),
+            "max" => (Part::Greatest, aggregation.extreme()),
             _ => return Err(self.failure(&format!("There is nothing called \"{name}\" to compare groups by."))),
         };
         let Some(test) = self.test(scalar.expect("a number has all of these"), value)? else { return Ok(None) };
         let sum = matches!(part, Part::Sum | Part::Average);
-        let wants = Wants { sum, extremes: !sum, distinct: false };
-        let measure = measured(self.measures, MeasurePlan { wants, ..plan.clone() });
-        Ok(Some(Having::Measure { measure, part, test }))
+        let wants = RequiredStatistics { sum, extremes: !sum, distinct: false };
+        let aggregation = measured(self.aggregations, AggregationPlan { wants, ..plan.clone() });
+        Ok(Some(Having::Aggregation { aggregation, part, test }))
     }
 
     fn objects(&mut self, input: &Input) -> Result<Vec<Having>, Failure> {

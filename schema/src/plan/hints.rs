@@ -2,7 +2,7 @@
 //!
 //! Messages of the library name things in backticks.
 
-use super::meant::{argument, enum_value, input_field, object_form, output_field};
+use super::did_you_mean::{argument, enum_value, input_field, object_form, output_field};
 use crate::suggest::did_you_mean;
 use apollo_compiler::ast::{Definition, Document};
 use apollo_compiler::executable::{Selection, SelectionSet, Value};

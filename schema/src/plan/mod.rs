@@ -2,29 +2,30 @@
 //!
 //! A plan depends on the document, the catalog and the variables of `@skip` and `@include`, and on nothing else.
 
+mod abstract_type;
 pub(crate) mod access;
-mod amount;
+pub(crate) mod aggregate;
 pub(crate) mod analysis;
 pub(crate) mod bind;
 mod build;
 mod candidate;
-mod choice;
+mod cardinality;
 mod collect;
 mod combine;
 mod cost;
 pub(crate) mod cursor;
+mod did_you_mean;
 pub(crate) mod document;
 pub(crate) mod explain;
-mod facts;
-mod family;
-pub(crate) mod fold;
 pub(crate) mod groups;
 pub(crate) mod having;
 mod hints;
+pub(crate) mod index_usage;
+mod indexable;
 mod limits;
 mod lines;
-mod meant;
 mod mutation;
+mod optimizer;
 pub(crate) mod order;
 pub(crate) mod paging;
 mod plan_node;
@@ -35,10 +36,9 @@ mod statistics;
 mod suggest;
 pub(crate) mod template;
 pub(crate) mod tree;
-pub(crate) mod uses;
 pub(crate) mod variables;
 
-pub(crate) use amount::Sizes;
+pub(crate) use cardinality::Sizes;
 pub use limits::Limits;
 pub(crate) use statistics::Statistics;
 pub(crate) use tree::Plan;

@@ -51,14 +51,14 @@ impl<'d> Builder<'d> {
             merge: argument("merge"),
         };
         let conflict = argument("onConflict");
-        let chosen = argument("where").map(|filter| ChosenSlot {
+        let chosen = argument("where").map(|filter| BulkWriteSlot {
             collection: collection.id,
             name: field.name().into(),
             location: location(self.lines, field),
             filter,
             at_most: argument("maxAffected"),
         });
-        let chosen = chosen.map(|chosen| self.slot(Slot::Chosen(Box::new(chosen))));
+        let chosen = chosen.map(|chosen| self.slot(Slot::BulkWrite(Box::new(chosen))));
         let type_name = match action {
             Action::Create | Action::Update => collection.payload_type(),
             Action::CreateMany | Action::UpdateMany => collection.many_payload_type(),

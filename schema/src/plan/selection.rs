@@ -1,8 +1,8 @@
 //! Selections over records, embedded values and connections, as nodes of the plan.
 
+use super::aggregate::{AggregatePlan, AggregationPlan};
 use super::build::{Builder, unplanned};
 use super::collect::Collected;
-use super::fold::{FoldPlan, MeasurePlan};
 use super::lines::Lines;
 use super::tree::*;
 use crate::catalog::{Collection, Field, FieldKind, Scalar};
@@ -18,14 +18,14 @@ impl<'d> Builder<'d> {
         sets: &[&'d SelectionSet],
     ) -> Result<RecordPlan, Failure> {
         let mut children = Vec::new();
-        let place = Place { type_name: &collection.name, path: &[], collection: Some(collection) };
+        let place = SelectionScope { type_name: &collection.name, path: &[], collection: Some(collection) };
         let fields = self.fields_of(&place, &collection.fields, sets, &mut children)?;
         Ok(RecordPlan { collection: collection.id, fields, children })
     }
 
     fn fields_of(
         &mut self,
-        place: &Place<'_, 'd>,
+        place: &SelectionScope<'_, 'd>,
         known: &'d [Field],
         sets: &[&'d SelectionSet],
         children: &mut Vec<ChildPlan>,
@@ -50,7 +50,7 @@ impl<'d> Builder<'d> {
 
     fn record_field(
         &mut self,
-        place: &Place<'_, 'd>,
+        place: &SelectionScope<'_, 'd>,
         known: &'d Field,
         field: &Collected<'d>,
         children: &mut Vec<ChildPlan>,
@@ -74,7 +74,7 @@ impl<'d> Builder<'d> {
             (FieldKind::Embedded(type_id), list) => {
                 let embedded = catalog.embedded(type_id).expect("a catalog resolves its own types");
                 let path = path();
-                let place = Place { type_name: &embedded.name, path: &path, collection: None };
+                let place = SelectionScope { type_name: &embedded.name, path: &path, collection: None };
                 let fields = self.fields_of(&place, &embedded.fields, &field.selections(), children)?;
                 match list {
                     None => RecordField::Embedded { field: id, fields, required },
@@ -95,12 +95,12 @@ impl<'d> Builder<'d> {
                 RecordField::OneToOne { child: push(children, ChildPlan::OneToOne { index, record }), required }
             }
             (FieldKind::OneToMany { target, field: reference, index }, _) => {
-                let via = Via::Reference { index, field: reference };
+                let via = RelationPath::Reference { index, field: reference };
                 let connection = self.connection(field, of(target), Some(via))?;
                 RecordField::Connection { child: push(children, ChildPlan::Connection(connection)) }
             }
             (FieldKind::ManyToMany { target, links, .. }, _) => {
-                let connection = self.connection(field, of(target), Some(Via::Links { index: links }))?;
+                let connection = self.connection(field, of(target), Some(RelationPath::Links { index: links }))?;
                 RecordField::Connection { child: push(children, ChildPlan::Connection(connection)) }
             }
         })
@@ -160,25 +160,30 @@ impl<'d> Builder<'d> {
         &mut self,
         field: &Collected<'d>,
         collection: &'d Collection,
-        via: Option<Via>,
+        via: Option<RelationPath>,
     ) -> Result<ConnectionPlan, Failure> {
         let slot = self.list_slot(field, collection, via);
         let slot = self.slot(Slot::List(Box::new(slot)));
         self.within.push(slot);
         let shared = std::mem::replace(&mut self.shared, false);
         let mut needs = Needs::default();
-        let (mut views, mut folds) = (Vec::new(), Vec::new());
-        let fields = self.connection_fields(field, (slot, collection), &mut needs, &mut views, &mut folds)?;
+        let (mut views, mut aggregates) = (Vec::new(), Vec::new());
+        let fields = self.connection_fields(field, (slot, collection), &mut needs, &mut views, &mut aggregates)?;
         self.within.pop();
         self.shared = shared;
         if let Slot::List(list) = &mut self.slots[slot] {
             list.needs = needs;
         }
-        Ok(ConnectionPlan { slot, collection: collection.id, needs, fields, views, folds })
+        Ok(ConnectionPlan { slot, collection: collection.id, needs, fields, views, aggregates })
     }
 
     /// The arguments of a list of records of a collection.
-    pub(super) fn list_slot(&self, field: &Collected<'d>, collection: &Collection, via: Option<Via>) -> ListSlot {
+    pub(super) fn list_slot(
+        &self,
+        field: &Collected<'d>,
+        collection: &Collection,
+        via: Option<RelationPath>,
+    ) -> ListSlot {
         let argument = |name| self.argument(field.field(), name);
         ListSlot {
             collection: collection.id,
@@ -204,11 +209,11 @@ impl<'d> Builder<'d> {
         (slot, collection): (usize, &'d Collection),
         needs: &mut Needs,
         views: &mut Vec<RecordPlan>,
-        folds: &mut Vec<FoldPlan>,
+        aggregates: &mut Vec<AggregatePlan>,
     ) -> Result<Vec<Selected<ConnectionField>>, Failure> {
         let collected = self.collect(&collection.connection_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
-        let mut aggregate: Option<usize> = None;
+        let mut ungrouped: Option<usize> = None;
         for (at, field) in collected.iter().enumerate() {
             let kind = match field.name() {
                 "__typename" => ConnectionField::Typename(json_string(&collection.connection_type())),
@@ -229,21 +234,21 @@ impl<'d> Builder<'d> {
                     ConnectionField::TotalCount
                 }
                 "aggregate" => {
-                    let fold = *aggregate.get_or_insert_with(|| {
+                    let aggregate = *ungrouped.get_or_insert_with(|| {
                         let place = (field.key, location(self.lines, field));
-                        let slot = self.fold_slot(slot, place, Vec::new(), None);
-                        push(folds, FoldPlan { slot, relations: Vec::new() })
+                        let slot = self.aggregate_slot(slot, place, Vec::new(), None);
+                        push(aggregates, AggregatePlan { slot, relations: Vec::new() })
                     });
-                    let mut measures = self.take_measures(folds[fold].slot);
-                    let fields = self.aggregate(field, collection, &mut measures)?;
-                    if let Slot::Fold(slot) = &mut self.slots[folds[fold].slot] {
-                        slot.measures = measures;
+                    let mut aggregations = self.take_aggregations(aggregates[aggregate].slot);
+                    let fields = self.aggregate(field, collection, &mut aggregations)?;
+                    if let Slot::Aggregate(slot) = &mut self.slots[aggregates[aggregate].slot] {
+                        slot.aggregations = aggregations;
                     }
-                    ConnectionField::Aggregate { fold, fields }
+                    ConnectionField::Aggregate { aggregate, fields }
                 }
                 "groups" => {
-                    let (fold, fields) = self.groups(field, collection, slot)?;
-                    ConnectionField::Groups { fold: push(folds, fold), fields }
+                    let (aggregate, fields) = self.groups(field, collection, slot)?;
+                    ConnectionField::Groups { aggregate: push(aggregates, aggregate), fields }
                 }
                 _ => return Err(unplanned(field.field())),
             };
@@ -253,9 +258,9 @@ impl<'d> Builder<'d> {
     }
 
     /// What the aggregates so far gather.
-    fn take_measures(&mut self, slot: usize) -> Vec<MeasurePlan> {
+    fn take_aggregations(&mut self, slot: usize) -> Vec<AggregationPlan> {
         match &mut self.slots[slot] {
-            Slot::Fold(fold) => std::mem::take(&mut fold.measures),
+            Slot::Aggregate(aggregate) => std::mem::take(&mut aggregate.aggregations),
             _ => unreachable!("the slot was made for a fold"),
         }
     }
@@ -315,7 +320,7 @@ impl<'d> Builder<'d> {
 }
 
 /// The type whose fields are selected, and where its values are in the document.
-struct Place<'p, 'd> {
+struct SelectionScope<'p, 'd> {
     type_name: &'p str,
     path: &'p [FieldId],
     collection: Option<&'d Collection>,

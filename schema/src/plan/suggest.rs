@@ -1,7 +1,7 @@
 //! The index that would have served a scan, as its directive in SDL.
 
-use super::access::Choice;
-use super::facts::conjuncts;
+use super::access::AccessPath;
+use super::indexable::conjuncts;
 use super::order::{Order, OrderKey};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::filter::{JsonTest, ListTest, Operator, Predicate, Quantifier, Test, TextOperator};
@@ -23,11 +23,11 @@ enum Use {
 pub(super) fn suggestion(
     catalog: &Catalog,
     collection: &Collection,
-    choice: &Choice,
+    access_path: &AccessPath,
     order: Option<&Order>,
 ) -> Option<String> {
     let suggest = Suggest { catalog, collection };
-    let Some(filter) = &choice.residual else { return suggest.of_order(order?) };
+    let Some(filter) = &access_path.residual else { return suggest.of_order(order?) };
     if let Some(fields) = suggest.of_all(&conjuncts(&filter.root)) {
         return (!suggest.has(&fields)).then(|| directive(&fields));
     }

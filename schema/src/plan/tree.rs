@@ -1,6 +1,6 @@
 //! The plan's tree: what is read, level by level, and where it stands in the answer.
 
-use super::fold::{AggregateField, FoldPlan, FoldSlot, GroupField};
+use super::aggregate::{AggregateField, AggregatePlan, AggregateSlot, GroupField};
 use super::template::Template;
 use crate::catalog::Scalar;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
@@ -47,11 +47,11 @@ pub(crate) struct Selected<T> {
 pub(crate) enum Slot {
     List(Box<ListSlot>),
     /// What the records of a connection are folded to.
-    Fold(Box<FoldSlot>),
+    Aggregate(Box<AggregateSlot>),
     /// The same arguments for each member of a family.
-    Family(Vec<ListSlot>),
+    AbstractType(Vec<ListSlot>),
     /// `where:` and `maxAffected:` of a write of several.
-    Chosen(Box<ChosenSlot>),
+    BulkWrite(Box<BulkWriteSlot>),
     /// `by:` of one record, and the unique index that it names where the document says which.
     Key {
         collection: CollectionId,
@@ -75,7 +75,7 @@ pub(crate) enum Slot {
 pub(crate) struct ListSlot {
     pub(crate) collection: CollectionId,
     /// `None` at the root.
-    pub(crate) via: Option<Via>,
+    pub(crate) via: Option<RelationPath>,
     /// The slot of the connection that this one is nested in, for the cost of an operation.
     pub(crate) within: Option<usize>,
     /// A reference leads from the records of that connection to those that have this one.
@@ -94,7 +94,7 @@ pub(crate) struct ListSlot {
 
 /// The records that a write of several is about.
 #[derive(Debug)]
-pub(crate) struct ChosenSlot {
+pub(crate) struct BulkWriteSlot {
     pub(crate) collection: CollectionId,
     pub(crate) name: Box<str>,
     pub(crate) location: (u32, u32),
@@ -104,7 +104,7 @@ pub(crate) struct ChosenSlot {
 
 /// How the records of a nested connection are found from their parents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Via {
+pub(crate) enum RelationPath {
     /// An index of the target whose first element is the reference `field`.
     Reference { index: IndexId, field: FieldId },
     /// Links, keyed by the parent.
@@ -134,7 +134,7 @@ pub(crate) enum Root {
         record: RecordPlan,
     },
     List(ConnectionPlan),
-    Family(FamilyPlan),
+    AbstractType(AbstractTypePlan),
     Node {
         slot: usize,
         variants: Vec<RecordPlan>,
@@ -249,12 +249,12 @@ pub(crate) struct ConnectionPlan {
     pub(crate) fields: Vec<Selected<ConnectionField>>,
     /// Each selection of nodes is a view of the same records.
     pub(crate) views: Vec<RecordPlan>,
-    pub(crate) folds: Vec<FoldPlan>,
+    pub(crate) aggregates: Vec<AggregatePlan>,
 }
 
 /// A page of records of several collections.
 #[derive(Debug)]
-pub(crate) struct FamilyPlan {
+pub(crate) struct AbstractTypePlan {
     pub(crate) slot: usize,
     pub(crate) members: Vec<CollectionId>,
     pub(crate) needs: Needs,
@@ -271,8 +271,8 @@ pub(crate) enum ConnectionField {
     Edges(Vec<Selected<EdgeField>>),
     PageInfo(Vec<Selected<PageInfoField>>),
     TotalCount,
-    Aggregate { fold: usize, fields: Vec<Selected<AggregateField>> },
-    Groups { fold: usize, fields: Vec<Selected<GroupField>> },
+    Aggregate { aggregate: usize, fields: Vec<Selected<AggregateField>> },
+    Groups { aggregate: usize, fields: Vec<Selected<GroupField>> },
 }
 
 /// A field of an edge.

@@ -1,7 +1,7 @@
 //! The values of an operation's variables: from JSON to inputs of their declared types.
 
 use crate::catalog::{Scalar, is_made_whole};
-use crate::error::Gathered;
+use crate::error::FailureCollector;
 use crate::scalar::is_whole;
 use crate::suggest::{did_you_mean, nearest};
 use crate::{Code, Failure, Input, PathItem, scalar, surrogate};
@@ -13,7 +13,7 @@ use apollo_compiler::schema::{ExtendedType, InputObjectType};
 use apollo_compiler::{Name, Node};
 use serde_json::{Map, Value};
 
-use super::meant::{input_field, object_form};
+use super::did_you_mean::{input_field, object_form};
 use super::template::Templates;
 
 /// Values of variables, by their place among the operation's.
@@ -193,7 +193,7 @@ impl Coercion<'_> {
         match ty {
             Type::List(inner) | Type::NonNullList(inner) => match value {
                 Value::Array(elements) => {
-                    let (mut list, mut wrong) = (Vec::with_capacity(elements.len()), Gathered::default());
+                    let (mut list, mut wrong) = (Vec::with_capacity(elements.len()), FailureCollector::default());
                     for (at, element) in elements.iter().enumerate() {
                         self.path.push(PathItem::Index(at));
                         list.extend(wrong.take(self.value(inner, element)));
@@ -248,7 +248,7 @@ impl Coercion<'_> {
             let form = object_form(definition, value.as_str().unwrap_or_default());
             return Err(self.failure(format!("is {}, but {name} is an object.{form}", shown(value))));
         };
-        let (mut fields, mut wrong) = (Vec::with_capacity(given.len()), Gathered::default());
+        let (mut fields, mut wrong) = (Vec::with_capacity(given.len()), FailureCollector::default());
         for (field, value) in given {
             self.path.push(PathItem::Name(field.clone()));
             let read = match definition.fields.get(field.as_str()) {

@@ -1,9 +1,9 @@
 //! The catalog itself, from what the stages before found: fields, indexes with their numbers, defaults, checks.
 
+use super::abstract_type::AbstractTypeShape;
 use super::carry::Carry;
 use super::default;
 use super::directive::Use;
-use super::family::FamilyShape;
 use super::index::{self, Element};
 use super::number::Numbers;
 use super::relation::Relation;
@@ -11,7 +11,7 @@ use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
 use crate::Input;
 use crate::catalog::{
-    Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Family, Field, FieldKind, Index,
+    AbstractType, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind, Index,
     IndexElement, OnDelete,
 };
 use crate::filter::CompiledCheck;
@@ -70,7 +70,7 @@ pub(super) fn catalog(
         collections: Vec::new(),
         embedded: Vec::new(),
         enums: builder.enums(),
-        families: builder.families(),
+        abstract_types: builder.abstract_types(),
         next_collection: numbers.next_collection,
         next_type: numbers.next_type,
         next_index: builder.next_index,
@@ -229,11 +229,11 @@ impl Builder<'_, '_> {
         conversions
     }
 
-    fn families(&self) -> Vec<Family> {
-        let family = |shape: &FamilyShape<'_>| {
+    fn abstract_types(&self) -> Vec<AbstractType> {
+        let abstract_type = |shape: &AbstractTypeShape<'_>| {
             let mut members: Vec<CollectionId> = shape.members.iter().map(|at| self.numbers.collection(*at)).collect();
             members.sort_unstable();
-            Family {
+            AbstractType {
                 name: shape.name.to_string(),
                 plural: shape.plural.clone(),
                 description: shape.description.clone(),
@@ -242,9 +242,9 @@ impl Builder<'_, '_> {
                 members,
             }
         };
-        let mut families: Vec<Family> = self.shapes.families.iter().map(family).collect();
-        families.sort_by(|one, other| one.name.cmp(&other.name));
-        families
+        let mut abstract_types: Vec<AbstractType> = self.shapes.abstract_types.iter().map(abstract_type).collect();
+        abstract_types.sort_by(|one, other| one.name.cmp(&other.name));
+        abstract_types
     }
 
     fn enums(&self) -> Vec<EnumType> {
@@ -396,7 +396,7 @@ fn check_api_names(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<'
             .iter()
             .map(|shape| shape.name)
             .chain(shapes.enums.iter().map(|each| &each.definition.name))
-            .chain(shapes.families.iter().map(|each| each.name))
+            .chain(shapes.abstract_types.iter().map(|each| each.name))
             .find(|name| name.as_str() == clash.declared_by);
         report.add(name.and_then(|name| name.location()), "generated-name", clash.sentence);
     }

@@ -13,7 +13,7 @@ pub(super) enum On {
     Enum,
     EnumValue,
     /// An interface or a union.
-    Family,
+    AbstractType,
 }
 
 impl On {
@@ -23,7 +23,7 @@ impl On {
             On::Field => "a field",
             On::Enum => "an enum",
             On::EnumValue => "a value of an enum",
-            On::Family => "an interface or a union",
+            On::AbstractType => "an interface or a union",
         }
     }
 }
@@ -73,7 +73,7 @@ const fn later(name: &'static str) -> Rule {
 const RULES: &[Rule] = &[
     now(
         "collection",
-        &[On::Object, On::Family],
+        &[On::Object, On::AbstractType],
         &[
             ("plural", Takes::Text, false),
             ("name", Takes::Text, false),

@@ -67,7 +67,7 @@ pub(super) struct Enum<'a> {
 
 impl Document<'_> {
     /// The names of all interfaces and unions.
-    pub(super) fn families(&self) -> impl Iterator<Item = &Name> {
+    pub(super) fn abstract_types(&self) -> impl Iterator<Item = &Name> {
         let interfaces = self.interfaces.iter().map(|each| &each.definition.name);
         interfaces.chain(self.unions.iter().map(|each| &each.definition.name))
     }
@@ -140,7 +140,7 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
             }
             Definition::UnionTypeDefinition(union) => {
                 if type_name(&union.name, &mut names, report) {
-                    let uses = directive::read(&union.directives, On::Family, report);
+                    let uses = directive::read(&union.directives, On::AbstractType, report);
                     sorted.unions.push(Union { definition: union, uses });
                 }
             }
@@ -219,7 +219,7 @@ fn sort_interface<'a>(interface: &'a Node<InterfaceTypeDefinition>, report: &mut
             report.add(directive.location(), "interface", message);
         }
     }
-    Interface { definition: interface, uses: directive::read(&interface.directives, On::Family, report) }
+    Interface { definition: interface, uses: directive::read(&interface.directives, On::AbstractType, report) }
 }
 
 fn sort_enum<'a>(enum_type: &'a Node<EnumTypeDefinition>, report: &mut Report<'_>) -> Enum<'a> {

@@ -3,13 +3,13 @@
 //! A document goes one way: `document` (parse, sort into types) -> `directive` (arguments) -> `shape` (what each
 //! field is) -> `relation` -> `number` (ids) -> `build` (the catalog), each stage adding what is wrong.
 
+mod abstract_type;
 mod build;
 mod carry;
 mod computed;
 mod default;
 mod directive;
 mod document;
-mod family;
 mod index;
 mod known;
 mod number;

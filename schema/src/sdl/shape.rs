@@ -1,8 +1,8 @@
 //! What each type and field is: collection or embedded value, scalar, enum, value or reference.
 
+use super::abstract_type::{self, AbstractTypeShape};
 use super::directive::{Use, Uses};
 use super::document::{Document, Enum, Object, SCALARS_LATER};
-use super::family::{self, FamilyShape};
 use super::report::Report;
 use super::{default, plural};
 use crate::catalog::{List, Operations, Scalar};
@@ -22,7 +22,7 @@ const EMBEDDED_DEPTH_MAX: usize = 8;
 pub(super) struct Shapes<'a> {
     pub(super) objects: Vec<ObjectShape<'a>>,
     pub(super) enums: &'a [Enum<'a>],
-    pub(super) families: Vec<FamilyShape<'a>>,
+    pub(super) abstract_types: Vec<AbstractTypeShape<'a>>,
 }
 
 /// An object type.
@@ -89,7 +89,7 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
         document.objects.iter().enumerate().map(|(at, object)| (object.definition.name.as_str(), at)).collect();
     let enums: BTreeMap<&str, usize> =
         document.enums.iter().enumerate().map(|(at, each)| (each.definition.name.as_str(), at)).collect();
-    let mut shapes = Shapes { objects: Vec::new(), enums: &document.enums, families: Vec::new() };
+    let mut shapes = Shapes { objects: Vec::new(), enums: &document.enums, abstract_types: Vec::new() };
     for object in &document.objects {
         let name = &object.definition.name;
         let collection = object.is_collection().then(|| collection_shape(object, report));
@@ -114,7 +114,7 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
             } else if let Some(at) = objects.get(type_name.as_str()) {
                 if document.objects[*at].is_collection() { Shape::Record(*at) } else { Shape::Embedded(*at) }
             } else {
-                if document.families().any(|family| *family == **type_name) {
+                if document.abstract_types().any(|abstract_type| *abstract_type == **type_name) {
                     let message = format!(
                         "{type_name} is an interface or a union, and {name}.{} would lead to records of several types: name one of them.",
                         definition.name
@@ -129,7 +129,7 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
         }
         shapes.objects.push(ObjectShape { object, name, collection, fields });
     }
-    shapes.families = family::resolve(document, &shapes, report);
+    shapes.abstract_types = abstract_type::resolve(document, &shapes, report);
     check_renames(document, report);
     check_embedded_cycles(&shapes, report);
     for at in shapes.places() {

@@ -2,9 +2,9 @@
 
 use super::violation;
 use crate::catalog::{Catalog, Check, Collection, Field, FieldKind, TypeId};
-use crate::error::Gathered;
+use crate::error::FailureCollector;
 use crate::filter::CompiledCheck;
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::{Code, Failure};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -24,8 +24,8 @@ impl Checks {
         catalog: &Catalog,
         collection: &Collection,
         document: Document<'_>,
-        place: &Place<'_>,
-        broken: &mut Gathered,
+        place: &InputPath<'_>,
+        broken: &mut FailureCollector,
     ) -> Result<(), Failure> {
         if !collection.checks.is_empty() {
             let compile = |check: &Check| CompiledCheck::compile(catalog, collection, check);
@@ -52,8 +52,8 @@ impl Checks {
         catalog: &Catalog,
         id: TypeId,
         value: ValueRef<'_>,
-        place: &Place<'_>,
-        broken: &mut Gathered,
+        place: &InputPath<'_>,
+        broken: &mut FailureCollector,
     ) -> Result<(), Failure> {
         let record = match value {
             ValueRef::Record(record) => record,
@@ -102,7 +102,7 @@ fn blamed(
     (owner, fields): (&str, &[Field]),
     check: &Check,
     held: impl Fn(&Field) -> bool,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Failure {
     let is_meant = |field: &&Field| match check.field {
         Some(id) => field.id == id,

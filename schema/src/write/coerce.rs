@@ -5,8 +5,8 @@
 use super::relation::{self, Action, One, Related};
 use super::{Origin, violation};
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
-use crate::error::Gathered;
-use crate::place::Place;
+use crate::error::FailureCollector;
+use crate::input_path::InputPath;
 use crate::record_key::{self, RecordKey};
 use crate::suggest::did_you_mean;
 use crate::{Code, Failure, Input, PathItem, scalar};
@@ -71,7 +71,7 @@ pub(super) struct Coercer<'a> {
 
 impl<'a> Coercer<'a> {
     /// The same, one relation further.
-    pub(super) fn below(self, place: &Place<'_>) -> Result<Coercer<'a>, Failure> {
+    pub(super) fn below(self, place: &InputPath<'_>) -> Result<Coercer<'a>, Failure> {
         if self.depth == NESTED_DEPTH_MAX {
             let message =
                 format!("Records are written through at most {NESTED_DEPTH_MAX} relations: write the rest in steps.");
@@ -85,7 +85,7 @@ impl<'a> Coercer<'a> {
         &self,
         collection: &Collection,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         without: Option<FieldId>,
     ) -> Result<Draft, Failure> {
         let without = without.and_then(|field| collection.field(field));
@@ -97,7 +97,7 @@ impl<'a> Coercer<'a> {
                     .field_named(name)
                     .is_some_and(|field| without.is_none_or(|without| without.id != field.id))
         };
-        let mut wrong = Gathered::default();
+        let mut wrong = FailureCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         wrong.take(refuse_unknown(&type_name, given, known, names, place));
         let mut draft = Draft::default();
@@ -120,9 +120,14 @@ impl<'a> Coercer<'a> {
     }
 
     /// Reads an input of the collection's Update type: what is absent is left alone.
-    pub(super) fn update(&self, collection: &Collection, input: &Input, place: &Place<'_>) -> Result<Draft, Failure> {
+    pub(super) fn update(
+        &self,
+        collection: &Collection,
+        input: &Input,
+        place: &InputPath<'_>,
+    ) -> Result<Draft, Failure> {
         let given = fields_of(&collection.update_type(), input, place)?;
-        let mut wrong = Gathered::default();
+        let mut wrong = FailureCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| collection.field_named(name).is_some();
         wrong.take(refuse_unknown(&collection.update_type(), given, known, names, place));
@@ -144,7 +149,7 @@ impl<'a> Coercer<'a> {
         (collection, field): (&Collection, &Field),
         is_new: bool,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         draft: &mut Draft,
     ) -> Result<(), Failure> {
         let is_given = field.is_written() || self.origin == Origin::Copy && field.computed.is_none();
@@ -178,7 +183,7 @@ impl<'a> Coercer<'a> {
     }
 
     /// A field that a Create input leaves out.
-    fn absent(&self, owner: &str, field: &Field, place: &Place<'_>, draft: &mut Draft) -> Result<(), Failure> {
+    fn absent(&self, owner: &str, field: &Field, place: &InputPath<'_>, draft: &mut Draft) -> Result<(), Failure> {
         if field.computed.is_some() {
             return Ok(());
         }
@@ -198,7 +203,7 @@ impl<'a> Coercer<'a> {
         &self,
         owner: &str,
         field: &Field,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         references: &mut Vec<Reference>,
     ) -> Result<Value, Failure> {
         match &field.default {
@@ -218,7 +223,7 @@ impl<'a> Coercer<'a> {
         owner: &str,
         field: &Field,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         references: &mut Vec<Reference>,
     ) -> Result<Value, Failure> {
         let Some(list) = field.list else {
@@ -238,7 +243,7 @@ impl<'a> Coercer<'a> {
                     Input::Null => Ok(Value::Null),
                     item => self.one(owner, field, item, &place.at(at), references),
                 };
-                let mut wrong = Gathered::default();
+                let mut wrong = FailureCollector::default();
                 let values = items.iter().enumerate().filter_map(|each| wrong.take(item(each))).collect();
                 wrong.end().map(|()| Value::List(values))
             }
@@ -253,7 +258,7 @@ impl<'a> Coercer<'a> {
         owner: &str,
         field: &Field,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         references: &mut Vec<Reference>,
     ) -> Result<Value, Failure> {
         match field.kind {
@@ -273,11 +278,11 @@ impl<'a> Coercer<'a> {
         &self,
         embedded: &Embedded,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         references: &mut Vec<Reference>,
     ) -> Result<Value, Failure> {
         let given = fields_of(&embedded.input_type(), input, place)?;
-        let mut wrong = Gathered::default();
+        let mut wrong = FailureCollector::default();
         let names = || embedded.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| embedded.field_named(name).is_some();
         wrong.take(refuse_unknown(&embedded.input_type(), given, known, names, place));
@@ -302,7 +307,7 @@ impl<'a> Coercer<'a> {
         embedded: &Embedded,
         field: &Field,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         references: &mut Vec<Reference>,
     ) -> Result<Value, Failure> {
         match (input, field.kind) {
@@ -319,7 +324,7 @@ impl<'a> Coercer<'a> {
     }
 
     /// The record that a Key input names.
-    pub(super) fn target(&self, target: CollectionId, key: &Input, place: &Place<'_>) -> Result<Target, Failure> {
+    pub(super) fn target(&self, target: CollectionId, key: &Input, place: &InputPath<'_>) -> Result<Target, Failure> {
         let collection = self.catalog.collection(target).expect("a relation leads to a collection");
         let record = RecordKey::read(self.catalog, self.database, collection, key, place)?;
         Ok(Target { collection: target, record, key: violation::input_json(key), path: place.path() })
@@ -339,7 +344,12 @@ pub(super) fn now(field: &Field, now_micros: i64) -> Value {
 }
 
 /// An enum's value as it is stored.
-pub(crate) fn enum_value(catalog: &Catalog, id: TypeId, input: &Input, place: &Place<'_>) -> Result<Value, Failure> {
+pub(crate) fn enum_value(
+    catalog: &Catalog,
+    id: TypeId,
+    input: &Input,
+    place: &InputPath<'_>,
+) -> Result<Value, Failure> {
     let enum_type = catalog.enum_type(id).expect("a field's type is in the catalog");
     let named = match input {
         Input::Enum(name) | Input::String(name) => enum_type.value_named(name),
@@ -354,7 +364,7 @@ pub(crate) fn enum_value(catalog: &Catalog, id: TypeId, input: &Input, place: &P
     })
 }
 
-fn null(owner: &str, field: &Field, place: &Place<'_>) -> Result<Value, Failure> {
+fn null(owner: &str, field: &Field, place: &InputPath<'_>) -> Result<Value, Failure> {
     if field.required {
         return Err(place.fail(Code::BadUserInput, format!("{owner}.{} is required and cannot be null.", field.name)));
     }
@@ -364,7 +374,7 @@ fn null(owner: &str, field: &Field, place: &Place<'_>) -> Result<Value, Failure>
 pub(super) fn fields_of<'i>(
     type_name: &str,
     input: &'i Input,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<&'i [(String, Input)], Failure> {
     match input {
         Input::Object(fields) => Ok(fields),
@@ -381,9 +391,9 @@ pub(super) fn refuse_unknown<'n, N: Iterator<Item = &'n str>>(
     given: &[(String, Input)],
     known: impl Fn(&str) -> bool,
     names: impl Fn() -> N,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<(), Failure> {
-    let mut wrong = Gathered::default();
+    let mut wrong = FailureCollector::default();
     for (name, _) in given.iter().filter(|(name, _)| !known(name)) {
         let meant = did_you_mean(name, names().filter(|name| known(name)));
         let message = format!("{type_name} has no field {name}.{meant}");

@@ -3,14 +3,14 @@
 //! Each input meets the records that those before it have made. Nothing of an input whose record is left alone is written.
 
 use super::coerce::Draft;
-use super::create::Coming;
-use super::desk::Desk;
+use super::create::PendingRecord;
 use super::edit::Changes;
 use super::entries;
 use super::update::update_one;
+use super::working_set::WorkingSet;
 use crate::catalog::Collection;
 use crate::filter::Filter;
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::{Abort, Input};
 use std::collections::BTreeSet;
 use vivarium_storage::key;
@@ -37,8 +37,8 @@ pub struct Overwrite {
 
 /// What became of a record that was there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Met {
-    Left,
+pub(super) enum ConflictOutcome {
+    KeyRelease,
     Changed,
 }
 
@@ -46,31 +46,31 @@ impl Conflict {
     /// Lays everything on the desk that tells whether records are there.
     pub(super) async fn load<'l, 'c: 'l, 'p: 'l>(
         &self,
-        desk: &mut Desk<'_>,
-        coming: impl Iterator<Item = &'l Coming<'c, 'p>>,
+        working_set: &mut WorkingSet<'_>,
+        coming: impl Iterator<Item = &'l PendingRecord<'c, 'p>>,
     ) -> Result<(), Abort> {
         let mut keys = Vec::new();
         for each in coming {
-            keys.extend(self.keys(desk, each)?);
+            keys.extend(self.keys(working_set, each)?);
         }
-        desk.load(Space::Index, keys).await
+        working_set.load(Space::Index, keys).await
     }
 
     /// The record that has the key of one that is to be created.
     pub(super) async fn there(
         &self,
-        desk: &mut Desk<'_>,
-        coming: &Coming<'_, '_>,
+        working_set: &mut WorkingSet<'_>,
+        coming: &PendingRecord<'_, '_>,
     ) -> Result<Option<DocumentId>, Abort> {
         if self.key.is_none() {
-            let is_there = coming.draft.id.is_some() && desk.document(coming.collection.id, coming.id).is_some();
+            let is_there = coming.draft.id.is_some() && working_set.document(coming.collection.id, coming.id).is_some();
             return Ok(is_there.then_some(coming.id));
         }
-        desk.load_targets(coming.draft.connects.iter().map(|(_, target)| target)).await?;
-        let keys = self.keys(desk, coming)?;
-        desk.load(Space::Index, keys.iter().cloned()).await?;
+        working_set.load_targets(coming.draft.connects.iter().map(|(_, target)| target)).await?;
+        let keys = self.keys(working_set, coming)?;
+        working_set.load(Space::Index, keys.iter().cloned()).await?;
         for key in &keys {
-            if let Some(cell) = desk.entry(key) {
+            if let Some(cell) = working_set.entry(key) {
                 return Ok(Some(key::document_id(&cell.value)?));
             }
         }
@@ -78,41 +78,48 @@ impl Conflict {
     }
 
     /// The entries that a new record would have in the index. What it refers to and is not there has no key yet.
-    fn keys(&self, desk: &Desk<'_>, coming: &Coming<'_, '_>) -> Result<Vec<Key>, Abort> {
+    fn keys(&self, working_set: &WorkingSet<'_>, coming: &PendingRecord<'_, '_>) -> Result<Vec<Key>, Abort> {
         let Some(index) = self.key.and_then(|index| coming.collection.index(index)) else { return Ok(Vec::new()) };
         let mut fields = DocumentBuilder::new();
         for (field, value) in &coming.draft.values {
             fields.set(*field, value.clone());
         }
         for (field, target) in &coming.draft.connects {
-            fields.set(*field, desk.find(target)?.map_or(Value::Null, Value::Uuid));
+            fields.set(*field, working_set.find(target)?.map_or(Value::Null, Value::Uuid));
         }
-        let bytes = desk.finished(coming.collection, fields, None, &coming.at.place())?;
+        let bytes = working_set.finished(coming.collection, fields, None, &coming.at.place())?;
         let document = Document::trusted(&bytes);
-        let entries = entries::of_document(desk.catalog, desk.database, coming.collection, index, coming.id, document);
+        let entries = entries::of_document(
+            working_set.catalog,
+            working_set.database,
+            coming.collection,
+            index,
+            coming.id,
+            document,
+        );
         let entries = entries.map_err(|failure| coming.at.place().blame(failure))?;
         Ok(entries.into_iter().map(|(key, _)| key).collect())
     }
 
     /// Does with a record that is there what is to be done.
-    pub(super) async fn met(
+    pub(super) async fn resolve(
         &self,
-        desk: &mut Desk<'_>,
+        working_set: &mut WorkingSet<'_>,
         (collection, there): (&Collection, DocumentId),
         draft: Option<Draft>,
-        (input, place): (&Input, &Place<'_>),
-    ) -> Result<Met, Abort> {
-        let (Some(overwrite), Some(draft)) = (&self.overwrite, draft) else { return Ok(Met::Left) };
-        desk.load_documents(collection.id, [there]).await?;
+        (input, place): (&Input, &InputPath<'_>),
+    ) -> Result<ConflictOutcome, Abort> {
+        let (Some(overwrite), Some(draft)) = (&self.overwrite, draft) else { return Ok(ConflictOutcome::KeyRelease) };
+        working_set.load_documents(collection.id, [there]).await?;
         if let Some(filter) = &overwrite.filter
             && !mutant("conflict-02")
-            && desk.matching(collection.id, &[there], filter).await?.is_empty()
+            && working_set.matching(collection.id, &[there], filter).await?.is_empty()
         {
-            return Ok(Met::Left);
+            return Ok(ConflictOutcome::KeyRelease);
         }
         let draft = overwrite.draft(collection, input, draft);
-        update_one(desk, collection, there, &Changes::from_draft(draft, place.path())).await?;
-        Ok(Met::Changed)
+        update_one(working_set, collection, there, &Changes::from_draft(draft, place.path())).await?;
+        Ok(ConflictOutcome::Changed)
     }
 }
 

@@ -3,13 +3,13 @@
 //! Records that are created through relations stand in the same list: those that are referred to before, all others behind.
 
 use super::coerce::Draft;
-use super::conflict::{Conflict, Met};
-use super::desk::{Desk, Revision, check_references};
+use super::conflict::{Conflict, ConflictOutcome};
 use super::relation::{self, Nested};
+use super::working_set::{Revision, WorkingSet, check_references};
 use super::{change, violation};
 use crate::catalog::{Collection, FieldKind, Scalar};
-use crate::error::Gathered;
-use crate::place::Place;
+use crate::error::FailureCollector;
+use crate::input_path::InputPath;
 use crate::{Abort, Code, Failure, Input, PathItem};
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -22,11 +22,11 @@ use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Space
 pub(super) use change::Link;
 
 /// A record on its way.
-pub(super) struct Coming<'c, 'p> {
+pub(super) struct PendingRecord<'c, 'p> {
     pub(super) collection: &'c Collection,
     pub(super) draft: Draft,
     pub(super) id: DocumentId,
-    pub(super) at: Standing<'p>,
+    pub(super) at: InputLocation<'p>,
     /// To the record that it is created through.
     link: Option<Link>,
     /// Made ahead where all that it refers to was there already.
@@ -34,16 +34,16 @@ pub(super) struct Coming<'c, 'p> {
 }
 
 /// Where an input stands.
-pub(super) enum Standing<'p> {
-    Given(Place<'p>),
+pub(super) enum InputLocation<'p> {
+    Given(InputPath<'p>),
     Nested(Vec<PathItem>),
 }
 
-impl Standing<'_> {
-    pub(super) fn place(&self) -> Place<'_> {
+impl InputLocation<'_> {
+    pub(super) fn place(&self) -> InputPath<'_> {
         match self {
-            Standing::Given(place) => *place,
-            Standing::Nested(path) => Place::Root(path),
+            InputLocation::Given(place) => *place,
+            InputLocation::Nested(path) => InputPath::Root(path),
         }
     }
 }
@@ -67,45 +67,47 @@ struct Group {
 
 /// Creates a record for each input, which stands at the place beside it, or does what is said of records that are there.
 pub(super) async fn create(
-    desk: &mut Desk<'_>,
+    working_set: &mut WorkingSet<'_>,
     collection: &Collection,
-    data: &[(&Input, Place<'_>)],
+    data: &[(&Input, InputPath<'_>)],
     conflict: Option<&Conflict>,
 ) -> Result<Created, Abort> {
-    let collection = desk.collection(collection.id);
+    let collection = working_set.collection(collection.id);
     let mut coming = Vec::with_capacity(data.len());
     let mut groups = Vec::with_capacity(data.len());
-    let (coercer, mut wrong) = (desk.coercer(), Gathered::default());
-    let read = |(input, place): &(&Input, Place<'_>)| wrong.take(coercer.create(collection, input, place, None));
+    let (coercer, mut wrong) = (working_set.coercer(), FailureCollector::default());
+    let read = |(input, place): &(&Input, InputPath<'_>)| wrong.take(coercer.create(collection, input, place, None));
     let drafts: Vec<Draft> = data.iter().filter_map(read).collect();
     wrong.end()?;
     for (draft, (_, place)) in drafts.into_iter().zip(data) {
         let kept = conflict.is_some_and(|conflict| conflict.overwrite.is_some()).then(|| draft.clone());
         let start = coming.len();
-        let root = add(desk, (collection, draft), Standing::Given(*place), None, &mut coming)?;
+        let root = add(working_set, (collection, draft), InputLocation::Given(*place), None, &mut coming)?;
         groups.push(Group { all: start..coming.len(), root, draft: kept });
     }
     // To write a thousand records because one of them is wrong would be in vain.
-    if data.len() > 1 && desk.deferred.is_broken() {
+    if data.len() > 1 && working_set.deferred.is_broken() {
         return Ok(Created::default());
     }
-    number_all(desk, &mut coming).await?;
-    fetch(desk, &mut coming).await?;
+    number_all(working_set, &mut coming).await?;
+    fetch(working_set, &mut coming).await?;
     if let Some(conflict) = conflict {
-        conflict.load(desk, groups.iter().map(|group| &coming[group.root])).await?;
+        conflict.load(working_set, groups.iter().map(|group| &coming[group.root])).await?;
     }
     let mut created = Created::default();
     let mut list = coming.into_iter();
     // A change of other records may have moved what was found ahead.
     let mut moved = false;
     for (group, (input, place)) in groups.into_iter().zip(data) {
-        let all: Vec<Coming<'_, '_>> = list.by_ref().take(group.all.len()).collect();
+        let all: Vec<PendingRecord<'_, '_>> = list.by_ref().take(group.all.len()).collect();
         let root = group.root - group.all.start;
         if let Some(conflict) = conflict
-            && let Some(there) = conflict.there(desk, &all[root]).await?
+            && let Some(there) = conflict.there(working_set, &all[root]).await?
         {
             sometimes("a record that is to be created is there");
-            if conflict.met(desk, (collection, there), group.draft, (input, place)).await? == Met::Changed {
+            if conflict.resolve(working_set, (collection, there), group.draft, (input, place)).await?
+                == ConflictOutcome::Changed
+            {
                 created.affected += 1;
                 moved = true;
             }
@@ -115,7 +117,7 @@ pub(super) async fn create(
         created.ids.push(all[root].id);
         created.affected += 1;
         for coming in all {
-            moved |= write(desk, coming, moved).await? == change::Touched::Records;
+            moved |= write(working_set, coming, moved).await? == change::ChangeEffect::Records;
         }
     }
     Ok(created)
@@ -123,22 +125,22 @@ pub(super) async fn create(
 
 /// Creates a record through a relation of another, which is there.
 pub(super) fn through<'f>(
-    desk: &'f mut Desk<'_>,
+    working_set: &'f mut WorkingSet<'_>,
     target: CollectionId,
     nested: Nested,
     link: Option<Link>,
 ) -> Pin<Box<dyn Future<Output = Result<DocumentId, Abort>> + Send + 'f>> {
     Box::pin(async move {
-        let collection = desk.collection(target);
+        let collection = working_set.collection(target);
         let mut coming = Vec::new();
-        desk.spend(1, &Place::Root(&nested.path))?;
-        let root = add(desk, (collection, nested.draft), Standing::Nested(nested.path), link, &mut coming)?;
+        working_set.spend(1, &InputPath::Root(&nested.path))?;
+        let root = add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, &mut coming)?;
         let id = coming[root].id;
-        number_all(desk, &mut coming).await?;
-        fetch(desk, &mut coming).await?;
+        number_all(working_set, &mut coming).await?;
+        fetch(working_set, &mut coming).await?;
         let mut moved = false;
         for coming in coming {
-            moved |= write(desk, coming, moved).await? == change::Touched::Records;
+            moved |= write(working_set, coming, moved).await? == change::ChangeEffect::Records;
         }
         Ok(id)
     })
@@ -146,20 +148,20 @@ pub(super) fn through<'f>(
 
 /// Puts a record and those that are created through it into the list, and says where it is.
 fn add<'c, 'p>(
-    desk: &mut Desk<'c>,
+    working_set: &mut WorkingSet<'c>,
     (collection, mut draft): (&'c Collection, Draft),
-    at: Standing<'p>,
+    at: InputLocation<'p>,
     link: Option<Link>,
-    coming: &mut Vec<Coming<'c, 'p>>,
+    coming: &mut Vec<PendingRecord<'c, 'p>>,
 ) -> Result<usize, Failure> {
-    draft.wrong.take().into_iter().for_each(|wrong| desk.deferred.refuse(*wrong));
-    let id = draft.id.as_ref().map_or_else(|| desk.runtime.document_id(), |(id, _)| *id);
+    draft.wrong.take().into_iter().for_each(|wrong| working_set.deferred.refuse(*wrong));
+    let id = draft.id.as_ref().map_or_else(|| working_set.runtime.document_id(), |(id, _)| *id);
     if let Some(Link::Reference(field, to)) = link {
         draft.values.push((field, Value::Uuid(to)));
     }
     for (field, nested) in std::mem::take(&mut draft.makes) {
         let target = collection.field(field).and_then(|field| field.relation()).expect("a reference leads on").0;
-        let made = nest(desk, target, *nested, None, coming)?;
+        let made = nest(working_set, target, *nested, None, coming)?;
         draft.values.push((field, Value::Uuid(coming[made].id)));
     }
     let mut below = Vec::new();
@@ -177,84 +179,92 @@ fn add<'c, 'p>(
         below.extend(change.action.take_creates().into_iter().map(|nested| (target, link, nested)));
     }
     let place = coming.len();
-    coming.push(Coming { collection, draft, id, at, link, revision: None });
+    coming.push(PendingRecord { collection, draft, id, at, link, revision: None });
     for (target, link, nested) in below {
-        nest(desk, target, nested, Some(link), coming)?;
+        nest(working_set, target, nested, Some(link), coming)?;
     }
     Ok(place)
 }
 
 fn nest<'c>(
-    desk: &mut Desk<'c>,
+    working_set: &mut WorkingSet<'c>,
     target: CollectionId,
     nested: Nested,
     link: Option<Link>,
-    coming: &mut Vec<Coming<'c, '_>>,
+    coming: &mut Vec<PendingRecord<'c, '_>>,
 ) -> Result<usize, Failure> {
-    desk.spend(1, &Place::Root(&nested.path))?;
-    let collection = desk.collection(target);
-    add(desk, (collection, nested.draft), Standing::Nested(nested.path), link, coming)
+    working_set.spend(1, &InputPath::Root(&nested.path))?;
+    let collection = working_set.collection(target);
+    add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, coming)
 }
 
 /// Writes a record, its links, and what it changes of others.
-async fn write(desk: &mut Desk<'_>, coming: Coming<'_, '_>, moved: bool) -> Result<change::Touched, Abort> {
-    let Coming { collection, draft, id, at, link, revision } = coming;
+async fn write(
+    working_set: &mut WorkingSet<'_>,
+    coming: PendingRecord<'_, '_>,
+    moved: bool,
+) -> Result<change::ChangeEffect, Abort> {
+    let PendingRecord { collection, draft, id, at, link, revision } = coming;
     let place = at.place();
-    if matches!(at, Standing::Nested(_)) {
+    if matches!(at, InputLocation::Nested(_)) {
         sometimes("a record is created through a relation");
     }
     if let Some((_, path)) = &draft.id {
-        desk.load_documents(collection.id, [id]).await?;
-        if desk.document(collection.id, id).is_some() {
-            return Err(Place::Root(path).blame(violation::id_taken(collection, id)).into());
+        working_set.load_documents(collection.id, [id]).await?;
+        if working_set.document(collection.id, id).is_some() {
+            return Err(InputPath::Root(path).blame(violation::id_taken(collection, id)).into());
         }
     }
-    check_references(desk, &draft.references);
+    check_references(working_set, &draft.references);
     let revision = match revision {
         Some(revision) if !moved => revision,
         _ => {
-            desk.load_targets(draft.connects.iter().map(|(_, target)| target)).await?;
-            let revision = revise(desk, collection, id, &draft, &place)?;
-            desk.load(Space::Index, revision.unique_keys().cloned().collect::<Vec<_>>()).await?;
+            working_set.load_targets(draft.connects.iter().map(|(_, target)| target)).await?;
+            let revision = revise(working_set, collection, id, &draft, &place)?;
+            working_set.load(Space::Index, revision.unique_keys().cloned().collect::<Vec<_>>()).await?;
             revision
         }
     };
-    desk.write(revision, &place).await?;
+    working_set.write(revision, &place).await?;
     if let Some(Link::Pair(links, from, inverse_links)) = link
         && !mutant("nest-01")
     {
-        let keys = super::entries::of_link(desk.database, (links, from), (inverse_links, id));
-        desk.load(Space::Index, keys.iter().cloned()).await?;
-        desk.link(keys, true);
+        let keys = super::entries::of_link(working_set.database, (links, from), (inverse_links, id));
+        working_set.load(Space::Index, keys.iter().cloned()).await?;
+        working_set.link(keys, true);
     }
     let changed = draft.changes.iter().flat_map(|change| change.action.targets());
-    desk.load_targets(changed).await?;
-    change::apply(desk, collection, id, &draft.changes).await
+    working_set.load_targets(changed).await?;
+    change::apply(working_set, collection, id, &draft.changes).await
 }
 
 /// Gives all records their numbers, and moves sequences past the numbers that clients chose.
-async fn number_all(desk: &Desk<'_>, coming: &mut [Coming<'_, '_>]) -> Result<(), Abort> {
+async fn number_all(working_set: &WorkingSet<'_>, coming: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
     let mut collections: BTreeMap<CollectionId, &Collection> = BTreeMap::new();
     for each in coming.iter() {
         collections.entry(each.collection.id).or_insert(each.collection);
     }
     for collection in collections.into_values() {
         if collection.fields.iter().any(|field| field.auto_increment.is_some()) {
-            pass_chosen(desk, collection, coming).await?;
-            number(desk, collection, coming).await?;
+            pass_chosen(working_set, collection, coming).await?;
+            number(working_set, collection, coming).await?;
         }
     }
     Ok(())
 }
 
 /// The drafts of one collection's records.
-fn drafts<'l>(collection: &Collection, coming: &'l [Coming<'_, '_>]) -> impl Iterator<Item = &'l Draft> {
+fn drafts<'l>(collection: &Collection, coming: &'l [PendingRecord<'_, '_>]) -> impl Iterator<Item = &'l Draft> {
     let id = collection.id;
     coming.iter().filter(move |each| each.collection.id == id).map(|each| &each.draft)
 }
 
 /// Gives `@autoIncrement` fields their numbers, one block for all records.
-async fn number(desk: &Desk<'_>, collection: &Collection, coming: &mut [Coming<'_, '_>]) -> Result<(), Abort> {
+async fn number(
+    working_set: &WorkingSet<'_>,
+    collection: &Collection,
+    coming: &mut [PendingRecord<'_, '_>],
+) -> Result<(), Abort> {
     let mut wanted: BTreeMap<FieldId, usize> = BTreeMap::new();
     for field in drafts(collection, coming).flat_map(|draft| &draft.numbered) {
         *wanted.entry(*field).or_default() += 1;
@@ -262,7 +272,7 @@ async fn number(desk: &Desk<'_>, collection: &Collection, coming: &mut [Coming<'
     for (id, count) in wanted {
         let field = collection.field(id).expect("a numbered field is one of the collection's");
         let start = field.auto_increment.unwrap_or(1);
-        let numbers = desk.sequences.take(collection.id, id, start, count).await?;
+        let numbers = working_set.sequences.take(collection.id, id, start, count).await?;
         let last = if field.kind == FieldKind::Scalar(Scalar::Int) { i64::from(i32::MAX) } else { i64::MAX };
         if numbers.len() < count || numbers.iter().any(|number| *number > last) {
             let message = format!("{}.{} has no numbers left below {last}.", collection.name, field.name);
@@ -280,67 +290,71 @@ async fn number(desk: &Desk<'_>, collection: &Collection, coming: &mut [Coming<'
 }
 
 /// Moves the sequences of `@autoIncrement` fields past the numbers that clients chose.
-async fn pass_chosen(desk: &Desk<'_>, collection: &Collection, coming: &[Coming<'_, '_>]) -> Result<(), Abort> {
+async fn pass_chosen(
+    working_set: &WorkingSet<'_>,
+    collection: &Collection,
+    coming: &[PendingRecord<'_, '_>],
+) -> Result<(), Abort> {
     for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
         let chosen = drafts(collection, coming).filter(|draft| !draft.numbered.contains(&field.id));
         let numbers = chosen.flat_map(|draft| &draft.values).filter(|(id, _)| *id == field.id);
         let greatest =
             numbers.filter_map(|(_, value)| if let Value::Int(number) = value { Some(*number) } else { None });
         if let Some(number) = greatest.max() {
-            desk.sequences.pass(collection.id, field.id, number).await?;
+            working_set.sequences.pass(collection.id, field.id, number).await?;
         }
     }
     Ok(())
 }
 
 /// Lays everything on the desk that the drafts name, a batch for each step, and makes what can be made ahead.
-async fn fetch(desk: &mut Desk<'_>, coming: &mut [Coming<'_, '_>]) -> Result<(), Abort> {
-    let database = desk.database;
+async fn fetch(working_set: &mut WorkingSet<'_>, coming: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
+    let database = working_set.database;
     let chosen = coming.iter().filter(|each| each.draft.id.is_some());
     let chosen = chosen.map(|each| key::document(database, each.collection.id, each.id));
     let references = coming.iter().flat_map(|each| &each.draft.references);
     let references = references.map(|reference| key::document(database, reference.target, reference.id));
     let documents: Vec<_> = chosen.chain(references).collect();
-    desk.load(Space::Document, documents).await?;
+    working_set.load(Space::Document, documents).await?;
     let connected = coming.iter().flat_map(|each| &each.draft.connects).map(|(_, target)| target);
     let changed = coming.iter().flat_map(|each| &each.draft.changes).flat_map(|change| change.action.targets());
-    desk.load_targets(connected.chain(changed)).await?;
+    working_set.load_targets(connected.chain(changed)).await?;
     let mut changes: Vec<(&Collection, &relation::Change)> = Vec::new();
     for each in coming.iter() {
         changes.extend(each.draft.changes.iter().map(|change| (each.collection, change)));
     }
-    change::load_holders(desk, &changes).await?;
+    change::load_holders(working_set, &changes).await?;
     let mut keys = Vec::new();
     for each in coming {
         let there = each
             .draft
             .connects
             .iter()
-            .try_fold(true, |all, (_, target)| desk.find(target).map(|found| all && found.is_some()))?;
+            .try_fold(true, |all, (_, target)| working_set.find(target).map(|found| all && found.is_some()))?;
         if there {
-            let revision = revise(desk, each.collection, each.id, &each.draft, &each.at.place())?;
+            let revision = revise(working_set, each.collection, each.id, &each.draft, &each.at.place())?;
             keys.extend(revision.unique_keys().cloned());
             each.revision = Some(revision);
         }
     }
-    desk.load(Space::Index, keys).await
+    working_set.load(Space::Index, keys).await
 }
 
 fn revise<'c>(
-    desk: &mut Desk<'_>,
+    working_set: &mut WorkingSet<'_>,
     collection: &'c Collection,
     id: DocumentId,
     draft: &Draft,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<Revision<'c>, Abort> {
     let mut fields = DocumentBuilder::new();
     for (field, value) in &draft.values {
         fields.set(*field, value.clone());
     }
     for (field, target) in &draft.connects {
-        if let Some(id) = desk.named(target)? {
+        if let Some(id) = working_set.named(target)? {
             fields.set(*field, Value::Uuid(id));
         }
     }
-    desk.revise(collection, id, None, fields, place)
+    working_set.revise(collection, id, None, fields, place)
 }

@@ -30,7 +30,7 @@ struct Sharer {
 
 /// What becomes of a key's entries when a record gives it up.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Left {
+pub(super) enum KeyRelease {
     /// Nobody has it any more.
     Free,
     /// Another has the entry, and this record only one behind it.
@@ -94,8 +94,8 @@ impl Deferred {
     }
 
     /// Notes that a record gives a key up.
-    pub(super) fn leave(&mut self, key: &Key, id: DocumentId) -> Left {
-        let Entry::Occupied(mut shared) = self.shared.entry(key.clone()) else { return Left::Free };
+    pub(super) fn leave(&mut self, key: &Key, id: DocumentId) -> KeyRelease {
+        let Entry::Occupied(mut shared) = self.shared.entry(key.clone()) else { return KeyRelease::Free };
         let sharers = shared.get_mut();
         let had_it = sharers.last().is_some_and(|last| last.id == id);
         sharers.retain(|sharer| sharer.id != id);
@@ -104,7 +104,7 @@ impl Deferred {
             sometimes("records that shared a unique key no longer do");
             shared.remove();
         }
-        if had_it { Left::To(last) } else { Left::Behind }
+        if had_it { KeyRelease::To(last) } else { KeyRelease::Behind }
     }
 }
 
@@ -128,13 +128,13 @@ mod tests {
     fn a_key_goes_back_to_the_one_that_got_it_last_before() {
         let (key, [a, b, c]) = (Key::from([7]), [1, 2, 3].map(|id| DocumentId([id; 16])));
         let mut deferred = Deferred::default();
-        assert_eq!(deferred.leave(&key, a), Left::Free);
+        assert_eq!(deferred.leave(&key, a), KeyRelease::Free);
         deferred.share(&key, a, b, failure("b"));
         deferred.share(&key, b, c, failure("c"));
         assert_eq!(deferred.check(), Err(failure("c")));
-        assert_eq!(deferred.leave(&key, a), Left::Behind);
-        assert_eq!(deferred.leave(&key, c), Left::To(b));
+        assert_eq!(deferred.leave(&key, a), KeyRelease::Behind);
+        assert_eq!(deferred.leave(&key, c), KeyRelease::To(b));
         assert_eq!(deferred.check(), Ok(()), "b has it alone");
-        assert_eq!(deferred.leave(&key, b), Left::Free);
+        assert_eq!(deferred.leave(&key, b), KeyRelease::Free);
     }
 }

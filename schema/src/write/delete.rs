@@ -2,12 +2,12 @@
 //!
 //! A record that restricts does not, when it is deleted by the same cascade. Cycles end: a record goes once.
 
-use super::desk::Desk;
 use super::violation::NAMED_MAX;
+use super::working_set::WorkingSet;
 use super::{entries, violation};
 use crate::Abort;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, OnDelete};
-use crate::place::Place;
+use crate::input_path::InputPath;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::Unlinked;
 use vivarium_storage::runtime::{buggify, mutant, sometimes};
@@ -27,40 +27,40 @@ type Records = BTreeMap<CollectionId, BTreeSet<DocumentId>>;
 
 /// Deletes records and does to others what their `onDelete` says.
 pub(super) async fn delete(
-    desk: &mut Desk<'_>,
+    working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<(), Abort> {
     let Some(first) = ids.first() else { return Ok(()) };
-    desk.load_documents(collection.id, ids.iter().copied()).await?;
-    if let Some(id) = ids.iter().find(|id| desk.document(collection.id, **id).is_none()) {
+    working_set.load_documents(collection.id, ids.iter().copied()).await?;
+    if let Some(id) = ids.iter().find(|id| working_set.document(collection.id, **id).is_none()) {
         let failure = violation::not_found(collection, violation::id_key(collection, *id));
         return Err(place.blame(failure).into());
     }
     let mut budget = Budget { left: CASCADE_MAX, collection, id: *first };
-    let doomed = cascade(desk, collection, ids, &mut budget).await?;
-    restrict(desk, &doomed, place).await?;
-    let emptied = emptied(desk, &doomed, &mut budget).await?;
-    let (links, unlinked) = links(desk, &doomed, place).await?;
-    for (holder, ids) in &emptied {
-        desk.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
+    let to_delete = cascade(working_set, collection, ids, &mut budget).await?;
+    restrict(working_set, &to_delete, place).await?;
+    let set_null = set_null(working_set, &to_delete, &mut budget).await?;
+    let (links, unlinked) = links(working_set, &to_delete, place).await?;
+    for (holder, ids) in &set_null {
+        working_set.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
     }
-    for (doomed, ids) in &doomed {
-        desk.load_documents(*doomed, ids.iter().copied().collect::<Vec<_>>()).await?;
+    for (to_delete, ids) in &to_delete {
+        working_set.load_documents(*to_delete, ids.iter().copied().collect::<Vec<_>>()).await?;
         for id in ids {
-            desk.remove(desk.collection(*doomed), *id)?;
+            working_set.remove(working_set.collection(*to_delete), *id)?;
         }
     }
     for key in links {
-        desk.delete(Space::Index, key);
+        working_set.delete(Space::Index, key);
     }
     for unlinked in unlinked {
-        desk.unlink(&unlinked)?;
+        working_set.unlink(&unlinked)?;
     }
-    for (holder, ids) in emptied {
+    for (holder, ids) in set_null {
         for (id, paths) in ids {
-            empty(desk, holder, id, &paths, &doomed, place).await?;
+            empty(working_set, holder, id, &paths, &to_delete, place).await?;
         }
     }
     Ok(())
@@ -91,7 +91,7 @@ impl Budget<'_> {
 }
 
 /// A reference that documents hold to the records of a collection.
-pub(crate) struct Holder<'c> {
+pub(crate) struct ForeignKey<'c> {
     /// The collection of the documents.
     pub(crate) collection: &'c Collection,
     /// From the document to the reference.
@@ -105,7 +105,7 @@ pub(crate) struct Holder<'c> {
 }
 
 /// Every reference to a record of any collection, inside embedded values too.
-pub(crate) fn holders(catalog: &Catalog) -> Vec<Holder<'_>> {
+pub(crate) fn holders(catalog: &Catalog) -> Vec<ForeignKey<'_>> {
     let mut found = Vec::new();
     for collection in &catalog.collections {
         holders_below(catalog, collection, &collection.fields, &mut Vec::new(), &mut found);
@@ -118,7 +118,7 @@ fn holders_below<'c>(
     collection: &'c Collection,
     fields: &'c [Field],
     path: &mut Vec<FieldId>,
-    found: &mut Vec<Holder<'c>>,
+    found: &mut Vec<ForeignKey<'c>>,
 ) {
     for field in fields {
         path.push(field.id);
@@ -130,7 +130,7 @@ fn holders_below<'c>(
                     None => collection.indexes.iter().filter(over).min_by_key(|index| !index.relation),
                 };
                 let index = index.expect("every reference has an index");
-                found.push(Holder { collection, path: path.clone(), index, target, on_delete });
+                found.push(ForeignKey { collection, path: path.clone(), index, target, on_delete });
             }
             FieldKind::Embedded(id) => {
                 let embedded = catalog.embedded(id).expect("a field's type is in the catalog");
@@ -144,22 +144,22 @@ fn holders_below<'c>(
 
 /// All records that go: the first ones, and those that refer to one that goes and cascade.
 async fn cascade(
-    desk: &mut Desk<'_>,
+    working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
     budget: &mut Budget<'_>,
 ) -> Result<Records, Abort> {
-    let cascading: Vec<Holder<'_>> =
-        holders(desk.catalog).into_iter().filter(|holder| holder.on_delete == OnDelete::Cascade).collect();
-    let mut doomed = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
-    let mut level = doomed.clone();
+    let cascading: Vec<ForeignKey<'_>> =
+        holders(working_set.catalog).into_iter().filter(|holder| holder.on_delete == OnDelete::Cascade).collect();
+    let mut to_delete = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
+    let mut level = to_delete.clone();
     while !level.is_empty() {
         let mut next = Records::new();
         for holder in &cascading {
             let Some(targets) = level.get(&holder.target) else { continue };
             let targets: Vec<DocumentId> = targets.iter().copied().collect();
-            for id in desk.under(holder.index.id, &targets, budget.rows()).await?.concat() {
-                if doomed.entry(holder.collection.id).or_default().insert(id) {
+            for id in working_set.under(holder.index.id, &targets, budget.rows()).await?.concat() {
+                if to_delete.entry(holder.collection.id).or_default().insert(id) {
                     budget.spend(1)?;
                     next.entry(holder.collection.id).or_default().insert(id);
                 }
@@ -172,29 +172,29 @@ async fn cascade(
             && let Some(ids) = next.values_mut().next_back()
             && let Some(last) = ids.pop_last()
         {
-            doomed.values_mut().for_each(|ids| ids.retain(|id| *id != last));
+            to_delete.values_mut().for_each(|ids| ids.retain(|id| *id != last));
         }
         level = next;
     }
-    doomed.retain(|_, ids| !ids.is_empty());
-    Ok(doomed)
+    to_delete.retain(|_, ids| !ids.is_empty());
+    Ok(to_delete)
 }
 
 /// Refuses when a record that stays refers to one that goes, and restricts.
-async fn restrict(desk: &mut Desk<'_>, doomed: &Records, place: &Place<'_>) -> Result<(), Abort> {
-    for holder in holders(desk.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
-        let Some(targets) = doomed.get(&holder.target) else { continue };
+async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: &InputPath<'_>) -> Result<(), Abort> {
+    for holder in holders(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
+        let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
-        let going = doomed.get(&holder.collection.id);
+        let going = to_delete.get(&holder.collection.id);
         // So many rows may all be of records that go: one more would tell of one that stays.
         let rows = going.map_or(0, BTreeSet::len) + NAMED_MAX + 1;
-        let found = desk.under(holder.index.id, &targets, rows).await?;
+        let found = working_set.under(holder.index.id, &targets, rows).await?;
         for (target, by) in targets.into_iter().zip(found) {
             let stays = by.into_iter().filter(|id| going.is_none_or(|going| !going.contains(id)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).collect();
             if !stays.is_empty() {
-                let path = holder.collection.path_names(desk.catalog, &holder.path).join(".");
-                let target_type = desk.collection(holder.target);
+                let path = holder.collection.path_names(working_set.catalog, &holder.path).join(".");
+                let target_type = working_set.collection(holder.target);
                 let failure = violation::restricted(
                     (target_type, target),
                     (holder.collection, &path),
@@ -208,19 +208,23 @@ async fn restrict(desk: &mut Desk<'_>, doomed: &Records, place: &Place<'_>) -> R
 }
 
 /// Records that stay and whose references become null, with the paths of those.
-type Emptied = BTreeMap<CollectionId, BTreeMap<DocumentId, BTreeSet<Vec<FieldId>>>>;
+type SetNull = BTreeMap<CollectionId, BTreeMap<DocumentId, BTreeSet<Vec<FieldId>>>>;
 
-async fn emptied(desk: &mut Desk<'_>, doomed: &Records, budget: &mut Budget<'_>) -> Result<Emptied, Abort> {
-    let mut emptied = Emptied::new();
-    for holder in holders(desk.catalog).iter().filter(|holder| holder.on_delete == OnDelete::SetNull) {
-        let Some(targets) = doomed.get(&holder.target) else { continue };
+async fn set_null(
+    working_set: &mut WorkingSet<'_>,
+    to_delete: &Records,
+    budget: &mut Budget<'_>,
+) -> Result<SetNull, Abort> {
+    let mut set_null = SetNull::new();
+    for holder in holders(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::SetNull) {
+        let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
-        let going = doomed.get(&holder.collection.id);
+        let going = to_delete.get(&holder.collection.id);
         // Those that go were counted already.
         let rows = budget.rows() + going.map_or(0, BTreeSet::len);
-        for id in desk.under(holder.index.id, &targets, rows).await?.concat() {
+        for id in working_set.under(holder.index.id, &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
-                let paths = emptied.entry(holder.collection.id).or_default().entry(id).or_default();
+                let paths = set_null.entry(holder.collection.id).or_default().entry(id).or_default();
                 if paths.is_empty() {
                     budget.spend(1)?;
                 }
@@ -228,44 +232,44 @@ async fn emptied(desk: &mut Desk<'_>, doomed: &Records, budget: &mut Budget<'_>)
             }
         }
     }
-    Ok(emptied)
+    Ok(set_null)
 }
 
 /// The entries of all links of records that go, and the records that have too many of them.
 async fn links(
-    desk: &mut Desk<'_>,
-    doomed: &Records,
-    place: &Place<'_>,
+    working_set: &mut WorkingSet<'_>,
+    to_delete: &Records,
+    place: &InputPath<'_>,
 ) -> Result<(BTreeSet<Key>, Vec<Unlinked>), Abort> {
     let (mut keys, mut unlinked) = (BTreeSet::new(), Vec::new());
-    for side in link_sides(desk.catalog) {
-        let Some(ids) = doomed.get(&side.collection) else { continue };
+    for side in link_sides(working_set.catalog) {
+        let Some(ids) = to_delete.get(&side.collection) else { continue };
         let ids: Vec<DocumentId> = ids.iter().copied().collect();
-        let going = doomed.get(&side.other);
+        let going = to_delete.get(&side.other);
         // So many rows may all be of records that go: one more would tell of one that stays.
         let rows = LINKS_EACH_MAX.max(going.map_or(0, BTreeSet::len) + NAMED_MAX) + 1;
-        let found = desk.under(side.links, &ids, rows).await?;
+        let found = working_set.under(side.links, &ids, rows).await?;
         for (id, others) in ids.into_iter().zip(found) {
             let stays = others.iter().filter(|other| going.is_none_or(|going| !going.contains(*other)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).copied().collect();
             if side.on_delete == OnDelete::Restrict && !stays.is_empty() {
                 let failure = violation::restricted(
-                    (desk.collection(side.collection), id),
+                    (working_set.collection(side.collection), id),
                     (side.declared, side.name),
-                    (desk.collection(side.other), &stays),
+                    (working_set.collection(side.other), &stays),
                 );
                 return Err(place.blame(failure).into());
             }
             let many = others.len() > LINKS_EACH_MAX || keys.len() > 2 * LINKS_MAX;
-            if may_hide(desk) && (many || sweeps(&others)) {
-                unlinked.push(desk.links_of(id, side.links, side.inverse_links));
+            if may_hide(working_set) && (many || sweeps(&others)) {
+                unlinked.push(working_set.links_of(id, side.links, side.inverse_links));
                 continue;
             }
             if many {
-                return Err(place.blame(violation::too_many_links(desk.collection(side.collection), id)).into());
+                return Err(place.blame(violation::too_many_links(working_set.collection(side.collection), id)).into());
             }
             for other in others {
-                keys.extend(entries::of_link(desk.database, (side.links, id), (side.inverse_links, other)));
+                keys.extend(entries::of_link(working_set.database, (side.links, id), (side.inverse_links, other)));
             }
         }
     }
@@ -273,8 +277,8 @@ async fn links(
 }
 
 /// False while the schema changes: the links of the next one are made of those that go or stay one by one.
-pub(super) fn may_hide(desk: &Desk<'_>) -> bool {
-    desk.catalog.becoming.is_none()
+pub(super) fn may_hide(working_set: &WorkingSet<'_>) -> bool {
+    working_set.catalog.becoming.is_none()
 }
 
 /// True where a simulated run leaves few links to a sweep too.
@@ -342,29 +346,30 @@ pub(crate) fn link_sides(catalog: &Catalog) -> Vec<LinkSide<'_>> {
 
 /// Empties references of a record that stays.
 async fn empty(
-    desk: &mut Desk<'_>,
+    working_set: &mut WorkingSet<'_>,
     holder: CollectionId,
     id: DocumentId,
     paths: &BTreeSet<Vec<FieldId>>,
-    doomed: &Records,
-    place: &Place<'_>,
+    to_delete: &Records,
+    place: &InputPath<'_>,
 ) -> Result<(), Abort> {
-    let collection = desk.collection(holder);
-    let Some(cell) = desk.document(holder, id).cloned() else { return Ok(()) };
+    let collection = working_set.collection(holder);
+    let Some(cell) = working_set.document(holder, id).cloned() else { return Ok(()) };
     let mut roots: BTreeMap<FieldId, Value> = BTreeMap::new();
     for path in paths {
         let Some((first, rest)) = path.split_first() else { continue };
-        let Some(Field { kind: FieldKind::ToOne { target, .. }, .. }) = collection.field_at(desk.catalog, path) else {
+        let Some(Field { kind: FieldKind::ToOne { target, .. }, .. }) = collection.field_at(working_set.catalog, path)
+        else {
             continue;
         };
-        let Some(gone) = doomed.get(target) else { continue };
+        let Some(gone) = to_delete.get(target) else { continue };
         // Two paths may begin alike: the second works on what the first left.
         let value = roots.entry(*first).or_insert_with(|| Document::trusted(&cell.value).field(*first).to_value());
         empty_below(value, rest, gone);
     }
     let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
     roots.into_iter().for_each(|(field, value)| fields.set(field, value));
-    desk.rewrite(collection, id, &cell, fields, place).await
+    working_set.rewrite(collection, id, &cell, fields, place).await
 }
 
 fn empty_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {

@@ -4,8 +4,8 @@
 
 use super::coerce::{Coercer, Draft, fields_of, refuse_unknown};
 use crate::catalog::{Collection, Embedded, Field, FieldKind, Scalar};
-use crate::error::Gathered;
-use crate::place::Place;
+use crate::error::FailureCollector;
+use crate::input_path::InputPath;
 use crate::{Code, Failure, Input, PathItem, scalar};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value};
@@ -98,7 +98,7 @@ impl Changes {
         let Some((first, _)) = given.into_iter().find(|(_, input)| input.is_some()) else { return Ok(None) };
         let mut changes = Changes::from_draft(Draft::default(), Vec::new());
         changes.first = first;
-        let mut wrong = Gathered::default();
+        let mut wrong = FailureCollector::default();
         for (part, input) in given {
             if let Some(input) = input {
                 wrong.take(changes.part(coercer, collection, part, input));
@@ -119,7 +119,7 @@ impl Changes {
         coercer: Coercer<'_>,
         collection: &Collection,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
     ) -> Result<Changes, Failure> {
         Ok(Changes::from_draft(coercer.update(collection, input, place)?, place.path()))
     }
@@ -150,7 +150,7 @@ impl Changes {
         part: &'static str,
         input: &Input,
     ) -> Result<(), Failure> {
-        let root = Place::Root(&[]);
+        let root = InputPath::Root(&[]);
         let place = root.name(part);
         if matches!(part, "data" | "update") {
             self.draft = coercer.update(collection, input, &place)?;
@@ -166,7 +166,7 @@ impl Changes {
         let given = fields_of(&type_name, input, &place)?;
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| collection.field_named(name).is_some_and(takes);
-        let mut wrong = Gathered::default();
+        let mut wrong = FailureCollector::default();
         wrong.take(refuse_unknown(&type_name, given, known, names, &place));
         for field in collection.fields.iter().filter(|field| takes(field)) {
             let Some(input) = input.field(&field.name) else { continue };
@@ -183,7 +183,7 @@ impl Changes {
         (collection, field): (&Collection, &Field),
         part: &'static str,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
     ) -> Result<(), Failure> {
         self.claim(collection, field, part, place)?;
         match part {
@@ -210,7 +210,7 @@ impl Changes {
         collection: &Collection,
         field: &Field,
         part: &'static str,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
     ) -> Result<(), Failure> {
         match self.parts.insert(field.id, part) {
             None | Some("push") => Ok(()),
@@ -238,7 +238,7 @@ impl Changes {
             let sum = sum(field, before.field(*id).to_value(), by).map_err(|reason| {
                 let path = [PathItem::Name("increment".into()), PathItem::Name(field.name.clone())];
                 let message = format!("{}.{}: {reason}", collection.name, field.name);
-                Place::Root(&path).fail(Code::BadUserInput, message)
+                InputPath::Root(&path).fail(Code::BadUserInput, message)
             })?;
             fields.set(*id, sum);
         }
@@ -303,7 +303,7 @@ impl Merge {
         owner: &str,
         field: &Field,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         draft: &mut Draft,
     ) -> Result<Merge, Failure> {
         match field.kind {
@@ -327,7 +327,7 @@ impl Merge {
         coercer: Coercer<'_>,
         embedded: &Embedded,
         input: &Input,
-        place: &Place<'_>,
+        place: &InputPath<'_>,
         draft: &mut Draft,
     ) -> Result<Merge, Failure> {
         let type_name = embedded.patch_type();
@@ -394,7 +394,7 @@ fn patched(there: Value, patch: &Value) -> Value {
 }
 
 /// What is added to a number, of the field's own type.
-fn operand(collection: &Collection, field: &Field, input: &Input, place: &Place<'_>) -> Result<Value, Failure> {
+fn operand(collection: &Collection, field: &Field, input: &Input, place: &InputPath<'_>) -> Result<Value, Failure> {
     let FieldKind::Scalar(scalar) = field.kind else { unreachable!("only numbers take increments") };
     if *input == Input::Null {
         return Err(place.fail(Code::BadUserInput, "increment takes a number, not null: leave the field out."));

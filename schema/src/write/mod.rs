@@ -10,7 +10,6 @@ mod conflict;
 mod create;
 mod deferred;
 pub(crate) mod delete;
-mod desk;
 mod edit;
 pub mod entries;
 mod print;
@@ -18,17 +17,18 @@ mod relation;
 mod sequence;
 mod update;
 mod violation;
+mod working_set;
 
 use crate::catalog::{Catalog, Collection};
 use crate::filter::Record;
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::{Abort, Input, PathItem};
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DatabaseId, DocumentId};
 
-use desk::Desk;
+use working_set::WorkingSet;
 
 pub(crate) use coerce::enum_value;
 
@@ -38,11 +38,11 @@ pub use conflict::{Conflict, Overwrite};
 pub use create::Created;
 pub use deferred::Deferred;
 pub use delete::CASCADE_MAX;
-pub use desk::NESTED_MAX;
 pub use edit::Edit;
 pub use entries::of_document;
 pub use sequence::Sequences;
 pub(crate) use sequence::key as sequence_key;
+pub use working_set::NESTED_MAX;
 
 /// Where records come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -85,7 +85,8 @@ impl Writer<'_> {
         data: &Input,
         path: &[PathItem],
     ) -> Result<DocumentId, Abort> {
-        let created = create::create(&mut self.desk(), collection, &[(data, Place::Root(path))], None).await?;
+        let created =
+            create::create(&mut self.working_set(), collection, &[(data, InputPath::Root(path))], None).await?;
         Ok(created.ids[0])
     }
     /// Creates records from inputs of the collection's Create type, with what they connect and create through relations. A few
@@ -113,9 +114,10 @@ impl Writer<'_> {
         conflict: Option<&Conflict>,
         path: &[PathItem],
     ) -> Result<Created, Abort> {
-        let root = Place::Root(path);
-        let placed: Vec<(&Input, Place<'_>)> = data.iter().enumerate().map(|(at, data)| (data, root.at(at))).collect();
-        create::create(&mut self.desk(), collection, &placed, conflict).await
+        let root = InputPath::Root(path);
+        let placed: Vec<(&Input, InputPath<'_>)> =
+            data.iter().enumerate().map(|(at, data)| (data, root.at(at))).collect();
+        create::create(&mut self.working_set(), collection, &placed, conflict).await
     }
     /// Changes records, each in the same way, one after the other.
     ///
@@ -123,7 +125,7 @@ impl Writer<'_> {
     /// As [`Writer::create`], with `inputPath` below the names of [`Edit`]'s parts; `NOT_FOUND` when there is no such
     /// record.
     pub async fn update(&mut self, collection: &Collection, ids: &[DocumentId], edit: &Edit) -> Result<(), Abort> {
-        update::update(&mut self.desk(), collection, ids, edit).await
+        update::update(&mut self.working_set(), collection, ids, edit).await
     }
     /// As [`Writer::update`], of records that this transaction has read.
     pub(crate) async fn update_read(
@@ -133,9 +135,9 @@ impl Writer<'_> {
         edit: &Edit,
     ) -> Result<(), Abort> {
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-        let mut desk = self.desk();
-        desk.lay(collection.id, records);
-        update::update(&mut desk, collection, &ids, edit).await
+        let mut working_set = self.working_set();
+        working_set.preload(collection.id, records);
+        update::update(&mut working_set, collection, &ids, edit).await
     }
     /// Deletes records and does to those who refer to them what their `onDelete` says.
     ///
@@ -147,7 +149,7 @@ impl Writer<'_> {
         ids: &[DocumentId],
         path: &[PathItem],
     ) -> Result<(), Abort> {
-        delete::delete(&mut self.desk(), collection, ids, &Place::Whole(path)).await
+        delete::delete(&mut self.working_set(), collection, ids, &InputPath::Whole(path)).await
     }
     /// As [`Writer::delete`], of records that this transaction has read.
     pub(crate) async fn delete_read(
@@ -157,9 +159,9 @@ impl Writer<'_> {
         path: &[PathItem],
     ) -> Result<(), Abort> {
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-        let mut desk = self.desk();
-        desk.lay(collection.id, records);
-        delete::delete(&mut desk, collection, &ids, &Place::Whole(path)).await
+        let mut working_set = self.working_set();
+        working_set.preload(collection.id, records);
+        delete::delete(&mut working_set, collection, &ids, &InputPath::Whole(path)).await
     }
 
     /// Checks what was deferred. Nothing may be committed before it has found nothing.
@@ -170,8 +172,8 @@ impl Writer<'_> {
         Ok(self.deferred.check()?)
     }
 
-    fn desk(&mut self) -> Desk<'_> {
-        Desk::of(self)
+    fn working_set(&mut self) -> WorkingSet<'_> {
+        WorkingSet::of(self)
     }
 }
 
@@ -187,7 +189,7 @@ pub async fn find(
     key: &Input,
     path: &[PathItem],
 ) -> Result<Option<DocumentId>, Abort> {
-    let key = RecordKey::read(catalog, database, collection, key, &Place::Root(path))?;
+    let key = RecordKey::read(catalog, database, collection, key, &InputPath::Root(path))?;
     let Some((space, at)) = key.cell(database, collection) else { return Ok(None) };
     let cell = transaction.get_many(space, &[at]).await?.pop().flatten();
     Ok(key.found(cell.as_ref())?)

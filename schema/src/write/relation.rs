@@ -5,9 +5,9 @@
 use super::coerce::{Coercer, Draft, Target, fields_of, refuse_unknown};
 use super::edit::Changes;
 use crate::catalog::{Collection, Field, FieldKind};
-use crate::error::Gathered;
+use crate::error::FailureCollector;
 use crate::filter::Filter;
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::{Code, Failure, Input, PathItem, scalar};
 use vivarium_storage::FieldId;
 
@@ -112,7 +112,7 @@ impl<'c> Related<'c> {
         Related { target, inverse, is_new, can_be_empty: !field.required }
     }
 
-    fn nested(&self, coercer: Coercer<'_>, input: &Input, place: &Place<'_>) -> Result<Nested, Failure> {
+    fn nested(&self, coercer: Coercer<'_>, input: &Input, place: &InputPath<'_>) -> Result<Nested, Failure> {
         let draft = coercer.below(place)?.create(self.target, input, place, self.inverse)?;
         Ok(Nested { draft, path: place.path() })
     }
@@ -123,7 +123,7 @@ pub(super) fn one(
     coercer: Coercer<'_>,
     related: Related<'_>,
     input: &Input,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<One, Failure> {
     let fields = match input {
         Input::Null => return Ok(One::Nothing),
@@ -180,7 +180,7 @@ pub(super) fn change(
     field: &Field,
     is_new: bool,
     input: &Input,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<Change, Failure> {
     let related = Related::of(coercer, field, is_new);
     let action = match field.kind {
@@ -193,7 +193,7 @@ pub(super) fn change(
     Ok(Change { field: field.id, path: place.path(), action })
 }
 
-fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, place: &Place<'_>) -> Result<Many, Failure> {
+fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, place: &InputPath<'_>) -> Result<Many, Failure> {
     let Input::Object(fields) = input else {
         let message =
             format!("A relation to many is an object with connect, disconnect or set, not {}.", scalar::found(input));
@@ -209,7 +209,7 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, place: &Place
     let mut many = Many::default();
     for (name, input) in fields {
         let place = place.name(name);
-        let target = |key: &Input, place: &Place<'_>| coercer.target(related.target.id, key, place);
+        let target = |key: &Input, place: &InputPath<'_>| coercer.target(related.target.id, key, place);
         match name.as_str() {
             "connect" => many.connect = each(input, &place, target)?,
             "disconnect" => many.disconnect = each(input, &place, target)?,
@@ -233,7 +233,7 @@ fn updated(
     coercer: Coercer<'_>,
     related: Related<'_>,
     input: &Input,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<(Target, Changes), Failure> {
     let type_name = related.target.update_in_type();
     let given = fields_of(&type_name, input, place)?;
@@ -250,8 +250,8 @@ fn updated(
 /// Reads a list. GraphQL takes one element for a list of it.
 fn each<T>(
     input: &Input,
-    place: &Place<'_>,
-    one: impl Fn(&Input, &Place<'_>) -> Result<T, Failure>,
+    place: &InputPath<'_>,
+    one: impl Fn(&Input, &InputPath<'_>) -> Result<T, Failure>,
 ) -> Result<Vec<T>, Failure> {
     match input {
         Input::Null => {
@@ -259,7 +259,7 @@ fn each<T>(
             Err(place.fail(Code::BadUserInput, message))
         }
         Input::List(items) => {
-            let mut wrong = Gathered::default();
+            let mut wrong = FailureCollector::default();
             let read = items.iter().enumerate().filter_map(|(at, item)| wrong.take(one(item, &place.at(at)))).collect();
             wrong.end().map(|()| read)
         }

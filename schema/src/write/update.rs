@@ -1,12 +1,12 @@
 //! Updating records: their fields, their references, and what is written through their relations.
 
-use super::desk::{Desk, check_references};
 use super::edit::{Changes, Edit};
 use super::relation::{Action, Change, One};
+use super::working_set::{WorkingSet, check_references};
 use super::{change, create, delete, violation};
 use crate::Abort;
 use crate::catalog::{Collection, FieldKind};
-use crate::place::Place;
+use crate::input_path::InputPath;
 use std::future::Future;
 use std::pin::Pin;
 use vivarium_storage::runtime::sometimes;
@@ -17,54 +17,54 @@ pub(super) type Updating<'f> = Pin<Box<dyn Future<Output = Result<(), Abort>> + 
 
 /// Changes records, each in the same way.
 pub(super) async fn update(
-    desk: &mut Desk<'_>,
+    working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
     edit: &Edit,
 ) -> Result<(), Abort> {
-    let Some(changes) = Changes::read(desk.coercer(), collection, edit)? else { return Ok(()) };
-    desk.load_documents(collection.id, ids.iter().copied()).await?;
+    let Some(changes) = Changes::read(working_set.coercer(), collection, edit)? else { return Ok(()) };
+    working_set.load_documents(collection.id, ids.iter().copied()).await?;
     for id in ids {
-        update_one(desk, collection, *id, &changes).await?;
+        update_one(working_set, collection, *id, &changes).await?;
     }
     Ok(())
 }
 
 /// Changes one record.
 pub(super) fn update_one<'f>(
-    desk: &'f mut Desk<'_>,
+    working_set: &'f mut WorkingSet<'_>,
     collection: &'f Collection,
     id: DocumentId,
     changes: &'f Changes,
 ) -> Updating<'f> {
     Box::pin(async move {
         let draft = &changes.draft;
-        draft.wrong.iter().for_each(|wrong| desk.deferred.refuse(wrong.as_ref().clone()));
+        draft.wrong.iter().for_each(|wrong| working_set.deferred.refuse(wrong.as_ref().clone()));
         for reference in &draft.references {
-            desk.load_documents(reference.target, [reference.id]).await?;
+            working_set.load_documents(reference.target, [reference.id]).await?;
         }
         let changed = draft.changes.iter().flat_map(|change| change.action.targets());
-        desk.load_targets(draft.connects.iter().map(|(_, target)| target).chain(changed)).await?;
-        check_references(desk, &draft.references);
+        working_set.load_targets(draft.connects.iter().map(|(_, target)| target).chain(changed)).await?;
+        check_references(working_set, &draft.references);
         let mut made = Vec::with_capacity(draft.makes.len());
         for (field, nested) in &draft.makes {
             let (target, _) =
                 collection.field(*field).and_then(|field| field.relation()).expect("a reference leads on");
-            made.push((*field, create::through(desk, target, nested.as_ref().clone(), None).await?));
+            made.push((*field, create::through(working_set, target, nested.as_ref().clone(), None).await?));
         }
-        desk.load_documents(collection.id, [id]).await?;
-        let Some(cell) = desk.document(collection.id, id).cloned() else {
+        working_set.load_documents(collection.id, [id]).await?;
+        let Some(cell) = working_set.document(collection.id, id).cloned() else {
             let key = violation::id_key(collection, id);
-            return Err(Place::Root(changes.base()).blame(violation::not_found(collection, key)).into());
+            return Err(InputPath::Root(changes.base()).blame(violation::not_found(collection, key)).into());
         };
         let before = Document::trusted(&cell.value);
-        let led_to = own_references(desk, collection, before, &draft.changes);
+        let led_to = own_references(working_set, collection, before, &draft.changes);
         let mut fields = DocumentBuilder::from_document(before);
         for (field, value) in &draft.values {
             fields.set(*field, value.clone());
         }
         for (field, target) in &draft.connects {
-            if let Some(id) = desk.named(target)? {
+            if let Some(id) = working_set.named(target)? {
                 fields.set(*field, Value::Uuid(id));
             }
         }
@@ -72,9 +72,9 @@ pub(super) fn update_one<'f>(
             fields.set(field, Value::Uuid(id));
         }
         changes.apply(collection, before, &mut fields)?;
-        let mark = desk.deferred.mark();
-        let written = desk.rewrite(collection, id, &cell, fields, &Place::Root(&[])).await;
-        desk.deferred.since(mark, |failure| changes.locate(collection, failure));
+        let mark = working_set.deferred.mark();
+        let written = working_set.rewrite(collection, id, &cell, fields, &InputPath::Root(&[])).await;
+        working_set.deferred.since(mark, |failure| changes.locate(collection, failure));
         written.map_err(|abort| match abort {
             Abort::Failed(mut failure) => {
                 changes.locate(collection, &mut failure);
@@ -83,25 +83,25 @@ pub(super) fn update_one<'f>(
             other => other,
         })?;
         for (change, target, other) in led_to {
-            let place = Place::Whole(&change.path);
-            desk.spend(1, &place)?;
+            let place = InputPath::Whole(&change.path);
+            working_set.spend(1, &place)?;
             match &change.action {
                 Action::One(One::Update(changes)) => {
                     sometimes("a record is updated through a relation");
-                    update_one(desk, target, other, changes).await?;
+                    update_one(working_set, target, other, changes).await?;
                 }
-                _ => delete::delete(desk, target, &[other], &place).await?,
+                _ => delete::delete(working_set, target, &[other], &place).await?,
             }
-            change::stays(desk, collection, id, &place).await?;
+            change::stays(working_set, collection, id, &place).await?;
         }
-        change::apply(desk, collection, id, &draft.changes).await?;
+        change::apply(working_set, collection, id, &draft.changes).await?;
         Ok(())
     })
 }
 
 /// The records that own references lead to and that are changed or deleted through them.
 fn own_references<'c, 'd>(
-    desk: &mut Desk<'d>,
+    working_set: &mut WorkingSet<'d>,
     collection: &Collection,
     before: Document<'_>,
     changes: &'c [Change],
@@ -110,10 +110,10 @@ fn own_references<'c, 'd>(
     for change in changes {
         let field = collection.field(change.field).expect("a change is of one of the collection's fields");
         let FieldKind::ToOne { target, .. } = field.kind else { continue };
-        let target = desk.collection(target);
+        let target = working_set.collection(target);
         let ValueRef::Uuid(other) = before.field(field.id) else {
             let failure = violation::unrelated(collection, field, target, None);
-            desk.deferred.refuse(Place::Root(&change.path).blame(failure));
+            working_set.deferred.refuse(InputPath::Root(&change.path).blame(failure));
             continue;
         };
         led_to.push((change, target, other));

@@ -1,7 +1,7 @@
 //! Whether a record that is there says what a line says: fields that the line leaves out do not count. A list of records names all.
 
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind};
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::write::{entries, enum_value, find};
 use crate::{Abort, Input, scalar};
 use std::cmp::Ordering;
@@ -124,7 +124,7 @@ fn is_same_one(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &I
             let given = scalar::coerce(scalar, field.precision, given);
             given.is_ok_and(|given| given.compare_ref(&stored) == Ordering::Equal)
         }
-        FieldKind::Enum(id) => enum_value(catalog, id, given, &Place::Root(&[]))
+        FieldKind::Enum(id) => enum_value(catalog, id, given, &InputPath::Root(&[]))
             .is_ok_and(|given| given.compare_ref(&stored) == Ordering::Equal),
         FieldKind::Embedded(id) => {
             let embedded = catalog.embedded(id).expect("a field's type is in the catalog");

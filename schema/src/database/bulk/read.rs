@@ -5,7 +5,7 @@
 use super::order::in_import_order;
 use super::row::natural_key;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
-use crate::database::{Database, answer, read_catalog};
+use crate::database::{Database, read_catalog, response};
 use crate::{Abort, Code, Failure, GlobalId, fetch, scalar};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -78,10 +78,11 @@ impl Database {
     /// What the node says.
     pub async fn catalog(&self) -> Result<Arc<Catalog>, Failure> {
         let begun = self.node().begin(Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
-        let mut transaction = begun.map_err(|error| answer::failure(error.into()))?;
+        let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
         transaction.read_only();
-        let serving = self.serving(&mut transaction).await.map_err(|error| answer::failure(error.into()))?;
-        Ok(serving.catalog.clone())
+        let compiled_schema =
+            self.compiled_schema(&mut transaction).await.map_err(|error| response::failure(error.into()))?;
+        Ok(compiled_schema.catalog.clone())
     }
 
     /// Begins to read a collection.
@@ -89,7 +90,7 @@ impl Database {
     /// # Errors
     /// A collection that is none, a version that is too old to be read, or what the node says.
     pub async fn bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Failure> {
-        self.try_bulk_read(collection, options).await.map_err(answer::failure)
+        self.try_bulk_read(collection, options).await.map_err(response::failure)
     }
 
     async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Abort> {
@@ -130,7 +131,7 @@ impl BulkRead {
     /// # Errors
     /// What the node says.
     pub async fn next(&mut self, out: &mut Vec<u8>) -> Result<bool, Failure> {
-        self.try_next(out).await.map_err(answer::failure)
+        self.try_next(out).await.map_err(response::failure)
     }
 
     async fn try_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Abort> {

@@ -3,7 +3,7 @@
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
-use crate::place::Place;
+use crate::input_path::InputPath;
 use crate::{Code, Failure, GlobalId, Input};
 use serde_json::{Map, Value};
 use vivarium_storage::CollectionId;
@@ -46,7 +46,7 @@ pub(super) fn create(
     catalog: &Catalog,
     collection: &Collection,
     record: &Value,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<Input, Failure> {
     let Value::Object(members) = record else {
         return Err(place.fail(Code::BadUserInput, "The line is not a JSON object."));
@@ -74,13 +74,13 @@ pub(super) fn create(
 }
 
 /// `None` when it is as if absent.
-fn of_field(catalog: &Catalog, field: &Field, value: &Value, place: &Place<'_>) -> Result<Option<Input>, Failure> {
+fn of_field(catalog: &Catalog, field: &Field, value: &Value, place: &InputPath<'_>) -> Result<Option<Input>, Failure> {
     let connect = |target: Input| Input::Object(vec![("connect".to_owned(), target)]);
     Ok(Some(match field.kind {
         FieldKind::Scalar(_) | FieldKind::Enum(_) => plain(value),
         FieldKind::Embedded(id) => {
             let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
-            let one = |value: &Value, place: &Place<'_>| match value {
+            let one = |value: &Value, place: &InputPath<'_>| match value {
                 Value::Object(members) => within(catalog, &embedded.name, &embedded.fields, members, place),
                 value => Ok(plain(value)),
             };
@@ -118,7 +118,7 @@ fn within(
     owner: &str,
     fields: &[Field],
     members: &Map<String, Value>,
-    place: &Place<'_>,
+    place: &InputPath<'_>,
 ) -> Result<Input, Failure> {
     let mut read = Vec::with_capacity(members.len());
     for (name, value) in members {
@@ -152,7 +152,7 @@ fn names_none(value: &Value) -> bool {
 }
 
 /// The Key input of a record that a relation leads to.
-fn key(catalog: &Catalog, target: CollectionId, value: &Value, place: &Place<'_>) -> Result<Input, Failure> {
+fn key(catalog: &Catalog, target: CollectionId, value: &Value, place: &InputPath<'_>) -> Result<Input, Failure> {
     let target = catalog.collection(target).expect("a relation leads to a collection");
     let of_id = |id: String| Input::Object(vec![("id".to_owned(), Input::String(id))]);
     match value {
@@ -179,7 +179,7 @@ fn id(collection: &Collection, value: &Value) -> Option<String> {
     Some(GlobalId { collection: collection.id, ..given }.to_string())
 }
 
-fn no_id(collection: &Collection, value: &Value, place: &Place<'_>) -> Failure {
+fn no_id(collection: &Collection, value: &Value, place: &InputPath<'_>) -> Failure {
     let message = format!(
         "{value} is no id of {}: the server makes ids. Keep the number of another database in a field of your own, with @unique.",
         collection.name
@@ -187,7 +187,7 @@ fn no_id(collection: &Collection, value: &Value, place: &Place<'_>) -> Failure {
     place.fail(Code::BadUserInput, message)
 }
 
-fn unknown(owner: &str, fields: &[Field], name: &str, place: &Place<'_>) -> Failure {
+fn unknown(owner: &str, fields: &[Field], name: &str, place: &InputPath<'_>) -> Failure {
     let letters =
         |name: &str| name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
     let near = fields.iter().find(|field| letters(&field.name) == letters(name));

@@ -5,8 +5,8 @@
 use super::compare::Comparison;
 use super::{read, row, source};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, IndexElement};
-use crate::database::{Database, answer, declare};
-use crate::place::Place;
+use crate::database::{Database, response, schema_change};
+use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::write::delete::holders;
 use crate::write::{Deferred, Edit, Origin, Sequences, Writer, entries, find};
@@ -144,7 +144,7 @@ impl Database {
                     runtime::sleep(Duration::from_micros(self.node().runtime().random() % longest)).await;
                 }
                 Ok(Ok(written)) => return Ok(written),
-                Err(abort) => return Err(answer::failure(abort)),
+                Err(abort) => return Err(response::failure(abort)),
             }
         }
         unreachable!("the attempts are counted above")
@@ -181,7 +181,7 @@ impl Database {
         deadline: runtime::Instant,
     ) -> Result<Result<BulkWritten, Box<Failure>>, Abort> {
         let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
-        let catalog: Arc<Catalog> = self.serving(&mut transaction).await?.catalog.clone();
+        let catalog: Arc<Catalog> = self.compiled_schema(&mut transaction).await?.catalog.clone();
         let Some(collection) = catalog.collection_named(&batch.collection) else {
             let message = format!("There is no collection {}.", batch.collection);
             return Err(Failure::new(Code::BadUserInput, message).into());
@@ -201,7 +201,7 @@ impl Database {
         };
         load.run().await?;
         let mut written = load.written;
-        match declare::follow(self, &mut transaction, &catalog).await {
+        match schema_change::follow(self, &mut transaction, &catalog).await {
             Err(Abort::Failed(failure)) => return Ok(Err(failure)),
             followed => followed?,
         }
@@ -305,11 +305,11 @@ impl<'a> Load<'a> {
     }
 
     fn read(&self, at: usize, given: &'a BulkRow) -> Result<Row<'a>, Failure> {
-        let input = row::create(self.catalog, self.collection, &given.record, &Place::Root(&[]))?;
+        let input = row::create(self.catalog, self.collection, &given.record, &InputPath::Root(&[]))?;
         let mut names = Vec::new();
         if let Some(id) = input.field("id") {
             let key = Input::Object(vec![("id".to_owned(), id.clone())]);
-            names.push(RecordKey::read(self.catalog, self.database, self.collection, &key, &Place::Root(&[]))?);
+            names.push(RecordKey::read(self.catalog, self.database, self.collection, &key, &InputPath::Root(&[]))?);
         }
         for fields in row::identities(self.collection) {
             let values = fields.iter().map(|field| input.field(&field.name).filter(|value| **value != Input::Null));
@@ -333,8 +333,8 @@ impl<'a> Load<'a> {
         };
         let index = self.collection.keys().find(is_over).expect("the fields are those of a unique key");
         let name = self.collection.key_field(self.catalog, index);
-        let place = Place::Root(&[]);
-        let read = |name: &str, value: &Input, place: &Place<'_>| {
+        let place = InputPath::Root(&[]);
+        let read = |name: &str, value: &Input, place: &InputPath<'_>| {
             RecordKey::of(self.catalog, self.database, (self.collection, index), (name, value), place)
         };
         match (fields, values) {
@@ -420,7 +420,8 @@ impl<'a> Load<'a> {
             }
             let name = collection.key_field(catalog, index);
             let value = if let [(_, value)] = parts.as_slice() { value.clone() } else { Input::Object(parts) };
-            let key = RecordKey::of(catalog, self.database, (collection, index), (&name, &value), &Place::Root(&[]));
+            let key =
+                RecordKey::of(catalog, self.database, (collection, index), (&name, &value), &InputPath::Root(&[]));
             let Ok(key) = key else { continue };
             let Some((space, cell)) = key.cell(self.database, collection) else { continue };
             let found = self.cells(space, vec![cell]).await?;
@@ -608,7 +609,7 @@ impl<'a> Load<'a> {
                 members.entry(field.name.clone()).or_insert_with(now);
             }
         }
-        let input = row::create(catalog, collection, &record, &Place::Root(&[]));
+        let input = row::create(catalog, collection, &record, &InputPath::Root(&[]));
         let updated = match input {
             Ok(input) => self.try_update(found.id, self.as_update(&input)).await?,
             Err(failure) => Err(Box::new(failure)),

@@ -1,0 +1,61 @@
+//! Interfaces and unions: their types, and lists of all their records with filters and sort keys of what these share.
+
+use super::collection::*;
+use super::definition::{Definition, Form, Member};
+use crate::catalog::{AbstractType, Catalog, Field};
+
+/// The root field that lists the records of a family.
+pub(super) fn root(abstract_type: &AbstractType) -> Member {
+    let of = format!("{}!", abstract_type.connection_type());
+    let arguments = list_arguments(abstract_type.where_type(), &abstract_type.order_type());
+    let description = format!("Records of all types that {} has, page by page.", abstract_type.name);
+    Member::new(&abstract_type.plural, of).with(arguments).described(description).by(&abstract_type.name)
+}
+
+/// The types of a family.
+pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Vec<Definition> {
+    let declared = |form, name: String, members| Definition::new(form, name, members).by(&abstract_type.name);
+    let mut filters = logic(&abstract_type.where_type());
+    filters.push(Member::new("id", "IDFilter"));
+    filters.extend(shared(catalog, abstract_type).filter_map(|field| field_filter(catalog, field)));
+    let mut keys = vec![Member::new("id", "SortDirection")];
+    keys.extend(shared(catalog, abstract_type).filter_map(|field| field_order(catalog, field)));
+    vec![
+        itself(catalog, abstract_type),
+        declared(
+            Form::Object(&[]),
+            abstract_type.connection_type(),
+            connection_members(&abstract_type.name, &abstract_type.edge_type()),
+        ),
+        declared(Form::Object(&[]), abstract_type.edge_type(), edge_members(&abstract_type.name)),
+        declared(Form::Input, abstract_type.where_type(), filters),
+        declared(Form::OneOf, abstract_type.order_type(), keys)
+            .described("One key per list element, so the order of keys is never ambiguous."),
+    ]
+}
+
+fn itself(catalog: &Catalog, abstract_type: &AbstractType) -> Definition {
+    let mut definition = if abstract_type.interface {
+        let mut members = vec![Member::new("id", "ID!")];
+        members.extend(shared(catalog, abstract_type).zip(&abstract_type.fields).map(|(field, declared)| {
+            let mut member = output_field(catalog, field);
+            member.description.clone_from(&declared.description);
+            member
+        }));
+        Definition::new(Form::Interface, &abstract_type.name, members).of_types(vec!["Node".to_owned()])
+    } else {
+        let members = catalog.members(abstract_type).map(|collection| collection.name.clone()).collect();
+        Definition::new(Form::Union, &abstract_type.name, Vec::new()).of_types(members)
+    };
+    definition.description.clone_from(&abstract_type.description);
+    definition.by(&abstract_type.name)
+}
+
+/// The fields that all members share, as the first of them has them: only their types are asked for.
+fn shared<'a>(catalog: &'a Catalog, abstract_type: &'a AbstractType) -> impl Iterator<Item = &'a Field> {
+    let first = catalog.members(abstract_type).next().expect("a family has members");
+    abstract_type
+        .fields
+        .iter()
+        .map(|field| first.field_named(&field.name).expect("all members have the family's fields"))
+}

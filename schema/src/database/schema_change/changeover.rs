@@ -1,0 +1,382 @@
+//! Makes records what they are under the next catalog, with their index entries: those that are there in batches, and those that
+//! are written meanwhile with each write. Any record may be made over twice.
+
+use super::conform::{Course, DocumentMigrator, Lost, record_name};
+use super::{pairs, work};
+use crate::catalog::{Catalog, Collection, Conversion, Index};
+use crate::write::{entries, sequence_key};
+use crate::{Code, Failure, compute};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{
+    Cell, CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, Key, Space, ValueRef, key,
+};
+
+/// Why a record cannot be made over.
+#[derive(Debug)]
+pub(super) enum InvalidDocument {
+    /// It does not fit, in a sentence that names it.
+    Data(Code, String),
+    /// The layer below.
+    Consensus(Error),
+}
+
+impl InvalidDocument {
+    pub(super) fn data(sentence: String) -> InvalidDocument {
+        InvalidDocument::Data(Code::CheckViolation, sentence)
+    }
+}
+
+impl From<Error> for InvalidDocument {
+    fn from(error: Error) -> InvalidDocument {
+        InvalidDocument::Consensus(error)
+    }
+}
+
+impl From<vivarium_storage::Error> for InvalidDocument {
+    fn from(error: vivarium_storage::Error) -> InvalidDocument {
+        InvalidDocument::Consensus(error.into())
+    }
+}
+
+impl From<Failure> for InvalidDocument {
+    fn from(failure: Failure) -> InvalidDocument {
+        InvalidDocument::Data(failure.code, failure.message)
+    }
+}
+
+/// A record as it is stored, and as a transaction leaves it. Alike where it was not written.
+pub(super) struct Record {
+    pub(super) id: DocumentId,
+    pub(super) before: Option<Cell>,
+    pub(super) after: Option<Cell>,
+}
+
+impl Record {
+    /// True when the transaction has not written it.
+    fn is_as_stored(&self) -> bool {
+        let version = |cell: &Option<Cell>| cell.as_ref().map(|cell| cell.version);
+        version(&self.before) == version(&self.after)
+    }
+}
+
+/// The way from one catalog to the next.
+pub(super) struct Changeover<'a> {
+    pub(super) database: DatabaseId,
+    course: Course<'a>,
+    conform: DocumentMigrator<'a>,
+}
+
+/// What becomes of documents and entries.
+#[derive(Default)]
+struct Changes {
+    documents: Vec<(Key, Vec<u8>)>,
+    puts: BTreeMap<Key, Put>,
+    /// With the record that has the entry, where only one may.
+    deletes: BTreeMap<Key, Option<DocumentId>>,
+}
+
+struct Put {
+    value: Vec<u8>,
+    id: DocumentId,
+    /// The name of the index, where only one record may have the entry.
+    unique: Option<String>,
+}
+
+/// An index entry, key and value.
+type Entry = (Key, Vec<u8>);
+
+impl<'a> Changeover<'a> {
+    /// For the collections that are `wanted`.
+    pub(super) fn new(
+        database: DatabaseId,
+        course: Course<'a>,
+        now_micros: i64,
+        wanted: impl Fn(CollectionId) -> bool,
+    ) -> Changeover<'a> {
+        Changeover { database, course, conform: DocumentMigrator::new(course, now_micros, wanted) }
+    }
+
+    /// Makes records of one collection over. Returns how many were written, or had entries written.
+    pub(super) async fn records(
+        &self,
+        transaction: &mut Transaction,
+        collection: &Collection,
+        records: &[Record],
+    ) -> Result<u64, InvalidDocument> {
+        let made = self.documents(transaction, collection, records).await?;
+        self.number(transaction, collection, records, &made).await?;
+        self.write(transaction, collection, records, made).await
+    }
+
+    /// Writes the entries of records that fit as they are, in every index that is not ready. Returns how many have any.
+    pub(super) async fn entries(
+        &self,
+        transaction: &mut Transaction,
+        collection: &Collection,
+        records: &[Record],
+    ) -> Result<u64, InvalidDocument> {
+        self.write(transaction, collection, records, vec![None; records.len()]).await
+    }
+
+    async fn write(
+        &self,
+        transaction: &mut Transaction,
+        collection: &Collection,
+        records: &[Record],
+        made: Vec<Option<Vec<u8>>>,
+    ) -> Result<u64, InvalidDocument> {
+        let mut changes = Changes::default();
+        let mut changed = 0;
+        for (record, document) in records.iter().zip(made) {
+            changed += u64::from(self.record(collection, record, document, &mut changes)?);
+        }
+        let holders = changes.holders(transaction).await?;
+        if let Some((name, id, holder)) = changes.taken(&holders).next() {
+            return Err(twice(collection, name, id, holder));
+        }
+        changes.write(transaction, &holders);
+        Ok(changed)
+    }
+
+    /// True when what becomes of a record of a collection depends on no other one, but for keys that only one may have.
+    pub(super) fn is_record_by_record(&self, collection: &Collection) -> bool {
+        let Course { previous, target, .. } = self.course;
+        let is_related = |conversion: &Conversion| match conversion {
+            Conversion::References { holder, .. } => *holder == collection.id,
+            Conversion::Values { .. } | Conversion::Links { .. } => false,
+        };
+        !target.conversions.iter().any(is_related) && work::numbered_anew(previous, target, collection).next().is_none()
+    }
+
+    /// Lets new sequences begin behind the numbers that records have.
+    async fn number(
+        &self,
+        transaction: &mut Transaction,
+        collection: &Collection,
+        records: &[Record],
+        made: &[Option<Vec<u8>>],
+    ) -> Result<(), InvalidDocument> {
+        for field in work::numbered_anew(self.course.previous, self.course.target, collection) {
+            let held = records.iter().zip(made).filter_map(|(record, made)| {
+                let document = made.as_deref().or(record.after.as_ref().map(|cell| &*cell.value))?;
+                if let ValueRef::Int(number) = Document::trusted(document).field(field.id) {
+                    Some(number)
+                } else {
+                    None
+                }
+            });
+            let Some(greatest) = held.max() else { continue };
+            let key = sequence_key(self.database, collection.id, field.id);
+            let next = transaction.get_many(Space::Meta, std::slice::from_ref(&key)).await?.pop().flatten();
+            let next = next.and_then(|cell| cell.value.as_ref().try_into().ok()).map_or(i64::MIN, i64::from_be_bytes);
+            if next <= greatest {
+                transaction.put(Space::Meta, key, greatest.saturating_add(1).to_be_bytes().to_vec());
+            }
+        }
+        Ok(())
+    }
+
+    /// What was forced out of the documents that it has made.
+    pub(super) fn lost(self) -> Lost {
+        self.conform.lost()
+    }
+
+    /// Those of some records that did not fit before they were written either. A backfill will meet them, and say so.
+    pub(super) async fn unfit_before(
+        &self,
+        transaction: &mut Transaction,
+        collection: &Collection,
+        records: &[Record],
+    ) -> Result<BTreeSet<DocumentId>, InvalidDocument> {
+        let mut unfit = BTreeSet::new();
+        let mut changes = Changes::default();
+        for Record { id, before, .. } in records.iter().filter(|record| record.before.is_some()) {
+            let record = [Record { id: *id, before: before.clone(), after: before.clone() }];
+            let made = match self.documents(transaction, collection, &record).await {
+                Ok(mut made) => made.pop().flatten(),
+                Err(InvalidDocument::Data(..)) => {
+                    unfit.insert(*id);
+                    continue;
+                }
+                Err(other) => return Err(other),
+            };
+            if self.record(collection, &record[0], made, &mut changes).is_err() {
+                unfit.insert(*id);
+            }
+        }
+        let holders = changes.holders(transaction).await?;
+        unfit.extend(changes.taken(&holders).map(|(_, id, _)| id));
+        Ok(unfit)
+    }
+
+    /// The documents as they are going to be, where they change.
+    pub(super) async fn documents(
+        &self,
+        transaction: &mut Transaction,
+        collection: &Collection,
+        records: &[Record],
+    ) -> Result<Vec<Option<Vec<u8>>>, InvalidDocument> {
+        let there = |record: &'_ Record| record.after.clone().map(|cell| (record.id, cell));
+        let cells: Vec<(DocumentId, Cell)> = records.iter().filter_map(there).collect();
+        let documents: Vec<_> = cells.iter().map(|(id, cell)| (*id, Document::trusted(&cell.value))).collect();
+        let target = self.course.target;
+        let references = pairs::references(transaction, self.database, target, collection, &documents).await?;
+        let mut made = cells.iter().zip(references);
+        let mut all = Vec::with_capacity(records.len());
+        for record in records {
+            let Some(((id, cell), references)) = record.after.is_some().then(|| made.next()).flatten() else {
+                all.push(None);
+                continue;
+            };
+            let document = self.conform.document(collection, *id, cell, references).map_err(InvalidDocument::data)?;
+            all.push(document.map(|document| self.kept_up(collection, document)));
+        }
+        Ok(all)
+    }
+
+    /// A document with what the previous catalog computes of it: that may come back.
+    fn kept_up(&self, collection: &Collection, document: Vec<u8>) -> Vec<u8> {
+        let Some(known) = self.course.previous.collection(collection.id) else { return document };
+        let view = Document::trusted(&document);
+        let mut computed = compute::stored(known, view).unwrap_or_default();
+        computed.retain(|(field, _)| collection.field(*field).is_none());
+        if computed.is_empty() {
+            return document;
+        }
+        let mut fields = DocumentBuilder::from_document(view);
+        computed.into_iter().for_each(|(field, value)| fields.set(field, value));
+        fields.finish(view.schema(), view.created()).unwrap_or(document)
+    }
+
+    /// Collects what one record's entries become; true when anything is written.
+    fn record(
+        &self,
+        collection: &Collection,
+        record: &Record,
+        document: Option<Vec<u8>>,
+        changes: &mut Changes,
+    ) -> Result<bool, InvalidDocument> {
+        let view = |cell: &'_ Option<Cell>| cell.clone();
+        let (before, after) = (view(&record.before), view(&record.after));
+        let made = document.as_deref().or(after.as_ref().map(|cell| &*cell.value)).map(Document::trusted);
+        let mut writes = document.is_some();
+        let previous = self.course.previous;
+        let goes = previous.collection(collection.id).map(|known| {
+            let gone = known.indexes.iter().filter(|index| collection.index(index.id).is_none());
+            gone.map(move |index| (previous, known, index))
+        });
+        let stays = collection.indexes.iter().map(|index| (self.course.target, collection, index));
+        for (catalog, owner, index) in stays.chain(goes.into_iter().flatten()) {
+            // What both catalogs have is kept up by writes. It changes only with the document.
+            let is_new = owner.id == collection.id && std::ptr::eq(owner, collection) && !index.ready;
+            if !is_new && document.is_none() {
+                continue;
+            }
+            // A planted bug: references that stay are not found from the other side.
+            if is_new && index.relation && mutant("conv-08") {
+                continue;
+            }
+            let held = if is_new { &before } else { &after };
+            let held = held.as_ref().map(|cell| Document::trusted(&cell.value));
+            let of = |document: Option<Document<'_>>| -> Result<Vec<Entry>, InvalidDocument> {
+                let Some(document) = document else { return Ok(Vec::new()) };
+                let entries = entries::of_document(catalog, self.database, owner, index, record.id, document);
+                entries.map_err(|failure| {
+                    InvalidDocument::Data(
+                        failure.code,
+                        format!("{}: {}", record_name(collection, record.id), failure.message),
+                    )
+                })
+            };
+            let come = of(made)?;
+            let went = if document.is_none() && record.is_as_stored() { Vec::new() } else { of(held)? };
+            for (key, _) in went.into_iter().filter(|entry| come.binary_search(entry).is_err()) {
+                changes.deletes.insert(key, index.unique.then_some(record.id));
+            }
+            writes |= is_new && !come.is_empty();
+            for (key, value) in come {
+                let put = Put { value, id: record.id, unique: index.unique.then(|| index.name.clone()) };
+                if let Some(other) = changes.puts.insert(key, put)
+                    && other.id != record.id
+                    && index.unique
+                {
+                    return Err(twice(collection, index.name.as_str(), record.id, other.id));
+                }
+            }
+        }
+        if let Some(bytes) = document {
+            changes.documents.push((key::document(self.database, collection.id, record.id), bytes));
+        }
+        Ok(writes)
+    }
+
+    /// Entries of the indexes that are still to be built, of a record as it is going to be.
+    pub(super) fn new_entries(
+        &self,
+        collection: &Collection,
+        index: &Index,
+        id: DocumentId,
+        document: Document<'_>,
+    ) -> Result<Vec<Entry>, InvalidDocument> {
+        let catalog: &Catalog = self.course.target;
+        Ok(entries::of_document(catalog, self.database, collection, index, id, document)?)
+    }
+}
+
+/// Who has the entries that only one record may have.
+type Holders = BTreeMap<Key, DocumentId>;
+
+impl Changes {
+    async fn holders(&self, transaction: &mut Transaction) -> Result<Holders, InvalidDocument> {
+        let unique = self.puts.iter().filter(|(_, put)| put.unique.is_some()).map(|(key, _)| key);
+        let held = self.deletes.iter().filter(|(_, holder)| holder.is_some()).map(|(key, _)| key);
+        let keys: BTreeSet<&Key> = unique.chain(held).collect();
+        let keys: Vec<Key> = keys.into_iter().cloned().collect();
+        let cells = transaction.get_many(Space::Index, &keys).await?;
+        let mut holders = Holders::new();
+        for (key, cell) in keys.into_iter().zip(cells) {
+            if let Some(cell) = cell {
+                holders.insert(key, key::document_id(&cell.value)?);
+            }
+        }
+        Ok(holders)
+    }
+
+    /// Unique keys that another record has and keeps: the index, the record, and the other one.
+    fn taken<'c>(&'c self, holders: &'c Holders) -> impl Iterator<Item = (&'c str, DocumentId, DocumentId)> {
+        self.puts.iter().filter_map(|(key, put)| {
+            let (name, holder) = (put.unique.as_deref()?, *holders.get(key)?);
+            let stays = holder != put.id && self.deletes.get(key) != Some(&Some(holder));
+            stays.then_some((name, put.id, holder))
+        })
+    }
+
+    fn write(self, transaction: &mut Transaction, holders: &Holders) {
+        for (key, bytes) in self.documents {
+            transaction.put(Space::Document, key, bytes);
+        }
+        for (key, holder) in self.deletes {
+            // An entry that another record has by now is not this one's to take away.
+            let is_own = holder.is_none_or(|holder| holders.get(&key) == Some(&holder));
+            if is_own && !self.puts.contains_key(&key) {
+                transaction.delete(Space::Index, key);
+            }
+        }
+        for (key, put) in self.puts {
+            transaction.put(Space::Index, key, put.value);
+        }
+    }
+}
+
+/// Two records have what only one may.
+pub(super) fn twice(collection: &Collection, name: &str, id: DocumentId, other: DocumentId) -> InvalidDocument {
+    let (first, second) = (id.min(other), id.max(other));
+    let sentence = format!(
+        "{} and {} have the same {name}, which is unique now: change or delete one of them first.",
+        record_name(collection, first),
+        record_name(collection, second),
+    );
+    InvalidDocument::Data(Code::UniqueViolation, sentence)
+}

@@ -1,0 +1,111 @@
+//! Writes that are made while the schema changes, followed by what they become under the next one.
+//!
+//! Invariant: what a backfill has made over stays so, whatever is written after it.
+
+use super::changeover::{Changeover, InvalidDocument, Record};
+use super::conform::Course;
+use super::pairs::{self, Are};
+use crate::catalog::{Becoming, Catalog, Conversion};
+use crate::database::Database;
+use crate::{Abort, Failure};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_consensus::Transaction;
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, key};
+
+/// Follows all that a transaction has written under a catalog, as the last thing before it commits.
+///
+/// # Errors
+/// `CHECK_VIOLATION` or `UNIQUE_VIOLATION` where a write does not fit the next schema, and those of the node.
+pub(in crate::database) async fn follow(
+    database: &Database,
+    transaction: &mut Transaction,
+    catalog: &Catalog,
+) -> Result<(), Abort> {
+    let Some(becoming) = &catalog.becoming else { return Ok(()) };
+    // A planted bug: what is written while a schema changes is not made over.
+    if transaction.is_read_only() || mutant("idx-06") {
+        return Ok(());
+    }
+    sometimes("a write is followed while the schema changes");
+    let now_micros = i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX);
+    followed(transaction, database.id(), (catalog, becoming), now_micros).await.map_err(|misfit| match misfit {
+        InvalidDocument::Consensus(error) => error.into(),
+        InvalidDocument::Data(code, sentence) => {
+            let message = format!("The schema is being changed, and this write does not fit the next one: {sentence}");
+            Failure::new(code, message).into()
+        }
+    })
+}
+
+async fn followed(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    (previous, becoming): (&Catalog, &Becoming),
+    now_micros: i64,
+) -> Result<(), InvalidDocument> {
+    let target = &becoming.target;
+    let mut records = written_records(transaction, database, target);
+    let mut related = BTreeSet::new();
+    let entries = transaction.written(Space::Index);
+    for conversion in &target.conversions {
+        match conversion {
+            Conversion::Values { .. } => {}
+            Conversion::References { holder, from, .. } => {
+                let touched = pairs::touched(transaction, from, &entries).await?;
+                related.extend(touched.iter().map(|(near, _)| (*holder, *near)));
+                records.entry(*holder).or_default().extend(touched.into_iter().map(|(near, _)| near));
+            }
+            Conversion::Links { from, .. } => {
+                let touched = pairs::touched(transaction, from, &entries).await?;
+                let linked = pairs::related(transaction, database, from, &touched).await?;
+                let apart: BTreeSet<_> = touched.difference(&linked).copied().collect();
+                pairs::link(transaction, database, conversion, &apart, Are::Apart);
+                pairs::link(transaction, database, conversion, &linked, Are::Linked);
+            }
+        }
+    }
+    let course = Course { previous, target, lossy: becoming.lossy };
+    let changeover = Changeover::new(database, course, now_micros, |id| records.contains_key(&id));
+    for (id, ids) in &records {
+        let Some(collection) = target.collection(*id) else { continue };
+        let keys: Vec<Key> = ids.iter().map(|record| key::document(database, *id, *record)).collect();
+        let before = transaction.get_stored(Space::Document, &keys).await?;
+        let after = transaction.get_many(Space::Document, &keys).await?;
+        let cells = before.into_iter().zip(after);
+        let records: Vec<Record> =
+            ids.iter().zip(cells).map(|(id, (before, after))| Record { id: *id, before, after }).collect();
+        let Err(misfit) = changeover.records(transaction, collection, &records).await else { continue };
+        // Whoever did not fit before is no worse now, unless it was related anew. The others have to fit.
+        let unfit = match &misfit {
+            InvalidDocument::Data(..) => changeover.unfit_before(transaction, collection, &records).await?,
+            InvalidDocument::Consensus(_) => BTreeSet::new(),
+        };
+        let is_excused = |record: &Record| unfit.contains(&record.id) && !related.contains(&(*id, record.id));
+        let (excused, others): (Vec<_>, Vec<_>) = records.into_iter().partition(is_excused);
+        if excused.is_empty() {
+            return Err(misfit);
+        }
+        changeover.records(transaction, collection, &others).await?;
+    }
+    Ok(())
+}
+
+/// The documents that a transaction has written, those that it removed too.
+fn written_records(
+    transaction: &Transaction,
+    database: DatabaseId,
+    target: &Catalog,
+) -> BTreeMap<CollectionId, BTreeSet<DocumentId>> {
+    let written = transaction.written(Space::Document);
+    let mut records = BTreeMap::new();
+    for collection in &target.collections {
+        let range = key::documents(database, collection.id);
+        let of = written.iter().filter(|key| range.covers(key)).filter_map(|key| key::document_id(key).ok());
+        let ids: BTreeSet<DocumentId> = of.collect();
+        if !ids.is_empty() {
+            records.insert(collection.id, ids);
+        }
+    }
+    records
+}

@@ -1,0 +1,225 @@
+//! Schema changes: compare, try, apply, remember.
+
+mod apply;
+mod backfill;
+mod catalog_store;
+mod changeover;
+mod conform;
+mod convert;
+mod difference;
+mod effect;
+mod follow;
+mod pace;
+mod pairs;
+mod progress;
+mod related;
+mod resume;
+mod successor;
+mod validate;
+mod work;
+
+pub(super) use resume::{ActiveChanges, resume_interrupted};
+
+use super::{Database, Error};
+use crate::catalog::Becoming;
+use crate::{Catalog, sdl};
+use serde::Serialize;
+use std::fmt;
+use vivarium_consensus::{CommitOptions, Consistency, Node};
+use vivarium_storage::{DatabaseId, Version};
+
+pub(super) use follow::follow;
+
+pub use apply::{apply, resume};
+pub use progress::{Board, Progress, Step};
+
+/// What a change costs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub enum Safety {
+    /// Clients and data stay as they are.
+    Safe,
+    /// Existing documents must be read and entries written.
+    NeedsBackfill,
+    /// Clients break, or data is lost or must be changed first.
+    Breaking,
+}
+
+/// One difference between two schemas.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Change {
+    /// A schema coordinate: "Customer.email".
+    pub coordinate: String,
+    /// What happens, as a sentence.
+    pub description: String,
+    /// What it costs.
+    pub safety: Safety,
+    /// Of something that goes: what is added in its place, and may be the same under another name.
+    pub successor: Option<String>,
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}: {}", self.coordinate, self.description)
+    }
+}
+
+/// How a schema is applied.
+#[derive(Clone, Debug, Default)]
+pub struct ApplyOptions {
+    /// Do everything but commit.
+    pub dry_run: bool,
+    /// Also apply all breaking changes.
+    pub force: bool,
+    /// Also apply the breaking changes at these schema coordinates: "Customer.email". One that nothing breaks is no error,
+    /// so that the same call can be made again.
+    pub accept: Vec<String>,
+    /// Refuse when the schema is at another version.
+    pub expected_version: Option<u32>,
+    /// Refuse a text that was the schema once, and whose place another one has taken: it knows nothing of what came since.
+    pub only_newer: bool,
+}
+
+/// What an application did.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Applied {
+    /// The schema version now (of a dry run: what it would be).
+    pub version: u32,
+    /// What changed. Empty: nothing did, and the version is the old one.
+    pub changes: Vec<Change>,
+    /// Documents that index entries were written for.
+    pub backfilled: u64,
+}
+
+/// A schema that was applied once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SchemaVersion {
+    /// Its number.
+    pub version: u32,
+    /// When, in microseconds.
+    pub applied_micros: i64,
+    /// The SDL.
+    pub sdl: String,
+}
+
+impl Database {
+    /// The SDL that is applied and its version; empty and 0 before the first.
+    ///
+    /// # Errors
+    /// Those of the node.
+    pub async fn schema(&self) -> Result<(String, u32), Error> {
+        let catalog = applied(self.node(), self.id()).await?;
+        Ok((catalog.sdl, catalog.version))
+    }
+
+    /// What applying `sdl` would change.
+    ///
+    /// # Errors
+    /// `Schema`, and those of the node.
+    pub async fn diff_schema(&self, sdl: &str) -> Result<Vec<Change>, Error> {
+        let previous = applied(self.node(), self.id()).await?;
+        let next = sdl::declare(sdl, Some(&previous)).map_err(Error::Schema)?;
+        let differences = difference::between(&previous, &next);
+        Ok(effect::told(self.node(), self.id(), &previous, &differences, None).await?)
+    }
+
+    /// Applies a schema: catalog, then index entries of existing documents, then the indexes may be read.
+    ///
+    /// # Errors
+    /// `Schema`, `Breaking`, `Refused` (the data does not fit: says which record), `VersionMismatch`.
+    pub async fn apply_schema(&self, sdl: &str, options: ApplyOptions) -> Result<Applied, Error> {
+        let working = self.inner.active_changes.begin().await;
+        apply::apply(self.node(), self.id(), working.board(), sdl, options).await
+    }
+
+    /// How far the schema change that this node makes has come; `None` when it makes none, or has not met a record yet.
+    pub fn schema_progress(&self) -> Option<Progress> {
+        self.inner.active_changes.board().read()
+    }
+
+    /// Schemas applied so far, newest first, at most `limit`.
+    ///
+    /// # Errors
+    /// Those of the node.
+    pub async fn schema_history(&self, limit: usize) -> Result<Vec<SchemaVersion>, Error> {
+        let mut transaction = self.node().begin(Consistency::Strong, backfill::deadline()).await?;
+        transaction.read_only();
+        Ok(catalog_store::history(&mut transaction, self.id(), limit).await?)
+    }
+}
+
+/// What a change still has to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Pending {
+    /// The commit that wrote it down.
+    pub(super) work: Version,
+    /// The last commit that worked on it.
+    pub(super) touched: Version,
+    /// The node that began the change.
+    pub(super) runner: Option<u64>,
+}
+
+/// What a change still has to do, as far as this node has applied the log.
+pub(super) async fn pending(node: &Node, database: DatabaseId) -> Result<Option<Pending>, Error> {
+    let mut transaction = node.begin(Consistency::Stale, backfill::deadline()).await?;
+    transaction.read_only();
+    let Some((work, version)) = catalog_store::work(&mut transaction, database).await? else { return Ok(None) };
+    let place = catalog_store::place(&mut transaction, database, version).await?;
+    let touched = place.map_or(version, |(_, touched)| touched);
+    Ok(Some(Pending { work: version, touched, runner: work.runner }))
+}
+
+/// Lets writes be followed from now on by what they become, where an earlier release began a change and that is not finished: it
+/// served the next schema meanwhile, without what was not true yet.
+///
+/// # Errors
+/// Those of the node.
+pub(super) async fn adopt(node: &Node, database: DatabaseId) -> Result<(), Error> {
+    let deadline = backfill::deadline();
+    loop {
+        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
+        let work = catalog_store::work(&mut transaction, database).await?;
+        let Some(build) = work.and_then(|(work, _)| work.build).filter(|build| !build.follows) else { return Ok(()) };
+        let served = catalog_store::catalog(&mut transaction, database).await?.unwrap_or_default();
+        if served.becoming.is_some() {
+            return Ok(());
+        }
+        let becoming = Becoming { target: build.target, lossy: build.lossy };
+        catalog_store::put_catalog(
+            &mut transaction,
+            database,
+            &Catalog { becoming: Some(Box::new(becoming)), ..served },
+        );
+        match transaction.commit(CommitOptions::default(), deadline).await {
+            // Another node was faster, or this one was and does not know it.
+            Err(vivarium_consensus::Error::Conflict | vivarium_consensus::Error::UnknownOutcome) => {}
+            committed => return Ok(committed.map(|_| ())?),
+        }
+    }
+}
+
+/// Writes down that this node works on a change from now on, at the place where it is. Not if that went on meanwhile: then its node
+/// lives.
+pub(super) async fn take_over(node: &Node, database: DatabaseId, pending: Pending) -> Result<(), Error> {
+    let deadline = backfill::deadline();
+    let mut transaction = node.begin(Consistency::Strong, deadline).await?;
+    let found = catalog_store::work(&mut transaction, database).await?.filter(|(_, found)| *found == pending.work);
+    let Some((work, version)) = found else { return Ok(()) };
+    let place = catalog_store::place(&mut transaction, database, version).await?;
+    catalog_store::put_work(
+        &mut transaction,
+        database,
+        &catalog_store::Work { runner: Some(node.status().node), ..work },
+    );
+    if let Some((place, _)) = place {
+        catalog_store::put_place(&mut transaction, database, &place);
+    }
+    transaction.commit(CommitOptions::default(), deadline).await?;
+    Ok(())
+}
+
+/// The catalog that is applied; the empty one before the first.
+async fn applied(node: &Node, database: DatabaseId) -> Result<Catalog, Error> {
+    let mut transaction = node.begin(Consistency::Strong, backfill::deadline()).await?;
+    transaction.read_only();
+    Ok(catalog_store::catalog(&mut transaction, database).await?.unwrap_or_default())
+}

@@ -1,0 +1,127 @@
+//! Reads every document of a collection without writing: would it fit, would its unique key be its own?
+
+use super::backfill::{BackfillError, deadline, records, there};
+use super::changeover::{Changeover, InvalidDocument, Record, twice};
+use super::conform::{Course, Lost};
+use super::pace::Pace;
+use super::progress::{Board, Step};
+use crate::catalog::Collection;
+use crate::database::size;
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::{DatabaseId, Document, DocumentId, Space, key};
+
+/// Documents that are read at once.
+const BATCH_DOCUMENTS: usize = 256;
+/// Records that do not fit and that a refusal names.
+const NAMED_MAX: usize = 3;
+/// Keys that a dry run compares: some 60 MB.
+const DUPLICATE_KEYS_MAX: usize = 1_000_000;
+
+/// Where a look reads, and what for.
+#[derive(Clone, Copy)]
+pub(super) struct Validator<'a> {
+    pub(super) node: &'a Node,
+    pub(super) database: DatabaseId,
+    /// Where to say how far it is.
+    pub(super) board: &'a Board,
+    /// What documents were, and what they must fit.
+    pub(super) course: Course<'a>,
+}
+
+impl Validator<'_> {
+    /// Looks at every document without writing: does it fit? Says what is forced out of those that do not.
+    pub(super) async fn look(&self, collection: &Collection) -> Result<Lost, BackfillError> {
+        self.each(collection, |_, _| Ok(())).await
+    }
+
+    /// As [`Validator::look`], and looks for records that a new unique key does not tell apart, among as many as
+    /// memory allows. Others may write meanwhile: that none is found is no promise.
+    pub(super) async fn find_duplicates(&self, collection: &Collection) -> Result<Lost, BackfillError> {
+        let mut seen: BTreeMap<[u8; 16], DocumentId> = BTreeMap::new();
+        let changeover = self.changeover(collection);
+        self.each(collection, |id, document| {
+            for index in collection.indexes.iter().filter(|index| index.unique && !index.ready) {
+                for (key, _) in changeover.new_entries(collection, index, id, document)? {
+                    let mut digest = [0; 16];
+                    digest.copy_from_slice(&Sha256::digest(&key)[..16]);
+                    if let Some(other) = seen.get(&digest) {
+                        return Err(twice(collection, &index.name, id, *other).into());
+                    }
+                    if seen.len() < DUPLICATE_KEYS_MAX {
+                        seen.insert(digest, id);
+                    }
+                }
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Reads every document that is there now, as it will be stored.
+    async fn each(
+        &self,
+        collection: &Collection,
+        mut look: impl FnMut(DocumentId, Document<'_>) -> Result<(), BackfillError>,
+    ) -> Result<Lost, BackfillError> {
+        let of = size::records(self.node, self.database, collection.id).await?;
+        self.board.begin(&collection.name, Step::Check, 0, of);
+        let changeover = self.changeover(collection);
+        let all = key::documents(self.database, collection.id);
+        let Some(mut range) = there(self.node, Space::Document, all).await? else { return Ok(changeover.lost()) };
+        let mut pace = Pace::new(self.node);
+        loop {
+            let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
+            transaction.read_only();
+            let scan = Scan { range: range.clone(), reverse: false, limit: BATCH_DOCUMENTS };
+            let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
+            let records = records(&rows)?;
+            let made = match changeover.documents(&mut transaction, collection, &records).await {
+                Err(InvalidDocument::Data(..)) => {
+                    return Err(first_misfits(&changeover, &mut transaction, collection, &records).await);
+                }
+                made => made?,
+            };
+            for (((_, cell), record), made) in rows.iter().zip(&records).zip(made) {
+                look(record.id, Document::trusted(made.as_deref().unwrap_or(&cell.value)))?;
+            }
+            self.board.add(rows.len() as u64);
+            match rows.last() {
+                Some((row, _)) if rows.len() == BATCH_DOCUMENTS => range.start = key::successor(row),
+                _ => return Ok(changeover.lost()),
+            }
+            drop(transaction);
+            // A node alone waits for nothing: others have their turn.
+            tokio::task::yield_now().await;
+            pace.step(0).await;
+        }
+    }
+
+    fn changeover(&self, collection: &Collection) -> Changeover<'_> {
+        let now_micros = i64::try_from(self.node.runtime().now_micros()).unwrap_or(i64::MAX);
+        Changeover::new(self.database, self.course, now_micros, |id| id == collection.id)
+    }
+}
+
+/// The first records of a batch that do not fit, each in a sentence.
+async fn first_misfits(
+    changeover: &Changeover<'_>,
+    transaction: &mut Transaction,
+    collection: &Collection,
+    records: &[Record],
+) -> BackfillError {
+    let mut sentences = Vec::new();
+    for record in records {
+        match changeover.documents(transaction, collection, std::slice::from_ref(record)).await {
+            Ok(_) => {}
+            Err(InvalidDocument::Data(_, sentence)) => sentences.push(sentence),
+            Err(InvalidDocument::Consensus(error)) => return BackfillError::Consensus(error),
+        }
+        if sentences.len() == NAMED_MAX {
+            break;
+        }
+    }
+    BackfillError::InvalidDocument(sentences.join(" "))
+}

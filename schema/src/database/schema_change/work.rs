@@ -1,0 +1,221 @@
+//! What a change means for documents that are there: which must be looked at, what is cleared away, and which catalog is
+//! served until that is done.
+
+use super::conform::Course;
+use crate::Catalog;
+use crate::catalog::{Becoming, Collection, Conversion, Field, FieldKind, Owner, TypeId};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::{CollectionId, IndexId};
+
+/// Collections with rules that documents may break which obeyed the old ones.
+pub(super) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
+    let mut embedded = BTreeMap::new();
+    let is_tighter = |collection: &&Collection| {
+        previous.collection(collection.id).is_some_and(|known| {
+            let computed = collection.fields.iter().filter(|field| field.computed.is_some());
+            converts(target, collection.id)
+                || numbered_anew(previous, target, collection).next().is_some()
+                || collection.checks.iter().any(|check| !known.checks.contains(check))
+                || computed.into_iter().any(|field| known.field(field.id).is_none())
+                || fields_tighter(previous, target, &known.fields, &collection.fields, &mut embedded)
+        })
+    };
+    target.collections.iter().filter(is_tighter).map(|collection| collection.id).collect()
+}
+
+/// Fields that are going to get numbers from a sequence, which begins behind those that are there.
+pub(super) fn numbered_anew<'c>(
+    previous: &'c Catalog,
+    target: &'c Catalog,
+    collection: &'c Collection,
+) -> impl Iterator<Item = &'c Field> {
+    let known = previous.collection(collection.id);
+    let had_none = move |field: &&Field| {
+        let from = target.converted_from(Owner::Collection(collection.id), field.id).unwrap_or(field.id);
+        known.and_then(|known| known.field(from)).is_some_and(|known| known.auto_increment.is_none())
+    };
+    collection.fields.iter().filter(|field| field.auto_increment.is_some()).filter(had_none)
+}
+
+/// True where the documents of a collection get values or references from what they held, or were related to.
+fn converts(target: &Catalog, id: CollectionId) -> bool {
+    target.conversions.iter().any(|conversion| match conversion {
+        Conversion::Values { owner, .. } => *owner == Owner::Collection(id),
+        Conversion::References { holder, .. } => *holder == id,
+        Conversion::Links { .. } => false,
+    })
+}
+
+/// True where a document of the old fields may not fit the new ones.
+fn fields_tighter(
+    previous: &Catalog,
+    target: &Catalog,
+    known: &[Field],
+    fields: &[Field],
+    embedded: &mut BTreeMap<TypeId, bool>,
+) -> bool {
+    fields.iter().filter(|field| field.is_stored()).any(|field| {
+        let Some(old) = known.iter().find(|old| old.id == field.id) else {
+            return field.required;
+        };
+        let elements = |field: &Field| field.list.is_some_and(|list| list.element_required);
+        let narrower = field.precision.is_some_and(|new| {
+            old.precision.is_none_or(|old| new.scale != old.scale || new.digits - new.scale < old.digits - old.scale)
+        });
+        let inside = match field.kind {
+            FieldKind::Enum(id) => {
+                let (old, new) = (previous.enum_type(id), target.enum_type(id));
+                let gone = |old: &crate::catalog::EnumType| {
+                    old.values.iter().any(|value| new.is_none_or(|new| new.value(value.number).is_none()))
+                };
+                old.is_some_and(gone)
+            }
+            FieldKind::Embedded(id) => embedded_tighter(previous, target, id, embedded),
+            _ => false,
+        };
+        (field.required && !old.required) || (elements(field) && !elements(old)) || narrower || inside
+    })
+}
+
+fn embedded_tighter(previous: &Catalog, target: &Catalog, id: TypeId, seen: &mut BTreeMap<TypeId, bool>) -> bool {
+    if let Some(known) = seen.get(&id) {
+        return *known;
+    }
+    let tighter = match (previous.embedded(id), target.embedded(id)) {
+        (Some(known), Some(embedded)) => {
+            target
+                .conversions
+                .iter()
+                .any(|each| matches!(each, Conversion::Values { owner, .. } if *owner == Owner::Embedded(id)))
+                || embedded.checks.iter().any(|check| !known.checks.contains(check))
+                || fields_tighter(previous, target, &known.fields, &embedded.fields, seen)
+        }
+        _ => false,
+    };
+    seen.insert(id, tighter);
+    tighter
+}
+
+/// Collections that are gone.
+pub(super) fn dropped_collections(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
+    previous.collections.iter().map(|known| known.id).filter(|id| target.collection(*id).is_none()).collect()
+}
+
+/// Indexes and links that are gone.
+pub(super) fn dropped_indexes(previous: &Catalog, target: &Catalog) -> Vec<IndexId> {
+    let kept = entry_owners(target);
+    entry_owners(previous).into_iter().filter(|id| !kept.contains(id)).collect()
+}
+
+/// The numbers under which a catalog keeps entries.
+fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
+    let mut owners = BTreeSet::new();
+    for collection in &catalog.collections {
+        owners.extend(collection.indexes.iter().map(|index| index.id));
+        for field in &collection.fields {
+            if let FieldKind::ManyToMany { links, inverse_links, .. } = field.kind {
+                owners.extend([links, inverse_links]);
+            }
+        }
+    }
+    owners
+}
+
+/// The catalog that is served while records are made over: the previous one, which knows what it becomes.
+pub(super) fn transitional(course: Course<'_>) -> Catalog {
+    let becoming = Becoming { target: course.target.clone(), lossy: course.lossy };
+    Catalog { becoming: Some(Box::new(becoming)), ..course.previous.clone() }
+}
+
+/// Every index of the catalog can be read.
+pub(super) fn ready(mut catalog: Catalog) -> Catalog {
+    catalog.collections.iter_mut().flat_map(|collection| &mut collection.indexes).for_each(|index| index.ready = true);
+    catalog
+}
+
+/// The previous catalog with the numbers that `target` took marked as taken: a change that failed left entries.
+pub(super) fn rolled_back(previous: &Catalog, target: &Catalog) -> Catalog {
+    let mut catalog = previous.clone();
+    catalog.next_collection = target.next_collection;
+    catalog.next_type = target.next_type;
+    catalog.next_index = target.next_index;
+    for collection in &mut catalog.collections {
+        if let Some(tried) = target.collection(collection.id) {
+            collection.next_field = tried.next_field;
+        }
+    }
+    for embedded in &mut catalog.embedded {
+        if let Some(tried) = target.embedded(embedded.id) {
+            embedded.next_field = tried.next_field;
+        }
+    }
+    for each in &mut catalog.enums {
+        if let Some(tried) = target.enum_type(each.id) {
+            each.next_value = tried.next_value;
+        }
+    }
+    catalog
+}
+
+/// The previous catalog as it comes back from a change that an earlier release began: writes did not keep up all of it
+/// meanwhile, so that its indexes have new numbers and are built again.
+pub(super) fn restoration(previous: &Catalog, target: &Catalog) -> Catalog {
+    let mut catalog = rolled_back(previous, target);
+    let mut renumbered = BTreeMap::new();
+    for index in catalog.collections.iter_mut().flat_map(|collection| &mut collection.indexes) {
+        let new = IndexId(catalog.next_index);
+        catalog.next_index += 1;
+        renumbered.insert(index.id, new);
+        (index.id, index.ready) = (new, false);
+    }
+    for field in catalog.collections.iter_mut().flat_map(|collection| &mut collection.fields) {
+        let index = match &mut field.kind {
+            FieldKind::ToOne { index: Some(index), .. }
+            | FieldKind::OneToOne { index, .. }
+            | FieldKind::OneToMany { index, .. } => index,
+            _ => continue,
+        };
+        *index = renumbered.get(index).copied().unwrap_or(*index);
+    }
+    catalog
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::{api, sdl};
+
+    const BEFORE: &str = "type A @collection { id: ID! a: Int v: V vs: [V!] b: B @relation(inverse: \"a\") } \
+        type V { x: Int } type B @collection { id: ID! a: A @relation(inverse: \"b\") n: Int }";
+
+    #[test]
+    fn the_previous_api_is_served_until_all_is_made_over() {
+        let previous = sdl::declare(BEFORE, None).unwrap();
+        let target = sdl::declare(&BEFORE.replace("a: Int ", "a: String c: Int! @default(value: 2) "), Some(&previous));
+        let target = target.unwrap();
+        let served = transitional(Course { previous: &previous, target: &target, lossy: false });
+        assert_eq!(api::generate(&served), api::generate(&previous));
+        assert_eq!(served.becoming.unwrap().target, target);
+        assert!(!target.conversions.is_empty());
+    }
+
+    #[test]
+    fn only_what_records_may_not_fit_makes_them_be_looked_at() {
+        let previous = sdl::declare(BEFORE, None).unwrap();
+        let names = |after: String| {
+            let target = sdl::declare(&after, Some(&previous)).unwrap();
+            let ids = tightened(&previous, &target).into_iter();
+            ids.map(|id| target.collection(id).unwrap().name.clone()).collect::<Vec<_>>().concat()
+        };
+        assert_eq!(names(BEFORE.replace("a: Int ", "a: Int z: Int ")), "");
+        assert_eq!(names(BEFORE.replace("a: Int ", "a: Int @index ")), "");
+        assert_eq!(names(BEFORE.replace("a: Int ", "a: BigInt ")), "");
+        assert_eq!(names(BEFORE.replace("a: Int ", "a: Float ")), "A");
+        assert_eq!(names(BEFORE.replace("n: Int", "n: Int!")), "B");
+        assert_eq!(names(BEFORE.replace("x: Int", "x: Int!")), "A");
+        assert_eq!(names(BEFORE.replace("x: Int", "x: String")), "A");
+        assert_eq!(names(BEFORE.replace("x: Int", "x: Int @check(expr: { gt: 1 })")), "A");
+        assert_eq!(names(BEFORE.replace("vs: [V!]", "vs: [V!]!")), "A");
+    }
+}

@@ -1,0 +1,148 @@
+//! Where a cursor stands among the rows of an index or a collection.
+//!
+//! Its record need not have a row there: the filter of this page may leave it out.
+
+use super::Reader;
+use super::stream::Ordered;
+use crate::plan::access::{Access, AccessPath, Bound, Element};
+use crate::plan::order::{Order, OrderKey};
+use crate::{Abort, fetch};
+use std::cmp::Ordering;
+use vivarium_storage::key::successor;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{DatabaseId, DocumentId, FieldId, Key, KeyRange, Value, key};
+
+/// Where a cursor stands among rows, in the order of their keys.
+#[derive(Clone, Debug)]
+pub(super) struct CursorPosition {
+    /// The first key that is not in front of it.
+    pub(super) at: Key,
+    /// The first key behind it.
+    pub(super) behind: Key,
+    /// The row at this place may be that of another record with the same key.
+    shared: bool,
+}
+
+impl Reader<'_> {
+    /// Keys of the order that all rows of an index access have one value of.
+    pub(super) fn fixed_keys(
+        &self,
+        access_path: &AccessPath,
+        elements: &[Element],
+        order: &Order,
+    ) -> Vec<(usize, Value)> {
+        let Access::Index { index, .. } = &access_path.access else { return Vec::new() };
+        let collection = self.catalog.collection(access_path.collection).expect("a plan is used with its own catalog");
+        let index = collection.index(*index).expect("a choice is used with its own catalog");
+        let value = |path: &[FieldId]| {
+            let (_, element) = index
+                .elements
+                .iter()
+                .zip(elements)
+                .find(|(element, _)| element.json.is_empty() && element.path == path)?;
+            match &element.bound {
+                Bound::Values(values) => values.first().cloned(),
+                _ => None,
+            }
+        };
+        let keys = order.keys.iter().map_while(OrderKey::own_path).enumerate();
+        keys.filter_map(|(at, path)| Some((at, value(&path)?))).collect()
+    }
+
+    /// Where a cursor stands among the rows.
+    pub(super) async fn place(
+        &mut self,
+        ordered: &Ordered,
+        access_path: &AccessPath,
+        fixed: &[(usize, Value)],
+        order: &Order,
+        position: &[u8],
+    ) -> Result<CursorPosition, Abort> {
+        let place = ordered.place(self.database, access_path, fixed, order, position);
+        if !place.shared {
+            return Ok(place);
+        }
+        // A unique entry is one record's, which need not be the one that the cursor came from.
+        let found = fetch::unique(self.transaction, std::slice::from_ref(&place.at)).await?;
+        let ids: Vec<DocumentId> = found.into_iter().flatten().collect();
+        let records = self.records(access_path.collection, &ids).await?;
+        let keys = self.sort_keys(order, &records).await?;
+        Ok(match keys.first().map(|key| key.as_slice().cmp(position)) {
+            None | Some(Ordering::Equal) => place,
+            Some(found) => place.beside_row((found == Ordering::Less) != ordered.reverse),
+        })
+    }
+}
+
+impl Ordered {
+    /// Where a position of the order lies among the rows. It may be that of a record that has no row here.
+    fn place(
+        &self,
+        database: DatabaseId,
+        access_path: &AccessPath,
+        fixed: &[(usize, Value)],
+        order: &Order,
+        position: &[u8],
+    ) -> CursorPosition {
+        let (values, id) = order.split(position).expect("a bound cursor belongs to its order");
+        let mut bytes = self.prefix.clone();
+        let mut with_id = true;
+        match &access_path.access {
+            Access::Documents { .. } => {
+                return CursorPosition::row(key::document(database, access_path.collection, id));
+            }
+            Access::Index { unique, rest, keys, .. } => {
+                let mut null = self.null;
+                let mut serving = rest.iter().zip(keys);
+                for (at, value) in values.iter().enumerate() {
+                    if let Some((_, all)) = fixed.iter().find(|(key, _)| *key == at) {
+                        let encoded = |value: &Value| {
+                            let mut bytes = Vec::new();
+                            let value = value.scalar().expect("records are sorted by scalars");
+                            order.keys[at].encode(value, &mut bytes);
+                            bytes
+                        };
+                        match encoded(all).cmp(&encoded(value)) {
+                            Ordering::Equal => {}
+                            order => return CursorPosition::beside(&bytes, (order == Ordering::Less) != self.reverse),
+                        }
+                        continue;
+                    }
+                    let Some((direction, key)) = serving.next() else { break };
+                    assert!(*key == at, "keys of the order are served in turn");
+                    null |= value.is_null();
+                    key::encode_value(value, *direction, &mut bytes);
+                }
+                with_id = !*unique || null;
+            }
+            _ => {}
+        }
+        if with_id && mutant("idx-03") {
+            // Behind all that have the same values, not behind this one.
+            return CursorPosition::beside(&bytes, !self.reverse);
+        }
+        if with_id {
+            key::push_id(&mut bytes, id);
+        }
+        CursorPosition { shared: !with_id, ..CursorPosition::row(bytes.into_boxed_slice()) }
+    }
+}
+
+impl CursorPosition {
+    fn row(key: Key) -> CursorPosition {
+        CursorPosition { behind: successor(&key), at: key, shared: false }
+    }
+
+    /// Behind all rows that begin so, or in front of them.
+    fn beside(prefix: &[u8], behind: bool) -> CursorPosition {
+        let range = KeyRange::prefix(prefix);
+        let key = if behind { range.end } else { range.start };
+        CursorPosition { at: key.clone(), behind: key, shared: false }
+    }
+
+    /// The same place when the row there belongs to a record behind it, or in front of it.
+    fn beside_row(&self, behind: bool) -> CursorPosition {
+        let key = if behind { &self.behind } else { &self.at };
+        CursorPosition { at: key.clone(), behind: key.clone(), shared: false }
+    }
+}

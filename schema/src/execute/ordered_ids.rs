@@ -1,0 +1,93 @@
+//! The page of records that are known by id, found by an index that has them in order: no document is read but those of
+//! the page, however many records match.
+
+use super::connection::{Asked, Page, PageWindow, Part, whole};
+use super::reader::{BATCH, Reader};
+use super::stream::Stream;
+use crate::filter::Record;
+use crate::plan::access::{Access, AccessPath, Bound};
+use crate::{Abort, fetch};
+use vivarium_storage::runtime::sometimes;
+use vivarium_storage::{CollectionId, DocumentId};
+
+/// Entries of an index that are passed in the time that it takes to read and sort by one document that is somewhere.
+const PASSED: usize = 16;
+/// Entries that are read at once at least.
+const BATCH_MIN: usize = 64;
+
+/// Records that are met in the order of an index.
+pub(super) struct OrderedIdScan<'a> {
+    /// Ascending.
+    ids: &'a [DocumentId],
+    /// Entries that may still be read: beyond, it is quicker to read all of the records and sort them.
+    left: usize,
+    gave_up: bool,
+}
+
+impl Reader<'_> {
+    /// The page of the records with these ids, by an index that is in order. `None` when that takes longer than to sort them.
+    pub(super) async fn page_among(
+        &mut self,
+        asked: Asked<'_>,
+        index: &AccessPath,
+        ids: &[DocumentId],
+    ) -> Result<Option<(Vec<Record>, Page)>, Abort> {
+        let Access::Index { elements, .. } = &index.access else { return Ok(None) };
+        let selects = elements.iter().any(|element| matches!(element.bound, Bound::Selected(_)));
+        let wanted = (asked.paging.offset + asked.paging.count + 1) as f64;
+        let left = ids.len() * PASSED;
+        // They are thought to lie anywhere in the index, which has an entry for each record, and may all lie at its end.
+        let known = self.transaction.known_count(self.database, index.collection);
+        let entries = known.unwrap_or_else(|| self.transaction.documents()) as f64;
+        let thought = 2.0 * wanted * entries / ids.len().max(1) as f64;
+        if selects || index.width() != 1 || thought > left as f64 {
+            return Ok(None);
+        }
+        let mut among = OrderedIdScan { ids, left, gave_up: false };
+        let (records, mut page) = self.ordered_page(asked, index, elements, Some(&mut among)).await?;
+        if among.gave_up {
+            sometimes("records that are wanted in order lie too far apart in an index");
+            return Ok(None);
+        }
+        sometimes("records are found in order among the entries of an index");
+        page.total = ids.len() as u64;
+        Ok(Some((records, page)))
+    }
+
+    /// Reads on until there are enough of the records.
+    pub(super) async fn part_among(
+        &mut self,
+        stream: &mut Stream,
+        collection: CollectionId,
+        among: &mut OrderedIdScan<'_>,
+        want: PageWindow,
+    ) -> Result<Part, Abort> {
+        let (mut found, mut skipped, mut more) = (Vec::new(), 0, false);
+        let mut batch = (4 * (want.offset + want.count + 1)).clamp(BATCH_MIN, BATCH);
+        while !more && (want.more || found.len() < want.count) && skipped + found.len() < among.ids.len() {
+            let rows = stream.next(self, batch.min(among.left)).await?;
+            if rows.is_empty() {
+                among.gave_up |= !stream.has_ended();
+                break;
+            }
+            among.left -= rows.len();
+            batch = (2 * batch).min(BATCH);
+            for (key, cell) in &rows {
+                let id = fetch::entry_id(key, cell)?;
+                if among.ids.binary_search(&id).is_err() {
+                    continue;
+                }
+                if skipped < want.offset {
+                    skipped += 1;
+                } else if found.len() < want.count {
+                    found.push(id);
+                } else {
+                    more = true;
+                    break;
+                }
+            }
+        }
+        let records = fetch::records(self.transaction, self.catalog, self.database, collection, &found).await?;
+        Ok(Part { records: whole(records)?, skipped, more })
+    }
+}

@@ -1,0 +1,140 @@
+//! Aggregates and groups as JSON.
+
+use super::accumulator::Total;
+use super::aggregate::AggregateLevel;
+use super::groups::{Row, beyond};
+use super::write::{Null, Writing, Written};
+use crate::catalog::Scalar;
+use crate::plan::aggregate::{AggregateField, AggregatePlan, AggregationField, GroupField, KeyField};
+use crate::plan::tree::Selected;
+use crate::scalar;
+use vivarium_storage::Value;
+
+impl Writing<'_> {
+    /// Writes the one row of the parent at `parent`.
+    pub(super) fn aggregate(
+        &mut self,
+        plan: &AggregatePlan,
+        fields: &[Selected<AggregateField>],
+        level: &AggregateLevel,
+        parent: usize,
+    ) -> Written {
+        let row = level.aggregated[level.of[parent]].first().expect("an aggregate is one row");
+        self.aggregated(plan, fields, row)
+    }
+
+    /// Writes the groups of the parent at `parent`.
+    pub(super) fn groups(
+        &mut self,
+        plan: &AggregatePlan,
+        fields: &[Selected<GroupField>],
+        level: &AggregateLevel,
+        parent: usize,
+    ) -> Written {
+        let rows = level.aggregated[level.of[parent]].iter();
+        self.list(rows, |writing, row| {
+            if writing.answer.data.len() > writing.bytes_max {
+                writing.too_large = true;
+                return Err(Null);
+            }
+            writing.object(fields, |writing, _, field| match &field.kind {
+                GroupField::Typename(name) => writing.raw(name),
+                GroupField::Key(fields) => writing.key(plan, fields, level, row),
+                GroupField::Aggregate(fields) => writing.aggregated(plan, fields, row),
+            })
+        })
+    }
+
+    fn key(
+        &mut self,
+        plan: &AggregatePlan,
+        fields: &[Selected<KeyField>],
+        level: &AggregateLevel,
+        row: &Row,
+    ) -> Written {
+        let bound = self.bound.aggregate(plan.slot);
+        let value = |field| bound.keys.iter().position(|key| key.field == field).map(|key| &row.keys[key]);
+        self.object(fields, |writing, _, field| match &field.kind {
+            KeyField::Typename(name) => writing.raw(name),
+            KeyField::Value { field, leaf } => match value(*field) {
+                None | Some(Value::Null) => writing.null(),
+                Some(value) => {
+                    writing.leaf(leaf, value.scalar().expect("keys are scalars"));
+                    Ok(())
+                }
+            },
+            KeyField::Record { field, relation } => {
+                let level = &level.relations[*relation];
+                let place = match value(*field) {
+                    Some(Value::Uuid(id)) => level.place(*id),
+                    _ => None,
+                };
+                let Some(at) = place else { return writing.null() };
+                let record = &plan.relations[*relation].record;
+                writing.nullable(|writing| writing.record(record, &level.records[at], &level.children, at))
+            }
+        })
+    }
+
+    fn aggregated(&mut self, plan: &AggregatePlan, fields: &[Selected<AggregateField>], row: &Row) -> Written {
+        let bound = self.bound;
+        self.object(fields, |writing, _, field| match &field.kind {
+            AggregateField::Typename(name) => writing.raw(name),
+            AggregateField::Count => writing.number(row.count),
+            AggregateField::Aggregation { aggregation, fields } => {
+                let (plan, measured) =
+                    (&bound.aggregate(plan.slot).aggregations[*aggregation], &row.aggregations[*aggregation]);
+                let aggregation = plan.aggregation;
+                writing.object(fields, |writing, _, field| match field.kind {
+                    AggregationField::Typename => writing.raw(format!("\"{}\"", aggregation.type_name()).as_bytes()),
+                    AggregationField::Count => writing.number(measured.count),
+                    AggregationField::CountDistinct => writing.number(measured.distinct),
+                    AggregationField::Sum => writing.total("sum", aggregation.sum(), &measured.sum, field),
+                    AggregationField::Average => {
+                        writing.total("average", aggregation.average(), &measured.average, field)
+                    }
+                    AggregationField::Least => {
+                        writing.scalar(aggregation.extreme(), measured.extremes.as_ref().map(|it| &it.0))
+                    }
+                    AggregationField::Greatest => {
+                        writing.scalar(aggregation.extreme(), measured.extremes.as_ref().map(|it| &it.1))
+                    }
+                })
+            }
+        })
+    }
+
+    fn number(&mut self, number: u64) -> Written {
+        self.raw(number.to_string().as_bytes())
+    }
+
+    /// A sum or an average; what its type does not hold is null, and an error that says so.
+    fn total(
+        &mut self,
+        what: &str,
+        scalar: Option<Scalar>,
+        total: &Total,
+        field: &Selected<AggregationField>,
+    ) -> Written {
+        match total {
+            Total::Nothing => self.null(),
+            Total::Value(value) => self.scalar(scalar, Some(value)),
+            Total::Beyond(_) | Total::BeyondDecimal(..) => {
+                let mut failure = beyond(what, scalar.map_or("number", Scalar::name));
+                failure.locations = vec![field.location];
+                self.answer.failures.push(failure);
+                self.null()
+            }
+        }
+    }
+
+    fn scalar(&mut self, scalar: Option<Scalar>, value: Option<&Value>) -> Written {
+        match (scalar, value.and_then(Value::scalar)) {
+            (Some(kind), Some(value)) => {
+                scalar::write_json(kind, value, &mut self.answer.data);
+                Ok(())
+            }
+            _ => self.null(),
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Where in an operation's arguments a value stands: what failures call `inputPath`.
+//!
+//! A place is a chain on the stack, so that inputs without errors cost no allocation.
+
+use crate::{Code, Failure, PathItem};
+
+/// A place in the arguments.
+#[derive(Clone, Copy)]
+pub(crate) enum InputPath<'a> {
+    /// Where the caller said that the input stands.
+    Root(&'a [PathItem]),
+    /// As `Root`, but what is written there is not part of the input: all below it counts as here.
+    Whole(&'a [PathItem]),
+    /// A field of an input object.
+    Name(&'a InputPath<'a>, &'a str),
+    /// An element of a list.
+    Index(&'a InputPath<'a>, usize),
+}
+
+impl<'a> InputPath<'a> {
+    pub(crate) fn name(&'a self, name: &'a str) -> InputPath<'a> {
+        InputPath::Name(self, name)
+    }
+
+    pub(crate) fn at(&'a self, index: usize) -> InputPath<'a> {
+        InputPath::Index(self, index)
+    }
+
+    /// The whole path.
+    pub(crate) fn path(&self) -> Vec<PathItem> {
+        match self {
+            InputPath::Root(path) | InputPath::Whole(path) => path.to_vec(),
+            InputPath::Name(up, _) | InputPath::Index(up, _) if up.is_whole() => up.path(),
+            InputPath::Name(up, name) => with(up.path(), PathItem::Name((*name).to_owned())),
+            InputPath::Index(up, index) => with(up.path(), PathItem::Index(*index)),
+        }
+    }
+
+    fn is_whole(&self) -> bool {
+        match self {
+            InputPath::Root(_) => false,
+            InputPath::Whole(_) => true,
+            InputPath::Name(up, _) | InputPath::Index(up, _) => up.is_whole(),
+        }
+    }
+
+    /// A failure here.
+    pub(crate) fn fail(&self, code: Code, message: impl Into<String>) -> Failure {
+        self.blame(Failure::new(code, message))
+    }
+
+    /// The same failure, said to be here.
+    pub(crate) fn blame(&self, failure: Failure) -> Failure {
+        let path = serde_json::to_value(self.path()).expect("names and numbers are JSON");
+        failure.with("inputPath", path)
+    }
+}
+
+fn with(mut path: Vec<PathItem>, item: PathItem) -> Vec<PathItem> {
+    path.push(item);
+    path
+}

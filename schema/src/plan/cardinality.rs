@@ -1,0 +1,92 @@
+//! How many records an answer may hold, which is what an operation costs: from its page sizes, or from what is there.
+//!
+//! It is never less than what the answer holds in the end, as long as nothing is written meanwhile.
+
+use super::bind::BoundSlot;
+use super::tree::{ListSlot, Plan, RelationPath, Slot};
+use std::collections::BTreeMap;
+use vivarium_storage::{CollectionId, IndexId};
+
+/// Records of a slot in the whole answer.
+#[derive(Clone, Copy, Debug)]
+struct Cardinality {
+    all: u64,
+    /// How often one of them is among them at most.
+    times: u64,
+}
+
+const ONE: Cardinality = Cardinality { all: 1, times: 1 };
+
+/// How large the collections and relations of a plan are; `u64::MAX` for what is too large to be counted.
+#[derive(Debug, Default)]
+pub(crate) struct Sizes {
+    pub(crate) records: BTreeMap<CollectionId, u64>,
+    pub(crate) links: BTreeMap<IndexId, u64>,
+}
+
+impl Sizes {
+    /// What has to be counted, each with nothing yet.
+    pub(crate) fn wanted(plan: &Plan) -> Sizes {
+        let mut sizes = Sizes::default();
+        for slot in &plan.slots {
+            let (collection, via) = match slot {
+                Slot::List(list) => (list.collection, list.via),
+                Slot::Aggregate(aggregate) => (aggregate.collection, None),
+                _ => continue,
+            };
+            sizes.records.insert(collection, 0);
+            if let Some(RelationPath::Links { index }) = via {
+                sizes.links.insert(index, 0);
+            }
+        }
+        sizes
+    }
+}
+
+/// Records that the answer may hold at most. With `sizes` no more than there are, else what the pages have room for.
+pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64 {
+    let mut amounts: Vec<Cardinality> = Vec::with_capacity(plan.slots.len());
+    let mut cost = 0_u64;
+    for (slot, filled) in plan.slots.iter().zip(slots) {
+        let within = |slot: Option<usize>| slot.map_or(ONE, |slot| amounts[slot]);
+        let one_by_one = |all: usize| Cardinality { all: all as u64, times: 1 };
+        let amount = match (slot, filled) {
+            (Slot::List(list), BoundSlot::List(bound)) => {
+                listed(list, within(list.within), bound.paging.count as u64, sizes)
+            }
+            (Slot::Aggregate(aggregate), BoundSlot::Aggregate(bound)) => {
+                let parents = within(aggregate.within).all;
+                let groups = bound.groups.as_ref().map_or(1, |groups| groups.first as u64);
+                let groups = sizes.map_or(groups, |sizes| groups.min(sizes.records[&aggregate.collection].max(1)));
+                let all = parents.saturating_mul(groups);
+                Cardinality { all, times: all }
+            }
+            (_, BoundSlot::AbstractType(abstract_type)) => one_by_one(abstract_type.count),
+            (_, BoundSlot::List(list)) => one_by_one(list.paging.count),
+            // One id may be given several times.
+            (_, BoundSlot::Ids(ids)) => Cardinality { all: ids.len() as u64, times: ids.len() as u64 },
+            _ => ONE,
+        };
+        if !matches!(slot, Slot::Path(_) | Slot::Order { .. }) {
+            cost = cost.saturating_add(amount.all);
+        }
+        amounts.push(amount);
+    }
+    cost
+}
+
+fn listed(list: &ListSlot, parents: Cardinality, page: u64, sizes: Option<&Sizes>) -> Cardinality {
+    let Some(sizes) = sizes else { return Cardinality { all: parents.all.saturating_mul(page), times: 1 } };
+    let there = sizes.records[&list.collection];
+    let all = parents.all.saturating_mul(page.min(there));
+    // Where a reference leads from the records above to those that have the list, it may lead all of them to one.
+    let times = if list.shared { parents.all } else { parents.times };
+    match list.via {
+        None => Cardinality { all, times: 1 },
+        // Each record is in the list of one parent only.
+        Some(RelationPath::Reference { .. }) => Cardinality { all: all.min(there.saturating_mul(times)), times },
+        Some(RelationPath::Links { index }) => {
+            Cardinality { all: all.min(sizes.links[&index].saturating_mul(times)), times: parents.all }
+        }
+    }
+}
