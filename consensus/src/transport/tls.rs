@@ -13,7 +13,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::version::TLS13;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::{AlertDescription, ClientConfig, Error as TlsError, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use vivarium_storage::runtime::timeout;
 
@@ -38,7 +38,7 @@ impl Tls {
             roots.add(authority).map_err(|error| format!("the authority: {error}"))?;
         }
         let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
-        let unusable = |error: tokio_rustls::rustls::Error| format!("the certificate and its key: {error}");
+        let unusable = |error: TlsError| format!("the certificate and its key: {error}");
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
             .build()
             .map_err(|error| format!("the authority: {error}"))?;
@@ -68,6 +68,17 @@ impl Tls {
     pub async fn accept(&self, stream: TcpStream) -> Result<Box<dyn Duplex>, Ending> {
         let stream = finished(timeout(HANDSHAKE_MAX, self.acceptor.accept(stream)).await)?;
         Ok(Box::new(stream))
+    }
+}
+
+/// Classifies a failed read. In TLS 1.3 a client learns only at its first read that its certificate was rejected.
+pub(super) fn read_failure(error: &IoError) -> Ending {
+    match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(TlsError::AlertReceived(AlertDescription::UnsupportedCertificate)) => Ending::Tls(format!(
+            "{error}: the other node does not accept this node's certificate as a client certificate. Its extended key \
+             usage must include clientAuth as well as serverAuth: issue a new one and restart this node"
+        )),
+        _ => Ending::Broken(error.to_string()),
     }
 }
 

@@ -23,3 +23,8 @@ impl Tls {
         match *self {}
     }
 }
+
+/// Classifies a failed read.
+pub(super) fn read_failure(error: &std::io::Error) -> Ending {
+    Ending::Broken(error.to_string())
+}

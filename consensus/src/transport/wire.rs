@@ -123,7 +123,7 @@ impl Incoming {
                 Ok(Ok(_)) => break,
                 // TLS is told when a connection ends without a word.
                 Ok(Err(error)) if error.kind() == ErrorKind::UnexpectedEof => return Err(Ending::Closed),
-                Ok(Err(error)) => return Err(Ending::Broken(error.to_string())),
+                Ok(Err(error)) => return Err(super::tls::read_failure(&error)),
                 // What was written meanwhile moved the limit.
                 Err(_) if now() < self.pulse.limit().1 => {}
                 Err(_) => return Err(Ending::Silent(limit)),

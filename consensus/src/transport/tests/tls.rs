@@ -1,7 +1,7 @@
 //! Nodes with certificates speak to each other, and to nobody else.
 
 use super::*;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -17,8 +17,14 @@ impl Authority {
     }
 
     fn tls(&self, host: &str) -> PeerTls {
+        self.tls_for(host, Vec::new())
+    }
+
+    fn tls_for(&self, host: &str, usages: Vec<ExtendedKeyUsagePurpose>) -> PeerTls {
         let key = KeyPair::generate().unwrap();
-        let certificate = CertificateParams::new([host.to_owned()]).unwrap().signed_by(&key, &self.1).unwrap();
+        let mut params = CertificateParams::new([host.to_owned()]).unwrap();
+        params.extended_key_usages = usages;
+        let certificate = params.signed_by(&key, &self.1).unwrap();
         PeerTls {
             certificate: certificate.pem().into(),
             key: key.serialize_pem().into(),
@@ -70,6 +76,9 @@ async fn what_does_not_fit_is_told() {
     let doubted = PeerTls { authority: tls.authority.clone(), ..other.tls("127.0.0.1") };
     let doubted = told(with(1, &doubted), with(2, &tls)).await;
     assert!(doubted.contains("received fatal alert"), "{doubted}");
+    let server_only = authority.tls_for("127.0.0.1", vec![ExtendedKeyUsagePurpose::ServerAuth]);
+    let server_only = told(with(1, &server_only), with(2, &tls)).await;
+    assert!(server_only.contains("must include clientAuth as well as serverAuth"), "{server_only}");
     let plain = told(with(1, &tls), options(2, "127.0.0.1:0")).await;
     assert!(plain.contains("TLS: tls handshake eof; all nodes of a cluster have TLS or none"), "{plain}");
     let private = told(options(1, "127.0.0.1:0"), with(2, &tls)).await;
