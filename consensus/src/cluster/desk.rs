@@ -1,6 +1,7 @@
 //! Where what other nodes say arrives: Raft messages go to the driver, questions are answered.
 
 use super::directory;
+use super::feature_level::FeatureLevel;
 use super::forward::{Commission, ask_leader, clashed, commit_at, queue, settle_at};
 use super::question::{Question, Reply, Turning};
 use crate::checkpoint::Pace;
@@ -83,6 +84,8 @@ impl Receiver for Desk {
                     drop(node);
                     checkpoint(&shell, &pace, &body, now() + wait.min(ANSWER_TIME_MAX)).await
                 }
+                // The level is a property of the binary: it is reported even while the node opens.
+                (_, Ok((Question::FeatureLevel, _))) => Ok(Reply::FeatureLevel(FeatureLevel::CURRENT.0)),
                 (_, Err(error)) => Err(Error::Refused(format!("the question cannot be read: {error}"))),
                 (Err(error), _) => Err(error),
                 (Ok(node), Ok((question, wait))) => {
@@ -111,18 +114,18 @@ async fn answer(node: &Arc<Inner>, from: u64, question: Question, deadline: Inst
             let commission = Commission { snapshot, footprint, written, draft, keyed: false, claimant };
             commit_for(node, commission, turn, deadline).await
         }
-        Question::Join { card, address } => {
+        Question::Join { card, address, level } => {
             become_known(node, deadline).await?;
-            let number = directory::admit(node, card, &address, deadline).await?;
+            let number = directory::admit(node, card, &address, level, deadline).await?;
             Ok(numbered(node, number))
         }
-        Question::Replace { node: old, card, address } => {
+        Question::Replace { node: old, card, address, level } => {
             become_known(node, deadline).await?;
             ask_leader(node, &Question::Remove(old), deadline).await?;
-            let number = directory::replace(node, old, card, &address, deadline).await?;
+            let number = directory::replace(node, old, card, &address, level, deadline).await?;
             Ok(numbered(node, number))
         }
-        Question::Checkpoint(_) => unreachable!("it is answered elsewhere, in turn"),
+        Question::Checkpoint(_) | Question::FeatureLevel => unreachable!("handled by the caller"),
         Question::Announce(_) if from == 0 => Err(Error::Refused("who is no member has no address here".into())),
         Question::Announce(address) => {
             node.book.hear(from, &address);
@@ -175,7 +178,8 @@ pub(crate) async fn answer_here(node: &Inner, question: &Question, deadline: Ins
         | Question::Join { .. }
         | Question::Replace { .. }
         | Question::Checkpoint(_)
-        | Question::Announce(_) => {
+        | Question::Announce(_)
+        | Question::FeatureLevel => {
             unreachable!("these are answered elsewhere")
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! Numbers ascend and are never given again, so a row stays when its node goes.
 
+use super::feature_level::FeatureLevel;
 use crate::command::{Draft, Write};
 use crate::node::Inner;
 use crate::progress::RETRY_WITHOUT_LEADER;
@@ -126,7 +127,7 @@ impl Directory {
 
     /// The commit, on a snapshot, that forgets all nodes: for another cluster.
     pub fn without_anybody(&self, snapshot: Version) -> Draft {
-        let keys: Vec<Key> = self.rows.keys().map(|node| key(*node)).collect();
+        let keys: Vec<Key> = self.rows.keys().flat_map(|node| [key(*node), FeatureLevel::key(*node)]).collect();
         let writes: Vec<Write<'_>> = keys.iter().map(|key| Write { space: Space::Meta, key, value: None }).collect();
         Draft::commit(snapshot, &writes, None)
     }
@@ -210,9 +211,15 @@ impl Registration {
 ///
 /// # Errors
 /// `Refused` when the cluster is full or the node was told to go; those of a transaction.
-pub(crate) async fn admit(node: &Arc<Inner>, card: Card, address: &str, deadline: Instant) -> Result<u64> {
+pub(crate) async fn admit(
+    node: &Arc<Inner>,
+    card: Card,
+    address: &str,
+    level: FeatureLevel,
+    deadline: Instant,
+) -> Result<u64> {
     check_address(address)?;
-    change(node, deadline, |directory| match directory.attempt(card, address) {
+    change(node, Some(level), deadline, |directory| match directory.attempt(card, address) {
         Some(Attempt::Left(number)) => {
             Err(Error::Refused(format!("node {number} was removed from this cluster; join with a new, empty folder")))
         }
@@ -233,9 +240,16 @@ pub(crate) async fn admit(node: &Arc<Inner>, card: Card, address: &str, deadline
 ///
 /// # Errors
 /// `Refused` when the node, or the one that took its place, was told to go; those of a transaction.
-pub(crate) async fn replace(node: &Arc<Inner>, old: u64, card: Card, address: &str, deadline: Instant) -> Result<u64> {
+pub(crate) async fn replace(
+    node: &Arc<Inner>,
+    old: u64,
+    card: Card,
+    address: &str,
+    level: FeatureLevel,
+    deadline: Instant,
+) -> Result<u64> {
     check_address(address)?;
-    change(node, deadline, |directory| match (directory.attempt(card, address), directory.get(old)) {
+    change(node, Some(level), deadline, |directory| match (directory.attempt(card, address), directory.get(old)) {
         (Some(Attempt::Left(_)), _) => Err(Error::Refused(REMOVED.into())),
         (Some(Attempt::Known(number, rows)), _) => Ok((number, rows)),
         (None, None) => Err(Error::Refused(format!("the cluster has no node {old}"))),
@@ -277,7 +291,7 @@ pub(super) fn check_belongs(node: &Inner, number: u64) -> Result<()> {
 /// `Refused` when it was told to go; those of a transaction.
 pub(crate) async fn announce(node: &Arc<Inner>, number: u64, address: &str, deadline: Instant) -> Result<()> {
     check_belongs(node, number)?;
-    let announced = change(node, deadline, |directory| match directory.get(number) {
+    let announced = change(node, None, deadline, |directory| match directory.get(number) {
         // Until the group does without it, its vote may be needed: also for that.
         Some(row) if row.left && node.standing.load().has(number) => {
             Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })
@@ -295,7 +309,7 @@ pub(crate) async fn announce(node: &Arc<Inner>, number: u64, address: &str, dead
 /// # Errors
 /// `Refused` when there is no such node; those of a transaction.
 pub(crate) async fn strike(node: &Arc<Inner>, number: u64, deadline: Instant) -> Result<()> {
-    let struck = change(node, deadline, |directory| match directory.get(number) {
+    let struck = change(node, None, deadline, |directory| match directory.get(number) {
         None => Err(Error::Refused(format!("the cluster has no node {number}"))),
         Some(row) if row.left => Ok((number, Vec::new())),
         // Whoever was asked about it may not have known yet who else is to go.
@@ -310,6 +324,7 @@ pub(crate) async fn strike(node: &Arc<Inner>, number: u64, deadline: Instant) ->
 /// Reads the directory, decides, and writes what is to be written, again and again while others do the same.
 async fn change(
     node: &Arc<Inner>,
+    new_member_level: Option<FeatureLevel>,
     deadline: Instant,
     decide: impl Fn(&Directory) -> Result<(u64, Vec<(u64, Registration)>)>,
 ) -> Result<u64> {
@@ -322,6 +337,11 @@ async fn change(
         }
         for (changed, row) in rows {
             transaction.put(Space::Meta, key(changed), row.encode());
+        }
+        if let Some(level) = new_member_level {
+            transaction.put(Space::Meta, FeatureLevel::key(number), level.encode());
+            // The founder never joined, so its level is first recorded here.
+            transaction.put(Space::Meta, FeatureLevel::key(node.identity.node), FeatureLevel::CURRENT.encode());
         }
         match transaction.commit(CommitOptions::default(), deadline).await {
             Ok(_) => return Ok(number),

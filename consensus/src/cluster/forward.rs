@@ -1,5 +1,6 @@
 //! What only a leader can do, asked for on any node: done here when this node leads, asked of the leader otherwise.
 
+use super::feature_level::FeatureLevel;
 use super::question::{self, Question, Reply, Turning};
 use crate::command::Draft;
 use crate::driver::{Letter, Proposal, Refusal, ticket};
@@ -283,6 +284,16 @@ pub(crate) async fn tell_each(node: &Inner, others: &[u64], question: &Question)
         let deadline = now() + ANYBODY_TIME_MAX;
         // Who did not hear it is told again.
         let _ = ask(node, *other, question.encode(ANYBODY_TIME_MAX), deadline).await;
+    }
+}
+
+/// Requests the feature level of a peer; `None` if it does not respond within `wait`.
+pub(crate) async fn probe_feature_level(node: &Inner, peer: u64, wait: Duration) -> Option<FeatureLevel> {
+    match ask(node, peer, Question::FeatureLevel.encode(wait), now() + wait).await {
+        Ok(Reply::FeatureLevel(level)) => Some(FeatureLevel(level)),
+        // A release of level 0 refuses requests that it cannot decode.
+        Err(Asked::NotDone(Error::Refused(_))) => Some(FeatureLevel::BASELINE),
+        Ok(_) | Err(_) => None,
     }
 }
 

@@ -1,5 +1,6 @@
 //! Who belongs to the cluster, and what an operator does about it.
 
+use super::feature_negotiation::LevelRecorder;
 use super::{
     Connection, Member, MemberState, Question, Way, ask_anybody, ask_leader, directory, tell_each, whereabouts,
 };
@@ -87,6 +88,7 @@ pub(crate) async fn transfer(node: &Inner, to: Option<u64>, deadline: Instant) -
 /// removed: nobody else tells it. While no leader is known it also looks for the others at `others`.
 pub(crate) async fn announce(shell: Weak<Shell>, address: String, others: Vec<String>) {
     let mut asked = None;
+    let mut levels = LevelRecorder::default();
     loop {
         match shell.upgrade().map(|shell| shell.inner()) {
             None | Some(Err(Error::Stopped(_))) => return,
@@ -110,6 +112,9 @@ pub(crate) async fn announce(shell: Weak<Shell>, address: String, others: Vec<St
                         node.progress.stop(reason);
                     }
                     Err(error) => tracing::debug!(%error, "the others do not know where this node is"),
+                }
+                if let Err(error) = levels.refresh(&node).await {
+                    tracing::debug!(%error, "feature levels could not be recorded");
                 }
             }
         }

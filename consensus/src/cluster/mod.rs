@@ -5,6 +5,8 @@
 mod book;
 mod desk;
 mod directory;
+mod feature_level;
+mod feature_negotiation;
 #[cfg(all(test, not(madsim)))]
 mod fixture;
 mod forward;
@@ -22,6 +24,7 @@ pub(crate) use book::Book;
 pub(crate) use desk::Desk;
 pub use directory::NODES_MAX;
 pub(crate) use directory::{DIRECTORY, Directory};
+pub(crate) use feature_negotiation::outdated_members;
 pub(crate) use forward::{Commission, Way, ask_anybody, ask_leader, commit, tell_each};
 pub(crate) use join::prepare;
 pub use join::{initialise, join, token};

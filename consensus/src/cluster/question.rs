@@ -2,6 +2,7 @@
 //!
 //! A question says how long its asker waits, not until when: clocks differ.
 
+use super::feature_level::FeatureLevel;
 use crate::command::Draft;
 use crate::footprint::Footprint;
 use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
@@ -21,7 +22,7 @@ pub(crate) enum Question {
     /// Decide every version up to this one, as a leader.
     Settle(Version),
     /// Give me a number: I want to join.
-    Join { card: [u8; 16], address: String },
+    Join { card: [u8; 16], address: String, level: FeatureLevel },
     /// Let a node go, as a leader.
     Remove(u64),
     /// Hand leadership over, to this voter or to the one that is closest behind, as a leader.
@@ -31,7 +32,9 @@ pub(crate) enum Question {
     /// Tell the others that I am reached here now.
     Announce(String),
     /// Put a new number in the place of this node: its log is lost.
-    Replace { node: u64, card: [u8; 16], address: String },
+    Replace { node: u64, card: [u8; 16], address: String, level: FeatureLevel },
+    /// Report the feature level of the receiver.
+    FeatureLevel,
 }
 
 /// Whether a commit comes from the one operation that its node has let in before others.
@@ -65,6 +68,7 @@ pub(crate) enum Reply {
         place: Option<Place>,
         uses: Use,
     },
+    FeatureLevel(u8),
 }
 
 /// An error, as it travels.
@@ -97,6 +101,7 @@ enum Kind {
     Announce(String),
     Replace { node: u64, card: [u8; 16], address: String },
     CommitInTurn { snapshot: u64, footprint: Footprint, turn: Turning },
+    FeatureLevel,
 }
 
 /// The bytes of a [`Question::Commit`].
@@ -131,13 +136,16 @@ impl Question {
                 return commit(*snapshot, footprint, draft, *turn, wait);
             }
             Question::Settle(version) => (Kind::Settle(version.0), &[]),
-            Question::Join { card, address } => (Kind::Join { card: *card, address: address.clone() }, &[]),
+            Question::Join { card, address, level } => {
+                (Kind::Join { card: *card, address: address.clone() }, std::slice::from_ref(&level.0))
+            }
+            Question::FeatureLevel => (Kind::FeatureLevel, &[]),
             Question::Remove(node) => (Kind::Remove(*node), &[]),
             Question::Transfer(to) => (Kind::Transfer(*to), &[]),
             Question::Checkpoint(bytes) => (Kind::Checkpoint, bytes),
             Question::Announce(address) => (Kind::Announce(address.clone()), &[]),
-            Question::Replace { node, card, address } => {
-                (Kind::Replace { node: *node, card: *card, address: address.clone() }, &[])
+            Question::Replace { node, card, address, level } => {
+                (Kind::Replace { node: *node, card: *card, address: address.clone() }, std::slice::from_ref(&level.0))
             }
         };
         encode(kind, tail, wait)
@@ -154,16 +162,19 @@ impl Question {
             let draft = Draft::of_commit(tail.to_vec())?;
             Ok::<_, String>(Question::Commit { snapshot: Version(snapshot), footprint, draft, turn })
         };
+        // Releases of level 0 send no level with a join, and ignore a trailing one.
+        let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);
         let question = match head.kind {
+            Kind::FeatureLevel => Question::FeatureLevel,
             Kind::Commit { snapshot, footprint } => commit(snapshot, footprint, None)?,
             Kind::CommitInTurn { snapshot, footprint, turn } => commit(snapshot, footprint, Some(turn))?,
             Kind::Settle(version) => Question::Settle(Version(version)),
-            Kind::Join { card, address } => Question::Join { card, address },
+            Kind::Join { card, address } => Question::Join { card, address, level },
             Kind::Remove(node) => Question::Remove(node),
             Kind::Transfer(to) => Question::Transfer(to),
             Kind::Checkpoint => Question::Checkpoint(tail.to_vec()),
             Kind::Announce(address) => Question::Announce(address),
-            Kind::Replace { node, card, address } => Question::Replace { node, card, address },
+            Kind::Replace { node, card, address } => Question::Replace { node, card, address, level },
         };
         Ok((question, Duration::from_millis(head.millis)))
     }
@@ -276,17 +287,21 @@ mod tests {
 
     #[test]
     fn the_bytes_of_questions_and_replies_are_on_record() {
-        let join = Question::Join { card: [9; 16], address: "h:1".into() };
-        let expected = [&[1, 0xE8, 7, 2][..], &[9; 16], &[3, b'h', b':', b'1']].concat();
+        let join = Question::Join { card: [9; 16], address: "h:1".into(), level: FeatureLevel(1) };
+        let expected = [&[1, 0xE8, 7, 2][..], &[9; 16], &[3, b'h', b':', b'1'], &[1]].concat();
         assert_eq!(join.encode(Duration::from_secs(1)), expected);
         assert_eq!(Question::Settle(Version(5)).encode(Duration::ZERO), [1, 0, 1, 5]);
         assert_eq!(Question::Remove(3).encode(Duration::ZERO), [1, 0, 3, 3]);
         assert_eq!(Question::Transfer(Some(2)).encode(Duration::ZERO), [1, 0, 4, 1, 2]);
         assert_eq!(Question::Checkpoint(vec![8]).encode(Duration::ZERO), [1, 0, 5, 8]);
         assert_eq!(Question::Announce("h:1".into()).encode(Duration::ZERO), [1, 0, 6, 3, b'h', b':', b'1']);
-        let replace = Question::Replace { node: 3, card: [9; 16], address: "h:1".into() };
-        let expected = [&[1, 0, 7, 3][..], &[9; 16], &[3, b'h', b':', b'1']].concat();
+        let replace = Question::Replace { node: 3, card: [9; 16], address: "h:1".into(), level: FeatureLevel(1) };
+        let expected = [&[1, 0, 7, 3][..], &[9; 16], &[3, b'h', b':', b'1'], &[1]].concat();
         assert_eq!(replace.encode(Duration::ZERO), expected);
+        let without_level = Question::decode(&expected[..expected.len() - 1]).unwrap().0;
+        assert!(matches!(without_level, Question::Replace { node: 3, level: FeatureLevel::BASELINE, .. }));
+        assert_eq!(Question::FeatureLevel.encode(Duration::ZERO), [1, 0, 9]);
+        assert_eq!(Reply::FeatureLevel(1).encode(), [1, 6, 1]);
         assert_eq!(Reply::Done.encode(), [1, 0]);
         assert_eq!(Reply::Committed { version: 300, answer: vec![1] }.encode(), [1, 1, 0xAC, 2, 1, 1]);
         assert_eq!(

@@ -251,6 +251,17 @@ impl Node {
         Ok(cluster::members(&*self.inner()?))
     }
 
+    /// The members that are not known to run this release's feature level, in ascending order. While there are any, data
+    /// that an older release would misread must not be written: see `docs/wire.md`.
+    ///
+    /// Free on a single node. In a cluster it costs one round trip, half a second at most, and needs no leader.
+    ///
+    /// # Errors
+    /// `Reopened` while the node reopens, `Stopped`, `Storage`.
+    pub async fn outdated_members(&self) -> Result<Vec<u64>> {
+        cluster::outdated_members(&self.inner()?).await
+    }
+
     /// What another node needs to join this node's cluster; `None` for a node that stays alone.
     ///
     /// # Errors

@@ -2,6 +2,7 @@
 //!
 //! Each step may be repeated after a crash: the card that names the attempt is on disk before it is shown.
 
+use super::feature_level::FeatureLevel;
 use super::question::{Question, Reply};
 use super::{ClusterOptions, Token};
 use crate::transport::{self, Secret, Stranger};
@@ -102,7 +103,7 @@ pub async fn join(
         )));
     }
     let card = folder.card(|| runtime.document_id().0)?;
-    let question = Question::Join { card, address: options.address().to_owned() };
+    let question = Question::Join { card, address: options.address().to_owned(), level: FeatureLevel::CURRENT };
     let Numbered { node, epoch, peers } = Asker { options, token, runtime }.ask(&question, member, deadline).await?;
     folder.set_secret(&token.secret.0)?;
     folder.set_peers(&peers)?;

@@ -2,6 +2,7 @@
 //!
 //! Each step may be repeated after a crash. From the note in the folder on there is no way back to the old number.
 
+use super::feature_level::FeatureLevel;
 use super::join::{Asker, Numbered};
 use super::question::Question;
 use super::{ClusterOptions, Token, directory};
@@ -57,7 +58,8 @@ pub(crate) async fn replace(
         // A planted bug: it begins anew as the node that it was.
         identity
     } else if identity.node == old {
-        let question = Question::Replace { node: old, card, address: cluster.address().to_owned() };
+        let question =
+            Question::Replace { node: old, card, address: cluster.address().to_owned(), level: FeatureLevel::CURRENT };
         let Numbered { node, epoch, mut peers } =
             ask(folder, old, &question, Asker { options: cluster, token, runtime }).await?;
         peers.remove(&old);

@@ -1,37 +1,12 @@
 //! A node that dies between any two steps of its replacement, and the number that it gets.
 
 use super::*;
-use crate::cluster::fixture::{free_address, options};
-use crate::{CommitOptions, Consistency, MemberState, Node, Role, initialise, join};
+use crate::cluster::fixture::three;
+use crate::{CommitOptions, Consistency, Node, Role};
 use std::path::Path;
 use tempfile::TempDir;
 use vivarium_storage::runtime::timeout;
 use vivarium_storage::{Epoch, Space};
-
-/// Three nodes that vote, and how they were opened.
-async fn three(dir: &TempDir) -> (Vec<Node>, Vec<NodeOptions>, Token) {
-    let soon = || now() + Duration::from_secs(30);
-    let token = initialise(&dir.path().join("1"), &Runtime::seeded(1)).unwrap();
-    let first = free_address();
-    let mut all = vec![options(dir, 1, &first)];
-    let mut nodes = vec![Node::open(all[0].clone()).await.unwrap()];
-    for number in [2, 3] {
-        let options = options(dir, number, &free_address());
-        let cluster = options.cluster.as_ref().unwrap();
-        join(&options.dir, cluster, &token, &first, &options.runtime, soon()).await.unwrap();
-        let node = Node::open(options.clone()).await.unwrap();
-        let votes = || {
-            node.members()
-                .is_ok_and(|members| members.iter().filter(|m| m.part == MemberState::Voter).count() == number as usize)
-        };
-        while !votes() {
-            sleep(Duration::from_millis(20)).await;
-        }
-        nodes.push(node);
-        all.push(options);
-    }
-    (nodes, all, token)
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_that_dies_after_any_step_gets_the_same_number_and_never_the_old_one() {

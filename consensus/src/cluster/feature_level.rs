@@ -1,0 +1,61 @@
+//! Feature levels, and the replicated rows that record the level at which each member was last seen.
+//!
+//! A member without a row counts as level 0. Releases of level 0 replicate these rows and never read them.
+
+use vivarium_storage::{Cell, Error, Key, Result};
+
+/// The first byte of the rows' keys in [`vivarium_storage::Space::Meta`]; the node id follows, big-endian.
+const PREFIX: u8 = 0x10;
+const FORMAT: u8 = 1;
+
+/// Which kinds of replicated data a release understands. Each level includes all lower ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct FeatureLevel(pub u8);
+
+impl FeatureLevel {
+    /// Releases that predate feature negotiation.
+    pub const BASELINE: FeatureLevel = FeatureLevel(0);
+    /// This release: adds link tombstones, and schema changes that convert values or relations.
+    pub const CURRENT: FeatureLevel = FeatureLevel(1);
+
+    /// The key of a member's row.
+    pub fn key(node: u64) -> Key {
+        [&[PREFIX][..], &node.to_be_bytes()].concat().into()
+    }
+
+    /// The value of a member's row.
+    pub fn encode(self) -> Vec<u8> {
+        vec![FORMAT, self.0]
+    }
+
+    /// Decodes a member's row, if it has one.
+    ///
+    /// # Errors
+    /// `Corrupt` for an unknown format.
+    pub fn decode(row: Option<&Cell>) -> Result<FeatureLevel> {
+        match row.map(|cell| &*cell.value) {
+            None => Ok(FeatureLevel::BASELINE),
+            Some([FORMAT, level]) => Ok(FeatureLevel(*level)),
+            Some(bytes) => {
+                let detail = format!("{} bytes in format {:?}", bytes.len(), bytes.first());
+                Err(Error::Corrupt { what: "feature level", path: "store".into(), detail })
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use vivarium_storage::Version;
+
+    #[test]
+    fn the_row_encoding_is_stable() {
+        let decode = |bytes: &[u8]| FeatureLevel::decode(Some(&Cell { version: Version(1), value: bytes.into() }));
+        assert_eq!(*FeatureLevel::key(258), [0x10, 0, 0, 0, 0, 0, 0, 1, 2]);
+        assert_eq!(FeatureLevel(7).encode(), [1, 7]);
+        assert_eq!(decode(&[1, 7]).unwrap(), FeatureLevel(7));
+        assert_eq!(FeatureLevel::decode(None).unwrap(), FeatureLevel::BASELINE);
+        assert!(decode(&[]).is_err() && decode(&[2, 7]).is_err());
+    }
+}
