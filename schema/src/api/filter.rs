@@ -2,15 +2,21 @@
 
 use super::definition::{Definition, Form, Member};
 use crate::catalog::{EnumType, Scalar};
+use crate::scalar::Operators;
 
 /// The filters of all scalars and of lists of all scalars.
 pub(super) fn definitions() -> Vec<Definition> {
     let mut filters = Vec::new();
-    for scalar in Scalar::ALL.into_iter().filter(|scalar| scalar.filtered_as() == *scalar) {
-        let members = match scalar {
-            Scalar::Json => json(),
-            scalar => single(scalar.name(), is_ordered(scalar), scalar),
+    for scalar in Scalar::ALL {
+        let name = scalar.name();
+        let mut members = match scalar.info().operators {
+            Operators::Equality => equality(name),
+            Operators::Ordered => [equality(name), comparison(name)].concat(),
+            Operators::Text => [equality(name), comparison(name), patterns()].concat(),
+            Operators::Json => json(),
+            Operators::SameAs(_) => continue,
         };
+        members.push(is_null());
         filters.push(Definition::new(Form::Input, single_type(scalar), members));
         filters.push(Definition::new(Form::Input, list_type(scalar), list(scalar.name())));
     }
@@ -41,10 +47,6 @@ pub(super) fn is_null() -> Member {
     Member::new("isNull", "Boolean")
 }
 
-fn is_ordered(scalar: Scalar) -> bool {
-    !matches!(scalar, Scalar::Id | Scalar::Boolean | Scalar::Uuid | Scalar::Bytes)
-}
-
 fn equality(of: &str) -> Vec<Member> {
     let many = format!("[{of}!]");
     vec![Member::new("eq", of), Member::new("ne", of), Member::new("in", &many), Member::new("notIn", &many)]
@@ -54,16 +56,9 @@ fn comparison(of: &str) -> Vec<Member> {
     ["gt", "gte", "lt", "lte"].map(|name| Member::new(name, of)).to_vec()
 }
 
-fn single(of: &str, ordered: bool, scalar: Scalar) -> Vec<Member> {
-    let mut members = equality(of);
-    if ordered {
-        members.extend(comparison(of));
-    }
-    if scalar == Scalar::String {
-        members.extend(["contains", "startsWith", "endsWith", "regex"].map(|name| Member::new(name, "String")));
-        members.push(Member::new("ignoreCase", "Boolean").or("false"));
-    }
-    members.push(is_null());
+fn patterns() -> Vec<Member> {
+    let mut members = ["contains", "startsWith", "endsWith", "regex"].map(|name| Member::new(name, "String")).to_vec();
+    members.push(Member::new("ignoreCase", "Boolean").or("false"));
     members
 }
 
@@ -72,7 +67,6 @@ fn json() -> Vec<Member> {
     members.extend(["eq", "ne", "contains"].map(|name| Member::new(name, "JSON")));
     members.push(Member::new("hasKey", "String"));
     members.extend(comparison("JSON"));
-    members.push(is_null());
     members
 }
 

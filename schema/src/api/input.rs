@@ -234,8 +234,12 @@ fn as_given(catalog: &Catalog, field: &Field, value: &Input) -> Input {
         (_, Input::List(elements)) if field.list.is_some() => {
             Input::List(elements.iter().map(|element| as_given(catalog, field, element)).collect())
         }
-        (FieldKind::Scalar(Scalar::BigInt | Scalar::Decimal), Input::Int(number)) => Input::String(number.to_string()),
-        (FieldKind::Scalar(Scalar::BigInt | Scalar::Decimal), Input::Number(number)) => Input::String(number.clone()),
+        (FieldKind::Scalar(scalar), Input::Int(number)) if scalar.representation().is_quoted_number() => {
+            Input::String(number.to_string())
+        }
+        (FieldKind::Scalar(scalar), Input::Number(number)) if scalar.representation().is_quoted_number() => {
+            Input::String(number.clone())
+        }
         (FieldKind::Embedded(id), Input::Object(members)) => {
             let known = &catalog.embedded(id).expect("a catalog resolves its own types").fields;
             let member = |(name, value): &(String, Input)| {

@@ -1,8 +1,8 @@
 //! What every API has: directives, scalars, the Relay types, and the names that the next releases need.
 
 use super::definition::{Definition, Form, Member};
-use crate::Catalog;
 use crate::catalog::{Scalar, capitalize};
+use crate::{Catalog, scalar};
 use std::collections::BTreeMap;
 
 /// Directives of operations, those that are executed.
@@ -77,23 +77,12 @@ pub(super) fn types() -> Vec<Definition> {
 
 /// A scalar's definition; `None` for those of GraphQL itself.
 fn scalar(scalar: Scalar) -> Option<Definition> {
-    let (url, description) = match scalar {
-        Scalar::Id | Scalar::String | Scalar::Int | Scalar::Float | Scalar::Boolean => return None,
-        Scalar::BigInt => (None, "A whole number of 64 bits, as a string; a string or a number is taken."),
-        Scalar::Decimal => (None, "An exact decimal number, as a string; a string or a number is taken."),
-        // No published specification takes and gives just these forms.
-        Scalar::DateTime => (None, "An instant as RFC 3339, always given in UTC, to the microsecond."),
-        Scalar::Date => (Some("https://scalars.graphql.org/andimarek/local-date.html"), "A calendar day: 2026-01-31."),
-        Scalar::Duration => (None, "A length of time as ISO 8601: PT1H30M."),
-        Scalar::Uuid => (Some("https://www.rfc-editor.org/rfc/rfc9562"), "A UUID in its usual form."),
-        Scalar::Bytes => (Some("https://www.rfc-editor.org/rfc/rfc4648#section-4"), "Bytes as base64."),
-        Scalar::Json => (Some("https://www.rfc-editor.org/rfc/rfc8259"), "Any JSON value, as JSON."),
-        Scalar::Email => (Some("https://html.spec.whatwg.org/#valid-e-mail-address"), "An e-mail address."),
-        Scalar::CountryCode => {
-            (Some("https://www.iso.org/iso-3166-country-codes.html"), "A country as two letters of ISO 3166: DE.")
+    match scalar.info().definition {
+        scalar::Definition::BuiltIn => None,
+        scalar::Definition::Custom { description, specified_by } => {
+            Some(Definition::new(Form::Scalar(specified_by), scalar.name(), Vec::new()).described(description))
         }
-    };
-    Some(Definition::new(Form::Scalar(url), scalar.name(), Vec::new()).described(description))
+    }
 }
 
 /// Names of types that the contract has and that later releases bring, with the declared type that each is for

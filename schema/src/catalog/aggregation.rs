@@ -1,6 +1,7 @@
 //! What the records of a collection can be folded to: the generator and the planner both take it from here.
 
 use super::{Collection, Field, FieldKind, Scalar};
+use crate::scalar::Representation;
 
 /// What the values of a field can be folded to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +36,22 @@ impl Aggregation {
         Aggregation::DateTime,
         Aggregation::Duration,
     ];
+
+    fn of(scalar: Scalar) -> Option<Aggregation> {
+        match scalar.representation() {
+            Representation::Int32 => Some(Aggregation::Int),
+            Representation::Int64 => Some(Aggregation::BigInt),
+            Representation::Float => Some(Aggregation::Float),
+            Representation::Decimal => Some(Aggregation::Decimal),
+            Representation::Date => Some(Aggregation::Date),
+            Representation::DateTime => Some(Aggregation::DateTime),
+            Representation::Duration => Some(Aggregation::Duration),
+            Representation::String | Representation::Boolean | Representation::Uuid | Representation::Bytes => {
+                Some(Aggregation::Count)
+            }
+            Representation::Json => None,
+        }
+    }
 
     /// `IntAggregate`.
     pub fn type_name(self) -> &'static str {
@@ -105,6 +122,23 @@ pub enum KeyForm {
 }
 
 impl KeyForm {
+    fn of(scalar: Scalar) -> Option<KeyForm> {
+        match scalar.representation() {
+            Representation::DateTime => Some(KeyForm::DateTime),
+            Representation::Date => Some(KeyForm::Date),
+            Representation::String
+            | Representation::Boolean
+            | Representation::Int32
+            | Representation::Int64
+            | Representation::Float
+            | Representation::Decimal
+            | Representation::Duration
+            | Representation::Uuid
+            | Representation::Bytes => Some(KeyForm::Same),
+            Representation::Json => None,
+        }
+    }
+
     /// What the key's field in `CustomerGroupKey` takes.
     pub fn type_name(self) -> &'static str {
         match self {
@@ -125,15 +159,8 @@ impl Field {
             return None;
         }
         match self.kind {
-            FieldKind::Scalar(Scalar::Json) => None,
-            FieldKind::Scalar(Scalar::Int) => Some(Aggregation::Int),
-            FieldKind::Scalar(Scalar::BigInt) => Some(Aggregation::BigInt),
-            FieldKind::Scalar(Scalar::Float) => Some(Aggregation::Float),
-            FieldKind::Scalar(Scalar::Decimal) => Some(Aggregation::Decimal),
-            FieldKind::Scalar(Scalar::Date) => Some(Aggregation::Date),
-            FieldKind::Scalar(Scalar::DateTime) => Some(Aggregation::DateTime),
-            FieldKind::Scalar(Scalar::Duration) => Some(Aggregation::Duration),
-            FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::ToOne { .. } => Some(Aggregation::Count),
+            FieldKind::Scalar(scalar) => Aggregation::of(scalar),
+            FieldKind::Enum(_) | FieldKind::ToOne { .. } => Some(Aggregation::Count),
             _ => None,
         }
     }
@@ -144,10 +171,8 @@ impl Field {
             return None;
         }
         match self.kind {
-            FieldKind::Scalar(Scalar::Json) => None,
-            FieldKind::Scalar(Scalar::DateTime) => Some(KeyForm::DateTime),
-            FieldKind::Scalar(Scalar::Date) => Some(KeyForm::Date),
-            FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::ToOne { .. } => Some(KeyForm::Same),
+            FieldKind::Scalar(scalar) => KeyForm::of(scalar),
+            FieldKind::Enum(_) | FieldKind::ToOne { .. } => Some(KeyForm::Same),
             _ => None,
         }
     }

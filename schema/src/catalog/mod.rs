@@ -7,6 +7,7 @@ mod conversion;
 mod lookup;
 mod names;
 
+pub use crate::scalar::{Precision, Scalar};
 pub use aggregation::{Aggregation, KeyForm};
 pub use conversion::{Becoming, Conversion, Owner, Pairs};
 pub use names::capitalize;
@@ -199,15 +200,6 @@ pub struct List {
     pub element_required: bool,
 }
 
-/// `@precision(digits, scale)`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Precision {
-    /// Digits in all.
-    pub digits: u32,
-    /// Digits after the point.
-    pub scale: u32,
-}
-
 /// What a field holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FieldKind {
@@ -272,27 +264,6 @@ pub enum OnDelete {
     Cascade,
     /// Their reference becomes null (of a link: the link goes).
     SetNull,
-}
-
-/// The scalars of the contract, geo and vector left out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "named after the GraphQL scalars")]
-pub enum Scalar {
-    Id,
-    String,
-    Int,
-    Float,
-    Boolean,
-    BigInt,
-    Decimal,
-    DateTime,
-    Date,
-    Duration,
-    Uuid,
-    Bytes,
-    Json,
-    Email,
-    CountryCode,
 }
 
 /// `@default`.

@@ -52,61 +52,6 @@ pub(crate) fn is_made_whole(type_name: &str) -> bool {
     type_name.ends_with("Create") || type_name.ends_with("Input") || type_name.contains("CreateWithout")
 }
 
-impl Scalar {
-    /// Every scalar, in the order in which the API lists them.
-    pub const ALL: [Scalar; 15] = [
-        Scalar::Id,
-        Scalar::String,
-        Scalar::Int,
-        Scalar::Float,
-        Scalar::Boolean,
-        Scalar::BigInt,
-        Scalar::Decimal,
-        Scalar::DateTime,
-        Scalar::Date,
-        Scalar::Duration,
-        Scalar::Uuid,
-        Scalar::Bytes,
-        Scalar::Json,
-        Scalar::Email,
-        Scalar::CountryCode,
-    ];
-
-    /// The GraphQL scalar's name.
-    pub fn name(self) -> &'static str {
-        match self {
-            Scalar::Id => "ID",
-            Scalar::String => "String",
-            Scalar::Int => "Int",
-            Scalar::Float => "Float",
-            Scalar::Boolean => "Boolean",
-            Scalar::BigInt => "BigInt",
-            Scalar::Decimal => "Decimal",
-            Scalar::DateTime => "DateTime",
-            Scalar::Date => "Date",
-            Scalar::Duration => "Duration",
-            Scalar::Uuid => "UUID",
-            Scalar::Bytes => "Bytes",
-            Scalar::Json => "JSON",
-            Scalar::Email => "Email",
-            Scalar::CountryCode => "CountryCode",
-        }
-    }
-
-    /// The scalar with this GraphQL name.
-    pub fn named(name: &str) -> Option<Scalar> {
-        Scalar::ALL.into_iter().find(|scalar| scalar.name() == name)
-    }
-
-    /// The scalar whose filter this one uses: an Email is searched like any string.
-    pub fn filtered_as(self) -> Scalar {
-        match self {
-            Scalar::Email | Scalar::CountryCode => Scalar::String,
-            other => other,
-        }
-    }
-}
-
 impl Collection {
     /// `CustomerKey`: exactly one unique key.
     pub fn key_type(&self) -> String {
@@ -335,8 +280,7 @@ impl Field {
     }
     /// True where `increment` adds to the field.
     pub fn takes_increments(&self) -> bool {
-        let number =
-            matches!(self.kind, FieldKind::Scalar(Scalar::Int | Scalar::BigInt | Scalar::Float | Scalar::Decimal));
+        let number = matches!(self.kind, FieldKind::Scalar(scalar) if scalar.info().incrementable);
         number && self.list.is_none() && self.is_written()
     }
     /// True where `push` and `pull` change the field.

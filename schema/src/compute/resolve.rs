@@ -2,7 +2,7 @@
 
 use super::parse::{Syntax, parse};
 use super::{Expression, Fold, Function};
-use crate::catalog::Scalar;
+use crate::scalar::{Operators, Representation, Scalar};
 use vivarium_storage::FieldId;
 
 /// Operators within operators. The catalog is read as JSON, which nests to a bound, three levels for each of these.
@@ -60,15 +60,15 @@ pub(crate) fn resolve(text: &str, scalar: Scalar, required: bool, names: &Names<
     if depth(&typed.expression) > DEPTH_MAX {
         return Err(format!("it is nested deeper than {DEPTH_MAX} operators"));
     }
-    let fits = match (typed.of, scalar) {
-        (Type::Null, _)
-        | (Type::Boolean, Scalar::Boolean)
-        | (Type::Whole, Scalar::Int | Scalar::BigInt | Scalar::Decimal | Scalar::Float)
-        | (Type::Decimal, Scalar::Decimal | Scalar::Float)
-        | (Type::Float, Scalar::Float)
-        | (Type::Text, Scalar::String) => true,
-        (Type::Other(found), wanted) => found == wanted,
-        _ => false,
+    // Computed values bypass input validation, so scalars that restrict a representation, such as Email, are not targets.
+    let fits = match typed.of {
+        Type::Null => true,
+        Type::Boolean => scalar == Scalar::Boolean,
+        Type::Whole => matches!(scalar, Scalar::Int | Scalar::BigInt | Scalar::Decimal | Scalar::Float),
+        Type::Decimal => matches!(scalar, Scalar::Decimal | Scalar::Float),
+        Type::Float => scalar == Scalar::Float,
+        Type::Text => scalar == Scalar::String,
+        Type::Other(found) => found == scalar,
     };
     if !fits {
         return Err(format!("it is {}, and the field has the type {}", name(typed.of), scalar.name()));
@@ -350,13 +350,19 @@ fn is_exact(of: Type) -> bool {
 }
 
 fn type_of(scalar: Scalar) -> Type {
-    match scalar {
-        Scalar::Boolean => Type::Boolean,
-        Scalar::Int | Scalar::BigInt => Type::Whole,
-        Scalar::Decimal => Type::Decimal,
-        Scalar::Float => Type::Float,
-        Scalar::String | Scalar::Email | Scalar::CountryCode => Type::Text,
-        other => Type::Other(other),
+    match scalar.representation() {
+        Representation::Boolean => Type::Boolean,
+        Representation::Int32 | Representation::Int64 => Type::Whole,
+        Representation::Decimal => Type::Decimal,
+        Representation::Float => Type::Float,
+        Representation::String if matches!(scalar.filtered_as().info().operators, Operators::Text) => Type::Text,
+        Representation::String
+        | Representation::DateTime
+        | Representation::Date
+        | Representation::Duration
+        | Representation::Uuid
+        | Representation::Bytes
+        | Representation::Json => Type::Other(scalar),
     }
 }
 

@@ -3,7 +3,7 @@
 //! Everything is read at one snapshot, a chunk at a time, so that memory does not grow with the data.
 
 use super::{Database, Error};
-use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, Scalar, TypeId};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, TypeId};
 use crate::write::delete::{LinkSide, holders, link_sides};
 use crate::write::entries::{collect, of_document, of_link};
 use crate::{GlobalId, compute};
@@ -449,7 +449,7 @@ fn fields_fit<'a>(
 /// Checks a value that is not null against the type of its field.
 fn value_fits(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>, complete: bool) -> Result<(), String> {
     let fits = match kind {
-        FieldKind::Scalar(scalar) => scalar_fits(scalar, value),
+        FieldKind::Scalar(scalar) => scalar.representation().admits(value),
         FieldKind::Enum(id) => return enum_fits(catalog, id, value),
         FieldKind::Embedded(id) => match value {
             ValueRef::Record(record) => return record_fits(catalog, id, record, complete),
@@ -475,22 +475,4 @@ fn record_fits(catalog: &Catalog, id: TypeId, record: RecordRef<'_>, complete: b
     let embedded = catalog.embedded(id).ok_or("of a type that is not in the catalog")?;
     fields_fit(catalog, &embedded.fields, |field| record.field(field.id), complete)
         .map_err(|reason| format!("whose value {reason}"))
-}
-
-fn scalar_fits(scalar: Scalar, value: ValueRef<'_>) -> bool {
-    match (scalar, value) {
-        (Scalar::Id | Scalar::String | Scalar::Email | Scalar::CountryCode, ValueRef::String(_))
-        | (Scalar::Float, ValueRef::Float(_))
-        | (Scalar::Boolean, ValueRef::Bool(_))
-        | (Scalar::BigInt, ValueRef::Int(_))
-        | (Scalar::Decimal, ValueRef::Decimal(_))
-        | (Scalar::DateTime, ValueRef::DateTime(_))
-        | (Scalar::Date, ValueRef::Date(_))
-        | (Scalar::Duration, ValueRef::Duration(_))
-        | (Scalar::Uuid, ValueRef::Uuid(_))
-        | (Scalar::Bytes, ValueRef::Bytes(_)) => true,
-        (Scalar::Int, ValueRef::Int(number)) => i32::try_from(number).is_ok(),
-        (Scalar::Json, value) => !matches!(value, ValueRef::Record(_)),
-        _ => false,
-    }
 }

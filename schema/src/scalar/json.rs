@@ -82,6 +82,6 @@ pub(super) fn write(value: ValueRef<'_>, out: &mut Vec<u8>) {
         }
         // No JSON field holds an embedded object: they have no names without the catalog.
         ValueRef::Record(_) => out.extend_from_slice(b"null"),
-        value => super::write_json(crate::catalog::Scalar::String, value, out),
+        value => super::write_json(super::Scalar::String, value, out),
     }
 }

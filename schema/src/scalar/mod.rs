@@ -5,91 +5,85 @@
 mod bucket;
 mod json;
 mod number;
+mod table;
 mod text;
 mod time;
 
 use crate::Input;
-use crate::catalog::{Precision, Scalar};
 use vivarium_storage::{Value, ValueRef, Version};
 
 pub(crate) use bucket::Bucket;
 pub use json::{JSON_DEPTH_MAX, JSON_VALUES_MAX};
+pub use number::Precision;
 pub(crate) use number::{exact, is_integer as is_whole};
+pub(crate) use table::{Definition, Operators};
+pub use table::{Representation, Scalar};
 
 /// Gives an input the stored type of a scalar. Null is not a scalar's business: handle it before.
 ///
 /// # Errors
 /// A sentence that says what was expected and what was found.
 pub fn coerce(scalar: Scalar, precision: Option<Precision>, input: &Input) -> Result<Value, String> {
-    match scalar {
-        Scalar::Id => text::coerce_id(input),
-        Scalar::String => text::coerce_string(input),
-        Scalar::Int => number::coerce_int(input),
-        Scalar::Float => number::coerce_float(input),
-        Scalar::Boolean => match input {
-            Input::Bool(value) => Ok(Value::Bool(*value)),
-            other => Err(format!("A Boolean is true or false, not {}.", found(other))),
-        },
-        Scalar::BigInt => number::coerce_big_int(input),
-        Scalar::Decimal => number::coerce_decimal(precision, input),
-        Scalar::DateTime => time::coerce_date_time(input),
-        Scalar::Date => time::coerce_date(input),
-        Scalar::Duration => time::coerce_duration(input),
-        Scalar::Uuid => text::coerce_uuid(input),
-        Scalar::Bytes => text::coerce_bytes(input),
-        Scalar::Json => json::coerce_json(input),
-        Scalar::Email => text::coerce_email(input),
-        Scalar::CountryCode => text::coerce_country_code(input),
+    match ((scalar.info().coerce)(input)?, precision) {
+        (Value::Decimal(value), Some(precision)) => number::fit(value, precision, input).map(Value::Decimal),
+        (value, _) => Ok(value),
+    }
+}
+
+fn coerce_boolean(input: &Input) -> Result<Value, String> {
+    match input {
+        Input::Bool(value) => Ok(Value::Bool(*value)),
+        other => Err(format!("A Boolean is true or false, not {}.", found(other))),
     }
 }
 
 /// Appends a stored value as JSON, as clients see that scalar.
 pub fn write_json(scalar: Scalar, value: ValueRef<'_>, out: &mut Vec<u8>) {
-    match (scalar, value) {
-        (Scalar::Json, value) => json::write(value, out),
-        (_, ValueRef::Null) => out.extend_from_slice(b"null"),
-        (_, ValueRef::Bool(true)) => out.extend_from_slice(b"true"),
-        (_, ValueRef::Bool(false)) => out.extend_from_slice(b"false"),
-        (_, ValueRef::String(value)) => write_string(value, out),
-        (Scalar::BigInt, ValueRef::Int(value)) => {
+    match value {
+        value if scalar == Scalar::Json => json::write(value, out),
+        ValueRef::Null => out.extend_from_slice(b"null"),
+        ValueRef::Bool(true) => out.extend_from_slice(b"true"),
+        ValueRef::Bool(false) => out.extend_from_slice(b"false"),
+        ValueRef::String(value) => write_string(value, out),
+        ValueRef::Int(value) if scalar.representation().is_quoted_number() => {
             out.push(b'"');
             number::write_int(value, out);
             out.push(b'"');
         }
-        (_, ValueRef::Int(value)) => number::write_int(value, out),
-        (_, ValueRef::Float(value)) => number::write_float(value, out),
-        (_, ValueRef::Decimal(value)) => {
+        ValueRef::Int(value) => number::write_int(value, out),
+        ValueRef::Float(value) => number::write_float(value, out),
+        ValueRef::Decimal(value) => {
             out.push(b'"');
             number::write_decimal(value, out);
             out.push(b'"');
         }
-        (_, ValueRef::DateTime(micros)) => {
+        ValueRef::DateTime(micros) => {
             out.push(b'"');
             time::write_date_time(micros, out);
             out.push(b'"');
         }
-        (_, ValueRef::Date(days)) => {
+        ValueRef::Date(days) => {
             out.push(b'"');
             time::write_date(days, out);
             out.push(b'"');
         }
-        (_, ValueRef::Duration(micros)) => {
+        ValueRef::Duration(micros) => {
             out.push(b'"');
             time::write_duration(micros, out);
             out.push(b'"');
         }
-        (_, ValueRef::Uuid(value)) => {
+        ValueRef::Uuid(value) => {
             out.push(b'"');
             text::write_uuid(value.0, out);
             out.push(b'"');
         }
-        (_, ValueRef::Bytes(value)) => {
+        ValueRef::Bytes(value) => {
             out.push(b'"');
             text::write_bytes(value, out);
             out.push(b'"');
         }
         // Only JSON holds these; a catalog that says otherwise is found by verification, not by a reader.
-        (_, value @ (ValueRef::List(_) | ValueRef::Record(_) | ValueRef::Map(_))) => json::write(value, out),
+        value @ (ValueRef::List(_) | ValueRef::Record(_) | ValueRef::Map(_)) => json::write(value, out),
     }
 }
 

@@ -4,9 +4,18 @@
 
 use super::found;
 use crate::Input;
-use crate::catalog::Precision;
+use serde::{Deserialize, Serialize};
 use vivarium_storage::Value;
 use vivarium_storage::value::Decimal;
+
+/// `@precision(digits, scale)`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Precision {
+    /// Digits in all.
+    pub digits: u32,
+    /// Digits after the point.
+    pub scale: u32,
+}
 
 pub(super) fn coerce_int(input: &Input) -> Result<Value, String> {
     match input {
@@ -53,7 +62,7 @@ pub(super) fn finite(value: f64) -> Option<f64> {
     value.is_finite().then_some(if value == 0.0 { 0.0 } else { value })
 }
 
-pub(super) fn coerce_decimal(precision: Option<Precision>, input: &Input) -> Result<Value, String> {
+pub(super) fn coerce_decimal(input: &Input) -> Result<Value, String> {
     let value = match input {
         Input::Int(value) => Decimal::from(*value),
         Input::Number(digits) => exact(digits).ok_or_else(|| too_many_digits(input))?,
@@ -62,10 +71,7 @@ pub(super) fn coerce_decimal(precision: Option<Precision>, input: &Input) -> Res
             return Err(format!("A Decimal is a number, or a string of one such as \"12.50\", not {}.", found(other)));
         }
     };
-    match precision {
-        None => Ok(Value::Decimal(value)),
-        Some(precision) => fit(value, precision, input).map(Value::Decimal),
-    }
+    Ok(Value::Decimal(value))
 }
 
 fn too_many_digits(input: &Input) -> String {
@@ -76,7 +82,7 @@ fn too_many_digits(input: &Input) -> String {
 }
 
 /// The same number with exactly `scale` digits after the point: what is stored is what is printed.
-fn fit(value: Decimal, precision: Precision, input: &Input) -> Result<Decimal, String> {
+pub(super) fn fit(value: Decimal, precision: Precision, input: &Input) -> Result<Decimal, String> {
     let Precision { digits, scale } = precision;
     let shortest = value.normalize();
     if shortest.scale() > scale {

@@ -42,6 +42,37 @@ fn strings(scalar: Scalar, texts: &[&str]) -> String {
 }
 
 #[test]
+fn the_docs_and_the_playground_list_exactly_the_scalars_of_the_table() {
+    let mut names = Scalar::ALL.map(Scalar::name);
+    let list = names.join(" ");
+    assert!(include_str!("../../../docs/sdl.md").contains(&format!("`{list}`")), "docs/sdl.md must list: {list}");
+    let editor = include_str!("../../../playground/src/editor/sdl.ts");
+    assert!(editor.contains(&format!("'{list}'")), "SCALARS in playground/src/editor/sdl.ts must list: {list}");
+    let rows = include_str!("../../../docs/scalars.md").lines().filter_map(|line| line.strip_prefix("| `"));
+    let mut documented: Vec<&str> = rows.filter_map(|row| row.split('`').next()).collect();
+    documented.sort_unstable();
+    names.sort_unstable();
+    assert_eq!(documented, names, "the table in docs/scalars.md");
+}
+
+#[test]
+fn every_row_coerces_to_its_representation_and_widens_without_conversion() {
+    let texts =
+        ["ann@example.com", "DE", "2026-01-31", "2026-01-31T00:00:00Z", "PT1H", "0190163d8694739baea5966c26f8ad91"];
+    let inputs =
+        [&texts.map(string)[..], &[Input::Bool(true), Input::Int(7), Input::Int(i64::MAX), number("1.5")]].concat();
+    for scalar in Scalar::ALL {
+        let values: Vec<Value> = inputs.iter().filter_map(|input| coerce(scalar, None, input).ok()).collect();
+        assert!(!values.is_empty(), "add an input that {scalar:?} accepts");
+        for wider in Scalar::ALL.into_iter().filter(|wider| scalar.widens_to(*wider)) {
+            for value in &values {
+                assert!(wider.representation().admits(value.scalar().unwrap()), "{scalar:?} as {wider:?}: {value:?}");
+            }
+        }
+    }
+}
+
+#[test]
 fn integers() {
     let inputs = [
         Input::Int(0),

@@ -7,7 +7,7 @@ use super::known::carried;
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, Shape, Shapes};
-use crate::catalog::{self, Catalog, Conversion, FieldKind, Owner, Scalar};
+use crate::catalog::{self, Catalog, Conversion, FieldKind, Owner};
 use crate::compute::Computed;
 use std::collections::BTreeMap;
 use vivarium_storage::{CollectionId, FieldId};
@@ -226,7 +226,7 @@ fn holds_the_same(
         return false;
     }
     match (field.kind, known.kind) {
-        (Shape::Scalar(new), FieldKind::Scalar(old)) => same_stored_form(old, new),
+        (Shape::Scalar(new), FieldKind::Scalar(old)) => old.widens_to(new),
         (Shape::Enum(new), FieldKind::Enum(old)) => numbers.enums[new].id == old,
         (Shape::Embedded(new), FieldKind::Embedded(old)) => numbers.objects[new].id == old,
         (Shape::Record(target), kind) => {
@@ -249,12 +249,4 @@ fn holds_the_same(
         }
         _ => false,
     }
-}
-
-/// True when a stored value of the old scalar is one of the new.
-pub(super) fn same_stored_form(old: Scalar, new: Scalar) -> bool {
-    let any_text = |scalar| matches!(scalar, Scalar::String | Scalar::Id);
-    old == new
-        || (old, new) == (Scalar::Int, Scalar::BigInt)
-        || any_text(new) && (any_text(old) || matches!(old, Scalar::Email | Scalar::CountryCode))
 }

@@ -3,6 +3,7 @@
 //! Nothing is rounded, cut or guessed: what has no equal in the new type does not fit.
 
 use crate::catalog::{Catalog, Field, FieldKind, Precision, Scalar};
+use crate::scalar::Representation;
 use crate::{GlobalId, Input, scalar};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::value::Decimal;
@@ -163,9 +164,9 @@ fn member(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, Stri
 
 fn scalar_taken(kind: Scalar, precision: Option<Precision>, input: &Input) -> Result<Value, String> {
     let coerce = |input: &Input| scalar::coerce(kind, precision, input);
-    match kind {
-        Scalar::Json => coerce(&worded(input)),
-        Scalar::Boolean => {
+    match kind.representation() {
+        Representation::Json => coerce(&worded(input)),
+        Representation::Boolean => {
             let said = |value, word| number(input) == Some(value) || text(input).as_deref() == Some(word);
             match () {
                 () if said(Decimal::ZERO, "false") => Ok(Value::Bool(false)),
@@ -173,19 +174,25 @@ fn scalar_taken(kind: Scalar, precision: Option<Precision>, input: &Input) -> Re
                 () => coerce(input),
             }
         }
-        Scalar::Int | Scalar::BigInt | Scalar::Float | Scalar::Decimal => match input {
-            Input::Bool(value) => coerce(&Input::Int(i64::from(*value))),
-            Input::String(digits) if is_number(digits) => {
-                exactly(kind, coerce(&Input::Number(digits.clone()))?, digits)
+        Representation::Int32 | Representation::Int64 | Representation::Float | Representation::Decimal => {
+            match input {
+                Input::Bool(value) => coerce(&Input::Int(i64::from(*value))),
+                Input::String(digits) if is_number(digits) => {
+                    exactly(kind, coerce(&Input::Number(digits.clone()))?, digits)
+                }
+                Input::String(_) => Err(format!("{} is no number.", scalar::found(input))),
+                Input::Int(number) => exactly(kind, coerce(input)?, &number.to_string()),
+                Input::Number(digits) => exactly(kind, coerce(input)?, digits),
+                input => coerce(input),
             }
-            Input::String(_) => Err(format!("{} is no number.", scalar::found(input))),
-            Input::Int(number) => exactly(kind, coerce(input)?, &number.to_string()),
-            Input::Number(digits) => exactly(kind, coerce(input)?, digits),
-            input => coerce(input),
-        },
+        }
         // Other texts may look like base64, and mean something else.
-        Scalar::Bytes => coerce(input),
-        _ => match text(input) {
+        Representation::Bytes => coerce(input),
+        Representation::String
+        | Representation::DateTime
+        | Representation::Date
+        | Representation::Duration
+        | Representation::Uuid => match text(input) {
             Some(text) => coerce(&Input::String(text)),
             None => coerce(input),
         },
