@@ -5,10 +5,10 @@ use crate::history::End;
 use crate::workload::{Action, Reply};
 
 /// Codes that say that nothing was written, beside those that the model knows.
-const SURELY_NOT: [&str; 5] =
+const DEFINITE_FAILURES: [&str; 5] =
     ["TRANSACTION_CONFLICT", "UNIQUE_VIOLATION", "NOT_FOUND", "REFERENCE_VIOLATION", "PRECONDITION_FAILED"];
 /// Codes that say that the request itself is wrong: the workload makes none such.
-const OUR_FAULT: [&str; 7] = [
+const BAD_REQUESTS: [&str; 7] = [
     "GRAPHQL_PARSE_FAILED",
     "GRAPHQL_VALIDATION_FAILED",
     "BAD_USER_INPUT",
@@ -19,7 +19,7 @@ const OUR_FAULT: [&str; 7] = [
 ];
 
 /// Codes that say that the schema does not allow it, or that data does not fit a schema: nothing was written.
-const SCHEMA_SAYS_NO: [&str; 3] = ["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT", "SCHEMA_REFUSED"];
+const SCHEMA_REFUSALS: [&str; 3] = ["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT", "SCHEMA_REFUSED"];
 
 /// The state of the disk below whoever answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub enum Disk {
 
 /// What an answer means.
 #[derive(Clone, Debug)]
-pub struct Meaning {
+pub struct Classification {
     /// How the call ended.
     pub end: End,
     /// What such an answer proves by itself to be wrong.
@@ -46,29 +46,29 @@ pub fn is_of_an_old_snapshot(reply: &Reply) -> bool {
 }
 
 /// Says what the answer to an action means.
-pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Meaning {
+pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
     if codes.is_empty() {
         return match reply.version {
             version if version.is_some() || action.imports().is_some() => {
-                Meaning { end: End::Done { version, reply }, violation: None }
+                Classification { end: End::Done { version, reply }, violation: None }
             }
             _ => {
                 let violation = Violation::new("certificate", "no-version", format!("{action:?} names no version"));
-                Meaning { end: End::Lost("no version".into()), violation: Some(violation) }
+                Classification { end: End::Lost("no version".into()), violation: Some(violation) }
             }
         };
     }
-    let schema_says_no = |code: &str| action.depends_on_schema() && SCHEMA_SAYS_NO.contains(&code);
+    let schema_says_no = |code: &str| action.depends_on_schema() && SCHEMA_REFUSALS.contains(&code);
     let detail = || format!("{action:?} was answered {:?}", reply.errors);
-    let violation = if codes.iter().any(|code| OUR_FAULT.contains(code) && !schema_says_no(code)) {
+    let violation = if codes.iter().any(|code| BAD_REQUESTS.contains(code) && !schema_says_no(code)) {
         Some(Violation::new("workload", "bad-request", detail()))
     } else if codes.contains(&"INTERNAL_SERVER_ERROR") && disk == Disk::Sound {
         Some(Violation::new("certificate", "internal-error", detail()))
     } else {
         None
     };
-    let refused = codes.iter().all(|code| SURELY_NOT.contains(code) || schema_says_no(code));
+    let refused = codes.iter().all(|code| DEFINITE_FAILURES.contains(code) || schema_says_no(code));
     let end = if refused { End::Refused(reply) } else { End::Lost(format!("{:?}", reply.errors)) };
-    Meaning { end, violation }
+    Classification { end, violation }
 }

@@ -3,15 +3,15 @@
 //! An answer counts only when the power was still on as it arrived.
 
 use crate::answer;
-use crate::check::audit::Answered;
-use crate::check::{Violation, blind};
+use crate::audit::Answered;
+use crate::check::{Violation, muted_checkers};
+use crate::client_network::{CallFate, ClientNetwork};
 use crate::client_policy::{ATTEMPTS_MAX, ClientPolicy};
 use crate::history::{End, History, Moment};
-use crate::house::Door;
-use crate::record;
+use crate::node::NodeHandle;
 use crate::simfs::interpose;
+use crate::timeline;
 use crate::trace;
-use crate::wire::{Passage, Wire};
 use crate::workload::{Action, Asked, Reply, Sent, Step};
 use madsim::time::{sleep, timeout};
 use std::collections::BTreeMap;
@@ -21,11 +21,11 @@ use tokio::sync::oneshot;
 use vivarium_storage::runtime::sometimes;
 
 /// How soon a client looks again whether a node is back; then less and less often.
-const KNOCK: Duration = Duration::from_millis(1);
+const RECONNECT_DELAY: Duration = Duration::from_millis(1);
 /// How seldom at most.
-const KNOCK_MAX: Duration = Duration::from_millis(32);
+const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(32);
 /// How long a request is waited for that no client waits for.
-const STRAY_TIME_MAX: Duration = Duration::from_secs(40);
+const DETACHED_TIME_MAX: Duration = Duration::from_secs(40);
 /// How long a client waits for a declaration: longer than a node tries.
 const DECLARE_TIME_MAX: Duration = Duration::from_secs(50);
 /// Pages of one walk: more than the workload ever fills.
@@ -41,12 +41,12 @@ pub struct Shared {
 struct Inner {
     history: History,
     /// The way into each machine's node, while it serves.
-    doors: BTreeMap<usize, Door>,
+    handles: BTreeMap<usize, NodeHandle>,
     violation: Option<Violation>,
     finished: usize,
-    wire: Wire,
+    network: ClientNetwork,
     /// Requests that are under way and that no client waits for.
-    strays: usize,
+    detached_requests: usize,
     /// Wall clocks jump: a snapshot may be older than what is kept from one call to the next.
     snapshots_age: bool,
 }
@@ -67,45 +67,45 @@ impl Shared {
     }
 
     /// Lets clients in to a machine, or (with `None`) keeps them out.
-    pub fn set_door(&self, machine: usize, door: Option<Door>) {
-        let doors = &mut self.inner().doors;
-        match door {
-            Some(door) => doors.insert(machine, door),
-            None => doors.remove(&machine),
+    pub fn set_handle(&self, machine: usize, handle: Option<NodeHandle>) {
+        let handles = &mut self.inner().handles;
+        match handle {
+            Some(handle) => handles.insert(machine, handle),
+            None => handles.remove(&machine),
         };
     }
 
     /// Notes what an audit was answered when it repeated calls that had no answer, and when it read.
-    pub fn note_audited(&self, door: &Door, answered: Answered) {
+    pub fn note_audited(&self, handle: &NodeHandle, answered: Answered) {
         for (key, action, reply) in answered {
             let begun = self.moment();
-            let end = judge(self, door, &action, reply);
+            let end = judge(self, handle, &action, reply);
             let ended = self.moment();
             self.with_history(|history| {
                 let call = history.begin(0, key, action, begun);
-                record::through(call, door.number);
+                timeline::call_routed(call, handle.number);
                 history.end(call, ended, end);
             });
         }
     }
 
     /// Acts on the way between clients and nodes.
-    pub fn with_wire<R>(&self, act: impl FnOnce(&mut Wire) -> R) -> R {
-        act(&mut self.inner().wire)
+    pub fn with_network<R>(&self, act: impl FnOnce(&mut ClientNetwork) -> R) -> R {
+        act(&mut self.inner().network)
     }
 
     /// Requests that may still arrive though no client waits for them.
-    pub fn strays(&self) -> usize {
-        self.inner().strays
+    pub fn detached_requests(&self) -> usize {
+        self.inner().detached_requests
     }
 
     /// Lets a request go its way, whether its client still waits or not.
-    fn let_stray(&self, way: impl Future<Output = ()> + Send + 'static) {
-        self.inner().strays += 1;
+    fn detach(&self, way: impl Future<Output = ()> + Send + 'static) {
+        self.inner().detached_requests += 1;
         let shared = self.clone();
         madsim::task::spawn(async move {
             way.await;
-            shared.inner().strays -= 1;
+            shared.inner().detached_requests -= 1;
         });
     }
 
@@ -130,8 +130,8 @@ impl Shared {
         self.with_history(History::forget_versions);
     }
 
-    fn accuse(&self, violation: Violation) {
-        if !blind::note(&violation) {
+    fn report(&self, violation: Violation) {
+        if !muted_checkers::note(&violation) {
             self.inner().violation.get_or_insert(violation);
         }
     }
@@ -216,23 +216,23 @@ impl Client {
             client_policy.move_on();
         }
         for attempt in 0.. {
-            let (at, door) = self.open_door().await;
+            let (at, handle) = self.connect().await;
             let declares = step.action.declares().is_some();
-            let passage = match &self.client_policy {
+            let fate = match &self.client_policy {
                 // Nothing of it may stray: a declaration that comes late would undo later ones.
-                Some(_) if !declares => self.shared.with_wire(|wire| wire.passage(self.number, at)),
-                _ => Passage::FREE,
+                Some(_) if !declares => self.shared.with_network(|network| network.fate(self.number, at)),
+                _ => CallFate::FAULTLESS,
             };
-            if let Some(after) = passage.again.filter(|_| step.key.is_some()) {
-                self.send_again(&door, step.clone(), after);
+            if let Some(after) = fate.again.filter(|_| step.key.is_some()) {
+                self.send_again(&handle, step.clone(), after);
             }
             let patience = self.client_policy.as_mut().map(ClientPolicy::patience);
             let patience = patience.map(|patience| if declares { DECLARE_TIME_MAX } else { patience });
-            let call = send(&self.shared, door, (self.number, step), patience, passage).await;
+            let call = send(&self.shared, handle, (self.number, step), patience, fate).await;
             match self.shared.with_history(|history| history.calls[call].end.clone()) {
                 End::Refused(_) => return None,
                 // Who declares knows what is declared before he declares anything else.
-                End::Lost(_) if declares => sleep(KNOCK).await,
+                End::Lost(_) if declares => sleep(RECONNECT_DELAY).await,
                 End::Lost(_) if attempt < ATTEMPTS_MAX && self.client_policy.is_some() => {
                     if let Some(client_policy) = &mut self.client_policy {
                         sleep(client_policy.turn_away()).await;
@@ -245,26 +245,26 @@ impl Client {
     }
 
     /// Lets the network send a request once more.
-    fn send_again(&self, door: &Door, step: Step, after: Duration) {
-        let (shared, door, number) = (self.shared.clone(), door.clone(), self.number);
-        self.shared.let_stray(async move {
+    fn send_again(&self, handle: &NodeHandle, step: Step, after: Duration) {
+        let (shared, handle, number) = (self.shared.clone(), handle.clone(), self.number);
+        self.shared.detach(async move {
             sleep(after).await;
-            if !door.is_off() {
-                send(&shared, door, (number, &step), Some(STRAY_TIME_MAX), Passage::FREE).await;
+            if !handle.is_off() {
+                send(&shared, handle, (number, &step), Some(DETACHED_TIME_MAX), CallFate::FAULTLESS).await;
             }
         });
     }
 
-    async fn open_door(&mut self) -> (usize, Door) {
-        let mut knock = KNOCK;
+    async fn connect(&mut self) -> (usize, NodeHandle) {
+        let mut delay = RECONNECT_DELAY;
         loop {
             let at = self.client_policy.as_mut().map_or(0, ClientPolicy::choose);
-            let door = self.shared.inner().doors.get(&at).cloned();
-            match door {
-                Some(door) if !door.is_off() && door.stopped().is_none() => return (at, door),
-                _ => sleep(knock).await,
+            let handle = self.shared.inner().handles.get(&at).cloned();
+            match handle {
+                Some(handle) if !handle.is_off() && handle.stopped().is_none() => return (at, handle),
+                _ => sleep(delay).await,
             }
-            knock = (knock * 2).min(KNOCK_MAX);
+            delay = (delay * 2).min(RECONNECT_DELAY_MAX);
             if let Some(client_policy) = &mut self.client_policy {
                 client_policy.move_on();
             }
@@ -273,26 +273,26 @@ impl Client {
 }
 
 /// Makes one call: its number in the history.
-pub async fn call(shared: &Shared, door: Door, client: u64, step: &Step, patience: Option<Duration>) -> usize {
-    send(shared, door, (client, step), patience, Passage::FREE).await
+pub async fn call(shared: &Shared, handle: NodeHandle, client: u64, step: &Step, patience: Option<Duration>) -> usize {
+    send(shared, handle, (client, step), patience, CallFate::FAULTLESS).await
 }
 
 /// Brings a request to a node and its answer back. Without an end when one of them is lost.
 async fn deliver(
     shared: &Shared,
-    door: &Door,
+    handle: &NodeHandle,
     (step, asked): (&Step, Asked),
-    passage: Passage,
+    fate: CallFate,
 ) -> Option<Result<Reply, String>> {
-    if (Passage { again: None, ..passage }) == Passage::FREE {
-        return door.act_as_asked(&step.action, step.key.as_deref(), asked).await;
+    if (CallFate { again: None, ..fate }) == CallFate::FAULTLESS {
+        return handle.act_as_asked(&step.action, step.key.as_deref(), asked).await;
     }
     let (answer, answered) = oneshot::channel();
-    let (door, step) = (door.clone(), step.clone());
-    shared.let_stray(async move {
-        if passage.request.arrive().await {
-            let reply = door.act_as_asked(&step.action, step.key.as_deref(), asked).await;
-            if passage.answer.arrive().await {
+    let (handle, step) = (handle.clone(), step.clone());
+    shared.detach(async move {
+        if fate.request.arrive().await {
+            let reply = handle.act_as_asked(&step.action, step.key.as_deref(), asked).await;
+            if fate.answer.arrive().await {
                 let _ = answer.send(reply);
             }
         }
@@ -305,33 +305,33 @@ async fn deliver(
 
 async fn send(
     shared: &Shared,
-    door: Door,
+    handle: NodeHandle,
     (client, step): (u64, &Step),
     patience: Option<Duration>,
-    passage: Passage,
+    fate: CallFate,
 ) -> usize {
     let begun = shared.moment();
     let (call, asked) = shared.with_history(|history| history.take(client, step, begun));
     let said = if asked.is_silent() { String::new() } else { format!(" {asked:?}") };
     trace::event(&format!("c{client}"), &format!("call {call} {:?}{said}", step.action), &[]);
-    record::through(call, door.number);
-    let asked = deliver(shared, &door, (step, asked), passage);
+    timeline::call_routed(call, handle.number);
+    let asked = deliver(shared, &handle, (step, asked), fate);
     let (reply, gave_up) = match patience {
         Some(patience) => timeout(patience, asked).await.map_or((None, true), |reply| (reply, false)),
         None => (asked.await, false),
     };
-    let still_on = !door.is_off();
+    let still_on = !handle.is_off();
     let end = match reply {
-        Some(Ok(reply)) if still_on => judge(shared, &door, &step.action, reply),
+        Some(Ok(reply)) if still_on => judge(shared, &handle, &step.action, reply),
         Some(Err(malformed)) => {
-            shared.accuse(Violation::new("certificate", "malformed-answer", malformed.clone()));
+            shared.report(Violation::new("certificate", "malformed-answer", malformed.clone()));
             End::Lost(malformed)
         }
         Some(Ok(_)) => End::Lost("the power was off".into()),
         None => {
-            if still_on && !gave_up && door.stopped().is_none() && !door.is_troubled() {
+            if still_on && !gave_up && handle.stopped().is_none() && !handle.expects_errors() {
                 let detail = format!("{:?} was not answered", step.action);
-                shared.accuse(Violation::new("liveness", "hangs", detail));
+                shared.report(Violation::new("liveness", "hangs", detail));
             }
             End::Lost("no answer".into())
         }
@@ -354,12 +354,12 @@ async fn send(
 }
 
 /// What an answer means; a wrong one is a violation.
-fn judge(shared: &Shared, door: &Door, action: &Action, reply: Reply) -> End {
-    let disk = if door.is_troubled() { answer::Disk::Troubled } else { answer::Disk::Sound };
+fn judge(shared: &Shared, handle: &NodeHandle, action: &Action, reply: Reply) -> End {
+    let disk = if handle.expects_errors() { answer::Disk::Troubled } else { answer::Disk::Sound };
     let aged = shared.inner().snapshots_age && answer::is_of_an_old_snapshot(&reply);
     let meaning = answer::judge(action, reply, disk);
     if let Some(violation) = meaning.violation.filter(|_| !aged) {
-        shared.accuse(violation);
+        shared.report(violation);
     }
     meaning.end
 }

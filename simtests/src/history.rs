@@ -81,7 +81,7 @@ pub struct Known {
     /// The mutations that were answered before the generation ended, by version.
     pub committed: BTreeMap<u64, (String, Action)>,
     /// The newest version that anybody was told of.
-    pub told: u64,
+    pub acknowledged: u64,
     /// Mutations that were begun and not answered: each may be there, whole, or not.
     pub open: Vec<(String, Action)>,
     /// All calls as they stood then, where versions are forgotten: the fields above but `open` say nothing.
@@ -92,7 +92,7 @@ impl Known {
     /// True when anything was answered.
     pub fn has_answers(&self) -> bool {
         let is_done = |call: &Call| matches!(call.end, End::Done { .. });
-        self.told > 0 || self.past.as_ref().is_some_and(|past| past.calls.iter().any(is_done))
+        self.acknowledged > 0 || self.past.as_ref().is_some_and(|past| past.calls.iter().any(is_done))
     }
 }
 
@@ -118,7 +118,7 @@ impl History {
     }
 
     /// The newest version that these calls were told.
-    pub fn told(&self, which: impl Fn(&Call) -> bool) -> Option<u64> {
+    pub fn acknowledged(&self, which: impl Fn(&Call) -> bool) -> Option<u64> {
         let version = |call: &Call| match call.end {
             End::Done { version, .. } => version,
             _ => None,
@@ -220,7 +220,7 @@ impl History {
             let ended = call.ended.filter(|ended| ended.stamp <= stamp);
             match (&call.end, ended, &call.key) {
                 (End::Done { version, .. }, Some(_), key) => {
-                    known.told = known.told.max(version.unwrap_or(0));
+                    known.acknowledged = known.acknowledged.max(version.unwrap_or(0));
                     if let Some(key) = key {
                         open.remove(key);
                         done.insert(key);
@@ -296,7 +296,7 @@ mod tests {
         added(&mut history, (4, 6, Some(7)));
         let known = history.known(5);
         assert_eq!(known.open.iter().map(|(key, _)| key.as_str()).collect::<Vec<_>>(), ["k2", "k3"]);
-        assert!(known.has_answers() && known.told == 0 && known.committed.is_empty());
+        assert!(known.has_answers() && known.acknowledged == 0 && known.committed.is_empty());
         let past = known.past.expect("versions are forgotten");
         let ends: Vec<bool> = past.calls.iter().map(|call| call.ended.is_some()).collect();
         assert_eq!(ends, [true, false, false]);
@@ -325,6 +325,6 @@ mod tests {
         assert_eq!(history.give_up_after(15), 1);
         let lost: Vec<bool> = history.calls.iter().map(|call| matches!(call.end, End::Lost(_))).collect();
         assert_eq!(lost, [false, false, true, true, true]);
-        assert_eq!(history.known(0).told, 10);
+        assert_eq!(history.known(0).acknowledged, 10);
     }
 }

@@ -3,35 +3,37 @@
 //! The driver is plain; everything that runs a node exists only under `--cfg madsim`, one process per seed.
 
 pub mod answer;
+#[cfg(madsim)]
+pub mod audit;
 pub mod check;
 #[cfg(madsim)]
 pub mod client;
+pub mod client_network;
 pub mod client_policy;
 #[cfg(madsim)]
 pub mod cluster;
 pub mod driver;
 pub mod history;
 #[cfg(madsim)]
-pub mod house;
-#[cfg(madsim)]
-pub mod lone;
-#[cfg(madsim)]
 pub mod machine;
+#[cfg(madsim)]
+pub mod machine_slot;
 pub mod minimise;
 pub mod mutants;
 pub mod nemesis;
 #[cfg(madsim)]
 pub mod network;
+#[cfg(madsim)]
+pub mod node;
 pub mod plan;
-pub mod record;
 pub mod report;
 pub mod rng;
-#[cfg(madsim)]
-pub mod seat;
 pub mod simfs;
+#[cfg(madsim)]
+pub mod single_node;
+pub mod timeline;
 pub mod trace;
 pub mod verdict;
-pub mod wire;
 #[cfg(madsim)]
 pub mod worker;
 pub mod workload;

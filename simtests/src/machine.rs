@@ -2,20 +2,21 @@
 //!
 //! A power failure is: the record ends, the image is drawn, then the machine dies. Its dying cannot touch the image.
 
-use crate::check::raft::{self, Log, Watch};
-use crate::check::resources::{self, Held};
-use crate::check::{Violation, blind};
-use crate::house::{self, Door, Opening, Standing, Start};
-use crate::plan::{Knobs, Trouble};
-use crate::record;
+use crate::check::raft::{self, Log, RaftMonitor};
+use crate::check::resources::{self, ResourceCount};
+use crate::check::{Violation, muted_checkers};
+use crate::nemesis::NodeFault;
+use crate::node::{self, NodeHandle, SharedStatus, Start, StartOptions};
+use crate::plan::Knobs;
 use crate::rng::Rng;
 use crate::simfs::image::Policy;
 use crate::simfs::interpose;
 use crate::simfs::model::{Disk, Ino};
 use crate::simfs::rot::Damage;
 use crate::simfs::{Drive, Recording};
+use crate::timeline;
 use crate::trace;
-use crate::verdict::Met;
+use crate::verdict::RunStats;
 use madsim::runtime::Handle;
 use madsim::task::NodeId;
 use std::net::IpAddr;
@@ -30,7 +31,7 @@ const PORT: u16 = 7000;
 
 /// What a machine is made of.
 #[derive(Clone, Debug)]
-pub struct Make {
+pub struct MachineConfig {
     /// Its number, from 1.
     pub number: u64,
     /// Its address; none when it is alone.
@@ -42,13 +43,13 @@ pub struct Make {
     /// Sizes.
     pub knobs: Knobs,
     /// Who compares what its node says with what is on its disk, if anybody.
-    pub watch: Option<Watch>,
+    pub monitor: Option<RaftMonitor>,
 }
 
 /// A machine.
 pub struct Machine {
-    make: Make,
-    handle: Handle,
+    config: MachineConfig,
+    simulator: Handle,
     node: NodeId,
     disk: Disk,
     drive: Option<Drive>,
@@ -63,11 +64,11 @@ pub struct Machine {
     /// A table of its store that is damaged, whether anybody has read it yet or not.
     rotten_table: Option<RottenTable>,
     images: Rng,
-    standing: Standing,
+    status: SharedStatus,
     /// What its lives left.
     pub recordings: Vec<Recording>,
     /// What it met.
-    pub met: Met,
+    pub stats: RunStats,
 }
 
 /// The folder of a node's store.
@@ -81,11 +82,11 @@ struct RottenTable {
 }
 
 /// What became of a start.
-pub enum Opened {
+pub enum StartOutcome {
     /// Nothing yet.
-    Not,
+    Pending,
     /// The node serves.
-    Open(Door),
+    Open(NodeHandle),
     /// The power went meanwhile.
     Cut,
     /// A fault made it fail.
@@ -93,23 +94,23 @@ pub enum Opened {
 }
 
 /// A start that is under way.
-pub struct Opens {
+pub struct PendingStart {
     drive: Drive,
-    opened: oneshot::Receiver<Result<Door, String>>,
+    opened: oneshot::Receiver<Result<NodeHandle, String>>,
 }
 
 impl Machine {
     /// A new machine with an empty disk.
-    pub fn new(handle: &Handle, make: Make) -> Machine {
-        let mut builder = handle.create_node().name(format!("node-{}", make.number));
-        if let Some(ip) = make.ip {
+    pub fn new(simulator: &Handle, config: MachineConfig) -> Machine {
+        let mut builder = simulator.create_node().name(format!("node-{}", config.number));
+        if let Some(ip) = config.ip {
             builder = builder.ip(ip);
         }
         let node = builder.build().id();
         Machine {
-            images: Rng::stream(make.seed, &format!("disk/n{}", make.number)),
-            make,
-            handle: handle.clone(),
+            images: Rng::stream(config.seed, &format!("disk/n{}", config.number)),
+            config,
+            simulator: simulator.clone(),
             node,
             disk: Disk::default(),
             drive: None,
@@ -119,20 +120,20 @@ impl Machine {
             is_paused: false,
             is_rotten: false,
             rotten_table: None,
-            standing: Standing::default(),
+            status: SharedStatus::default(),
             recordings: Vec::new(),
-            met: Met::default(),
+            stats: RunStats::default(),
         }
     }
 
     /// What its events in the trace are about.
     pub fn name(&self) -> String {
-        format!("n{}", self.make.number)
+        format!("n{}", self.config.number)
     }
 
     /// Its number, from 1.
     pub fn number(&self) -> u64 {
-        self.make.number
+        self.config.number
     }
 
     /// How often it was started before.
@@ -142,7 +143,7 @@ impl Machine {
 
     /// Its folder in this life.
     pub fn dir(&self) -> PathBuf {
-        self.make.base.join(format!("g{}", self.generation))
+        self.config.base.join(format!("g{}", self.generation))
     }
 
     /// The recorded disk of this life.
@@ -156,13 +157,13 @@ impl Machine {
     }
 
     /// How its node stands, while it runs.
-    pub fn standing(&self) -> Option<Status> {
-        self.standing.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn status(&self) -> Option<Status> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Its address for other nodes.
     pub fn address(&self) -> String {
-        self.make.ip.map_or_else(String::new, |ip| format!("{ip}:{PORT}"))
+        self.config.ip.map_or_else(String::new, |ip| format!("{ip}:{PORT}"))
     }
 
     /// Puts another disk in, between two lives.
@@ -183,7 +184,7 @@ impl Machine {
     pub fn drift(&mut self, ppm: i64) {
         self.skew_micros = self.skew_micros();
         self.drift = (ppm, Duration::from_micros(trace::micros()));
-        self.met.clocks += 1;
+        self.stats.clocks += 1;
     }
 
     /// True when its wall clock does not run as it should.
@@ -196,9 +197,9 @@ impl Machine {
         if self.drive.is_some() && !self.is_paused {
             trace::event(&self.name(), "stands still", &[]);
             self.is_paused = true;
-            self.met.pauses += 1;
-            self.handle.pause(self.node);
-            record::pause(self.make.number);
+            self.stats.pauses += 1;
+            self.simulator.pause(self.node);
+            timeline::pause(self.config.number);
         }
     }
 
@@ -211,8 +212,8 @@ impl Machine {
     pub fn resume(&mut self) {
         if std::mem::take(&mut self.is_paused) {
             trace::event(&self.name(), "goes on", &[]);
-            self.handle.resume(self.node);
-            record::resume(self.make.number);
+            self.simulator.resume(self.node);
+            timeline::resume(self.config.number);
         }
     }
 
@@ -220,11 +221,11 @@ impl Machine {
     ///
     /// # Errors
     /// When the disk cannot be made.
-    pub fn start(&mut self, start: Start, early: Option<Trouble>) -> Result<Opens, Violation> {
-        let (drive, opening) = self.begin_life(start, early)?;
+    pub fn start(&mut self, start: Start, early: Option<NodeFault>) -> Result<PendingStart, Violation> {
+        let (drive, start_options) = self.boot(start, early)?;
         let (ready, opened) = oneshot::channel();
-        self.spawn(house::live(opening, ready));
-        Ok(Opens { drive, opened })
+        self.spawn(node::run_node(start_options, ready));
+        Ok(PendingStart { drive, opened })
     }
 
     /// Begins a life in which an operator makes its node the only voter of its cluster, and no node runs.
@@ -232,62 +233,62 @@ impl Machine {
     /// # Errors
     /// When the disk cannot be made.
     pub fn recover(&mut self) -> Result<oneshot::Receiver<Result<(), String>>, Violation> {
-        let (_, opening) = self.begin_life(Start::Member { address: self.address() }, None)?;
-        let (told, answer) = oneshot::channel();
-        self.spawn(house::recover(opening, told));
+        let (_, start_options) = self.boot(Start::Member { address: self.address() }, None)?;
+        let (result, answer) = oneshot::channel();
+        self.spawn(node::recover(start_options, result));
         Ok(answer)
     }
 
-    fn spawn(&self, life: impl Future<Output = ()> + Send + 'static) {
-        self.handle.restart(self.node);
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.simulator.restart(self.node);
         // A handle that was kept over a restart would spawn into the dead life.
-        let node = self.handle.get_node(self.node).expect("the machine was made at the beginning");
-        node.spawn(life);
+        let node = self.simulator.get_node(self.node).expect("the machine was made at the beginning");
+        node.spawn(task);
     }
 
-    fn begin_life(&mut self, start: Start, early: Option<Trouble>) -> Result<(Drive, Opening), Violation> {
+    fn boot(&mut self, start: Start, early: Option<NodeFault>) -> Result<(Drive, StartOptions), Violation> {
         let dir = self.dir();
         let image = self.disk.image(Policy::KEEP, &mut self.images);
         let put = interpose::unrecorded(|| {
-            std::fs::create_dir_all(&self.make.base)?;
+            std::fs::create_dir_all(&self.config.base)?;
             image.put(&dir)
         });
         put.map_err(|error| Violation::new("harness", "image", error.to_string()))?;
-        let subject = if self.make.ip.is_some() { format!("disk {}", self.make.number) } else { "disk".to_owned() };
+        let subject = if self.config.ip.is_some() { format!("disk {}", self.config.number) } else { "disk".to_owned() };
         let drive = Drive::start(&subject, &dir, self.disk.clone());
         self.drive = Some(drive);
         if let Some(table) = &mut self.rotten_table {
             table.ino = self.disk.holding(STORE, &table.bytes);
-            drive.expect_trouble();
+            drive.expect_errors();
         }
-        if let Some(watch) = &self.make.watch {
-            watch.life_begins(self.node, drive, &self.disk);
+        if let Some(monitor) = &self.config.monitor {
+            monitor.on_start(self.node, drive, &self.disk);
         }
-        if self.make.ip.is_some() {
+        if self.config.ip.is_some() {
             // Others must not hear a word of what it does after that: none of it is on its disk.
-            let (handle, node) = (self.handle.clone(), self.node);
-            drive.when_cut(move || handle.kill(node));
+            let (simulator, node) = (self.simulator.clone(), self.node);
+            drive.when_cut(move || simulator.kill(node));
         }
-        if let Some(trouble) = early {
-            self.arm(trouble);
+        if let Some(fault) = early {
+            self.arm(fault);
         }
         trace::event(&self.name(), &format!("starts, generation {}", self.generation), &[]);
-        let chance = match self.make.ip {
-            Some(_) => format!("node/n{}/g{}", self.make.number, self.generation),
+        let chance = match self.config.ip {
+            Some(_) => format!("node/n{}/g{}", self.config.number, self.generation),
             None => format!("node/g{}", self.generation),
         };
-        let opening = Opening {
-            number: self.make.number,
+        let start_options = StartOptions {
+            number: self.config.number,
             dir,
-            knobs: self.make.knobs,
-            seed: Rng::stream(self.make.seed, &chance).next(),
+            knobs: self.config.knobs,
+            seed: Rng::stream(self.config.seed, &chance).next(),
             skew_micros: self.skew_micros(),
             start,
             drive: Some(drive),
             is_rotten: self.is_rotten,
-            standing: Arc::clone(&self.standing),
+            status: Arc::clone(&self.status),
         };
-        Ok((drive, opening))
+        Ok((drive, start_options))
     }
 
     /// The log on its disk, while it is down.
@@ -296,13 +297,13 @@ impl Machine {
     }
 
     /// From its next life on nobody compares what it says with its disk: it lives in another time line.
-    pub fn leave_time_line(&mut self) {
-        self.make.watch = None;
+    pub fn detach_monitor(&mut self) {
+        self.config.monitor = None;
     }
 
     /// From its next life on it is one of those again whom this watch looks at.
-    pub fn enter_time_line(&mut self, watch: Watch) {
-        self.make.watch = Some(watch);
+    pub fn attach_monitor(&mut self, monitor: RaftMonitor) {
+        self.config.monitor = Some(monitor);
     }
 
     /// Ends this life: by power failure under a policy, or by a kill that leaves the page cache.
@@ -310,19 +311,19 @@ impl Machine {
         // The simulator would drop what a paused process holds while it looks at it.
         self.resume();
         let Some(drive) = self.drive.take() else { return };
-        if let Some(watch) = &self.make.watch {
-            watch.life_ends(self.node);
+        if let Some(monitor) = &self.config.monitor {
+            monitor.on_stop(self.node);
         }
         let recording = drive.stop().expect("a started machine is recorded");
-        self.met.faults += recording.fired;
+        self.stats.faults += recording.fired;
         let what = match power {
             Some(policy) => {
-                self.met.power_cuts += 1;
+                self.stats.power_cuts += 1;
                 self.disk = Disk::from_image(&recording.after.image(policy, &mut self.images));
                 format!("power failure, {policy:?}")
             }
             None => {
-                self.met.kills += 1;
+                self.stats.kills += 1;
                 self.disk = recording.after.clone();
                 "killed".to_owned()
             }
@@ -331,11 +332,11 @@ impl Machine {
             self.rotten_table = None;
         }
         trace::event(&self.name(), &what, &[]);
-        record::machine(self.make.number, record::State::Down, &what);
-        self.handle.kill(self.node);
-        *self.standing.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        timeline::machine(self.config.number, timeline::State::Down, &what);
+        self.simulator.kill(self.node);
+        *self.status.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let _ = std::fs::remove_dir_all(self.dir());
-        self.met.changes += recording.ops.len() as u64;
+        self.stats.changes += recording.ops.len() as u64;
         self.recordings.push(recording);
         self.generation += 1;
     }
@@ -348,15 +349,15 @@ impl Machine {
         trace::event(&self.name(), &format!("{what} {}", damage.word()), &[]);
         self.disk = Disk::from_image(&image);
         self.is_rotten = true;
-        if damage.takes_the_log() {
-            self.met.logs_lost += 1;
-            if let Some(watch) = &self.make.watch {
-                watch.log_is_lost(self.node);
+        if damage.loses_log() {
+            self.stats.logs_lost += 1;
+            if let Some(monitor) = &self.config.monitor {
+                monitor.log_is_lost(self.node);
             }
         } else {
-            self.met.rots += 1;
+            self.stats.rots += 1;
             let bytes = self.disk.at(&what).and_then(|ino| self.disk.bytes(ino));
-            self.rotten_table = bytes.filter(|_| damage.sleeps()).map(|bytes| RottenTable { bytes, ino: None });
+            self.rotten_table = bytes.filter(|_| damage.is_latent()).map(|bytes| RottenTable { bytes, ino: None });
         }
     }
 
@@ -389,26 +390,28 @@ impl Machine {
     }
 
     /// Lets a trouble come.
-    pub fn arm(&mut self, trouble: Trouble) {
-        trace::event("nemesis", &format!("{trouble:?}"), &[]);
-        record::trouble(&trouble, Some(0), 0);
+    pub fn arm(&mut self, fault: NodeFault) {
+        trace::event("nemesis", &format!("{fault:?}"), &[]);
+        timeline::fault(&fault, Some(0), 0);
         let Some(drive) = self.drive else { return };
-        match trouble {
-            Trouble::PowerCut { after_changes, .. } | Trouble::Kill { after_changes } => drive.cut_after(after_changes),
-            Trouble::Fault { fault, .. } => drive.arm(fault),
-            Trouble::FullDisk { bytes_more } => drive.limit_space(bytes_more),
-            Trouble::Clock { skew_micros } => self.skew_micros = skew_micros,
-            Trouble::Close => {}
+        match fault {
+            NodeFault::PowerCut { after_changes, .. } | NodeFault::Kill { after_changes } => {
+                drive.cut_after(after_changes)
+            }
+            NodeFault::Io { fault, .. } => drive.arm(fault),
+            NodeFault::FullDisk { bytes_more } => drive.limit_space(bytes_more),
+            NodeFault::Clock { skew_micros } => self.skew_micros = skew_micros,
+            NodeFault::Close => {}
         }
     }
 
     /// Sets its wall clock, now if a node serves and for later lives.
-    pub fn skew(&mut self, skew_micros: i64, door: Option<&Door>) {
+    pub fn skew(&mut self, skew_micros: i64, handle: Option<&NodeHandle>) {
         self.skew_micros = skew_micros;
         self.drift = (0, Duration::ZERO);
-        self.met.clocks += 1;
-        if let Some(door) = door {
-            door.skew(skew_micros);
+        self.stats.clocks += 1;
+        if let Some(handle) = handle {
+            handle.skew(skew_micros);
         }
     }
 
@@ -416,12 +419,12 @@ impl Machine {
     ///
     /// # Errors
     /// When the node does not close.
-    pub async fn close(&mut self, door: &Door) -> Result<(), Violation> {
-        let closed = door.close().await;
+    pub async fn close(&mut self, handle: &NodeHandle) -> Result<(), Violation> {
+        let closed = handle.close().await;
         closed
             .ok_or_else(|| Violation::new("liveness", "hangs", "closing was not answered"))?
             .map_err(|error| Violation::new("recovery", "does-not-close", error))?;
-        self.met.closes += 1;
+        self.stats.closes += 1;
         let drop = Policy::ALL[0];
         self.crash(Some(drop));
         Ok(())
@@ -431,19 +434,19 @@ impl Machine {
     ///
     /// # Errors
     /// What there is too much of, or no answer.
-    pub async fn check_held(&self, door: &Door) -> Result<(), Violation> {
-        let snapshots = door.snapshots().await;
+    pub async fn check_resources(&self, handle: &NodeHandle) -> Result<(), Violation> {
+        let snapshots = handle.snapshots().await;
         let snapshots = snapshots.ok_or_else(|| Violation::new("liveness", "hangs", "snapshots are not counted"))?;
         let snapshots = snapshots.map_err(|error| Violation::new("recovery", "unreadable", error))?;
-        let queues = door.queues().await;
+        let queues = handle.queues().await;
         let queues = queues.ok_or_else(|| Violation::new("liveness", "hangs", "queues are not counted"))?;
         let queues = queues.map_err(|error| Violation::new("recovery", "unreadable", error))?;
-        let tasks = self.handle.metrics().num_tasks_by_node();
-        let tasks = tasks.get(&format!("node-{}", self.make.number)).copied().unwrap_or(0);
+        let tasks = self.simulator.metrics().num_tasks_by_node();
+        let tasks = tasks.get(&format!("node-{}", self.config.number)).copied().unwrap_or(0);
         let (files, nameless_files, handles) = self.drive.map_or((0, 0, 0), Drive::open_files);
-        let held = Held { tasks, files, nameless_files, handles, snapshots, queues };
-        trace::event(&self.name(), &format!("at rest: {held:?}"), &[]);
-        blind::pardon(resources::check(&self.name(), &held)).map(|_| ())
+        let resources = ResourceCount { tasks, files, nameless_files, handles, snapshots, queues };
+        trace::event(&self.name(), &format!("at rest: {resources:?}"), &[]);
+        muted_checkers::unless_muted(resources::check(&self.name(), &resources)).map(|_| ())
     }
 
     /// Every change below the folder went through the record, and nothing that the model does not know.
@@ -452,7 +455,7 @@ impl Machine {
     /// The first difference.
     pub fn compare_record(&mut self) -> Result<(), Violation> {
         let Some(drive) = self.drive.filter(|drive| !drive.is_cut()) else { return Ok(()) };
-        let (disk, escaped) = drive.look();
+        let (disk, escaped) = drive.snapshot();
         if let Some(call) = escaped.first() {
             return Err(Violation::new("harness", "escape", call.clone()));
         }
@@ -465,23 +468,23 @@ impl Machine {
     }
 }
 
-impl Opens {
+impl PendingStart {
     /// What has become of the start.
     ///
     /// # Errors
     /// When the node refuses to open without a reason that the harness gave it.
-    pub fn look(&mut self) -> Result<Opened, Violation> {
+    pub fn poll(&mut self) -> Result<StartOutcome, Violation> {
         if self.drive.is_cut() {
-            return Ok(Opened::Cut);
+            return Ok(StartOutcome::Cut);
         }
         match self.opened.try_recv() {
-            Ok(Ok(door)) => Ok(Opened::Open(door)),
-            Ok(Err(_)) if self.drive.fired() > 0 => Ok(Opened::Failed),
+            Ok(Ok(handle)) => Ok(StartOutcome::Open(handle)),
+            Ok(Err(_)) if self.drive.fired() > 0 => Ok(StartOutcome::Failed),
             Ok(Err(reason)) => Err(Violation::new("recovery", "does-not-open", reason)),
             Err(oneshot::error::TryRecvError::Closed) => {
                 Err(Violation::new("recovery", "does-not-open", "the node ended while it opened"))
             }
-            Err(oneshot::error::TryRecvError::Empty) => Ok(Opened::Not),
+            Err(oneshot::error::TryRecvError::Empty) => Ok(StartOutcome::Pending),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The planted bugs: a harness that does not catch them proves nothing.
 
-use crate::plan::{Profile, Wish};
+use crate::plan::{Profile, RunOptions};
 use crate::workload::Workload;
 use serde::Deserialize;
 
@@ -36,10 +36,10 @@ pub struct Mutant {
 
 impl Mutant {
     /// What its runs are drawn from.
-    pub fn wish(&self, time_s: u64, images: u64) -> Wish {
+    pub fn options(&self, time_s: u64, images: u64) -> RunOptions {
         let (profile, workload, mutants) = (self.profile, Some(self.workload), vec![self.id.clone()]);
         let (images, black_box) = (self.images.unwrap_or(images), self.black_box);
-        Wish { profile, workload, time_s, mutants, images, black_box }
+        RunOptions { profile, workload, time_s, mutants, images, black_box }
     }
 
     /// Its name, and where its runs take place: it may be listed for several places.
@@ -98,6 +98,6 @@ mod tests {
 
     #[test]
     fn a_black_box_has_a_checker_that_needs_no_versions() {
-        assert!(all().iter().all(|mutant| !mutant.black_box || mutant.workload.has_witness()));
+        assert!(all().iter().all(|mutant| !mutant.black_box || mutant.workload.has_black_box_checker()));
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::nemesis::partition::Link;
 use crate::plan::Messages;
-use crate::record;
 use crate::rng::Rng;
+use crate::timeline;
 use crate::trace;
 use madsim::net::NetSim;
 use madsim::task::NodeId;
@@ -19,34 +19,34 @@ pub struct Network {
     /// Partitions so far.
     pub split: u64,
     cut: BTreeSet<Link>,
-    air: Arc<Mutex<Air>>,
+    message_faults: Arc<Mutex<MessageFaults>>,
 }
 
-struct Air {
+struct MessageFaults {
     messages: Messages,
     rng: Rng,
     /// Messages that did not simply go their way.
-    troubled: u64,
+    faulted: u64,
 }
 
 impl Network {
     /// The network of these machines. Node numbers are their places plus one.
     pub fn new(machines: Vec<NodeId>, seed: u64) -> Network {
         let rng = Rng::stream(seed, "net");
-        let air = Arc::new(Mutex::new(Air { messages: Messages::default(), rng, troubled: 0 }));
-        let (fates, resets) = (Arc::clone(&air), Arc::clone(&air));
+        let message_faults = Arc::new(Mutex::new(MessageFaults { messages: Messages::default(), rng, faulted: 0 }));
+        let (fates, resets) = (Arc::clone(&message_faults), Arc::clone(&message_faults));
         set_network(move |_, _| locked(&fates).fate(), move |_, _| locked(&resets).reset_due());
-        Network { machines, partitions: BTreeMap::new(), split: 0, cut: BTreeSet::new(), air }
+        Network { machines, partitions: BTreeMap::new(), split: 0, cut: BTreeSet::new(), message_faults }
     }
 
     /// What becomes of messages from now on.
     pub fn set_messages(&self, messages: Messages) {
-        locked(&self.air).messages = messages;
+        locked(&self.message_faults).messages = messages;
     }
 
     /// Messages that did not simply go their way.
-    pub fn troubled(&self) -> u64 {
-        locked(&self.air).troubled
+    pub fn faulted(&self) -> u64 {
+        locked(&self.message_faults).faulted
     }
 
     /// Cuts links until the partition of this number is mended.
@@ -59,12 +59,12 @@ impl Network {
     }
 
     /// True when nothing that others say reaches a machine.
-    pub fn is_deaf(&self, place: usize) -> bool {
-        (0..self.machines.len()).filter(|from| *from != place).all(|from| self.cut.contains(&(from, place)))
+    pub fn is_deaf(&self, index: usize) -> bool {
+        (0..self.machines.len()).filter(|from| *from != index).all(|from| self.cut.contains(&(from, index)))
     }
 
     /// Ends a partition. Links that another one cuts stay cut.
-    pub fn mend(&mut self, partition: u64) {
+    pub fn end_partition(&mut self, partition: u64) {
         if self.partitions.remove(&partition).is_some() {
             trace::event("nemesis", &format!("partition {partition} ends"), &[]);
             self.apply();
@@ -88,17 +88,17 @@ impl Network {
             simulated.unclog_link(self.machines[*from], self.machines[*to]);
         }
         if wanted != self.cut {
-            record::links(wanted.iter().copied());
+            timeline::links(wanted.iter().copied());
         }
         self.cut = wanted;
     }
 }
 
-fn locked(air: &Mutex<Air>) -> MutexGuard<'_, Air> {
-    air.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(message_faults: &Mutex<MessageFaults>) -> MutexGuard<'_, MessageFaults> {
+    message_faults.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Air {
+impl MessageFaults {
     fn fate(&mut self) -> MessageFault {
         let Messages { lost, doubled, late, late_ms_max, .. } = self.messages;
         if lost + doubled + late == 0 {
@@ -114,13 +114,13 @@ impl Air {
         } else {
             return MessageFault::Deliver;
         };
-        self.troubled += 1;
+        self.faulted += 1;
         fate
     }
 
     fn reset_due(&mut self) -> bool {
         let due = self.messages.resets > 0 && self.rng.chance(self.messages.resets, 1000);
-        self.troubled += u64::from(due);
+        self.faulted += u64::from(due);
         due
     }
 }

@@ -41,7 +41,7 @@ impl Verdict {
 
 /// What a run met: numbers that must not be zero in good company.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Met {
+pub struct RunStats {
     /// Calls of clients that were answered.
     pub acknowledged: u64,
     /// Times the power went.
@@ -79,7 +79,8 @@ pub struct Met {
     pub logs_lost: u64,
     /// Times that a minority was left broken, and the others did without it.
     #[serde(default)]
-    pub cores: u64,
+    #[serde(rename = "cores")]
+    pub broken_minorities: u64,
     /// Changes of who belongs to the cluster, or of who leads it, that were asked for.
     #[serde(default)]
     pub memberships: u64,
@@ -91,7 +92,7 @@ pub struct Met {
     pub kinds: BTreeMap<String, u64>,
 }
 
-impl Met {
+impl RunStats {
     /// Power-failure points: in the run and audited after it.
     pub fn power_failure_points(&self) -> u64 {
         self.power_cuts + self.images
@@ -107,7 +108,8 @@ pub struct Report {
     #[serde(flatten)]
     pub verdict: Verdict,
     /// What it met.
-    pub met: Met,
+    #[serde(rename = "met")]
+    pub stats: RunStats,
     /// The hash of its trace.
     pub trace: String,
     /// Events in the trace.
@@ -131,11 +133,11 @@ pub struct Report {
 
 impl Report {
     /// The report of a run that left none.
-    pub fn of_silence(seed: u64, verdict: Verdict) -> Report {
+    pub fn without_output(seed: u64, verdict: Verdict) -> Report {
         Report {
             seed,
             verdict,
-            met: Met::default(),
+            stats: RunStats::default(),
             trace: String::new(),
             events: 0,
             virtual_ms: 0,

@@ -2,14 +2,14 @@
 //!
 //! A panic anywhere in the node or the harness is a violation like any other; its place is part of the report.
 
-use crate::check::{Violation, blind, oracles};
+use crate::check::{Violation, muted_checkers, oracles};
 use crate::client::Shared;
 use crate::cluster;
-use crate::lone;
 use crate::plan::Plan;
-use crate::record;
+use crate::single_node;
+use crate::timeline;
 use crate::trace;
-use crate::verdict::{Met, Report, Verdict};
+use crate::verdict::{Report, RunStats, Verdict};
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -27,27 +27,27 @@ const DISKS: &str = "/dev/shm";
 const LOG: &str = "warn,raft=debug,vivarium_consensus=debug,vivarium_schema=debug,vivarium_storage=debug";
 
 static PANIC: Mutex<Option<String>> = Mutex::new(None);
-static MET: Mutex<Option<Met>> = Mutex::new(None);
+static STATS: Mutex<Option<RunStats>> = Mutex::new(None);
 
 /// What is wanted of a run beside its report.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct Outputs {
     /// Each event is a line on standard output.
     pub trace: bool,
     /// Takes all calls.
     pub history: Option<PathBuf>,
     /// Takes what happened, as data.
-    pub record: Option<PathBuf>,
+    pub timeline: Option<PathBuf>,
 }
 
 /// Runs a plan.
-pub fn run(plan: &Plan, wanted: &Wanted) -> Report {
-    let print_trace = wanted.trace;
+pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
+    let print_trace = outputs.trace;
     runtime::plant(plan.mutants.iter().cloned());
     if plan.knobs.buggify {
         runtime::enable_buggify(plan.seed);
     }
-    blind::begin(&plan.blind);
+    muted_checkers::begin(&plan.muted);
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         PANIC.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(info.to_string());
@@ -64,20 +64,20 @@ pub fn run(plan: &Plan, wanted: &Wanted) -> Report {
     // A worker that was killed left its disks, and its number is ours now.
     let _ = std::fs::remove_dir_all(&base);
     trace::begin(print_trace, &base);
-    if wanted.record.is_some() {
-        record::begin();
+    if outputs.timeline.is_some() {
+        timeline::begin();
     }
     let shared = Shared::default();
     if plan.forgets_versions() {
         shared.forget_versions();
     }
-    if plan.turns_clocks() {
+    if plan.has_clock_jumps() {
         shared.expect_snapshots_to_age();
     }
     let ended = simulate(plan.clone(), base.clone(), shared.clone());
     let _ = std::fs::remove_dir_all(&base);
     let (hash, events) = trace::digest();
-    let met = MET.lock().unwrap_or_else(PoisonError::into_inner).clone().unwrap_or_default();
+    let stats = STATS.lock().unwrap_or_else(PoisonError::into_inner).clone().unwrap_or_default();
     let (virtual_ms, result) = match ended {
         Ok((virtual_ms, result)) => (virtual_ms, result),
         Err(()) => {
@@ -85,22 +85,22 @@ pub fn run(plan: &Plan, wanted: &Wanted) -> Report {
             (0, Err(Violation::new("panic", "panic", panic.unwrap_or_else(|| "without words".into()))))
         }
     };
-    let result = result.and(keep(&shared, wanted)).and(canary(plan));
+    let result = result.and(keep(&shared, outputs)).and(canary(plan));
     let verdict = match result {
-        Err(violation) if blind::note(&violation) => end_early(&shared, &violation),
+        Err(violation) if muted_checkers::note(&violation) => end_early(&shared, &violation),
         Err(violation) => Verdict::Fail { violation },
-        Ok(()) => judge(plan, &met),
+        Ok(()) => judge(plan, &stats),
     };
     let passed = verdict == Verdict::Pass;
     Report {
         seed: plan.seed,
         verdict,
-        met,
+        stats,
         trace: format!("{hash:016x}"),
         events,
         virtual_ms,
         wall_ms: 0,
-        noted: blind::noted(),
+        noted: muted_checkers::noted(),
         last: if passed { Vec::new() } else { trace::last() },
         marks: runtime::marks().into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
         mutants: runtime::reached(),
@@ -134,16 +134,16 @@ fn simulate(plan: Plan, base: PathBuf, shared: Shared) -> Result<(u64, Result<()
             if let Err(error) = std::fs::create_dir_all(&base) {
                 return Err(Violation::new("harness", "disk", error.to_string()));
             }
-            let mut met = Met::default();
+            let mut stats = RunStats::default();
             let result = match plan.cluster.clone() {
-                Some(several) => cluster::run(plan, several, base, &mut met, shared.clone()).await,
-                None => lone::run(plan, base, &mut met, shared.clone()).await,
+                Some(several) => cluster::run(plan, several, base, &mut stats, shared.clone()).await,
+                None => single_node::run(plan, base, &mut stats, shared.clone()).await,
             };
-            met.acknowledged = shared.with_history(|history| history.answered());
-            met.kinds = shared.with_history(|history| history.kinds());
+            stats.acknowledged = shared.with_history(|history| history.answered());
+            stats.kinds = shared.with_history(|history| history.kinds());
             let witnessed = |found| shared.with_history(|history| oracles::with_witnesses(found, history));
             let result = result.map_err(witnessed);
-            *MET.lock().unwrap_or_else(PoisonError::into_inner) = Some(met);
+            *STATS.lock().unwrap_or_else(PoisonError::into_inner) = Some(stats);
             result
         });
         let virtual_ms = runtime.block_on(async { trace::micros() / 1000 });
@@ -154,16 +154,16 @@ fn simulate(plan: Plan, base: PathBuf, shared: Shared) -> Result<(u64, Result<()
 }
 
 /// Writes all calls and what happened to files, if somebody wants them.
-fn keep(shared: &Shared, wanted: &Wanted) -> Result<(), Violation> {
+fn keep(shared: &Shared, outputs: &Outputs) -> Result<(), Violation> {
     let write = |path: &PathBuf, text: String| {
         let written = std::fs::write(path, text);
         written.map_err(|error| Violation::new("harness", "history", format!("{}: {error}", path.display())))
     };
-    let record = record::end().map(|record| serde_json::to_string(&record).expect("a record is plain data"));
-    if let (Some(path), Some(record)) = (&wanted.record, record) {
-        write(path, record)?;
+    let timeline = timeline::end().map(|timeline| serde_json::to_string(&timeline).expect("a record is plain data"));
+    if let (Some(path), Some(timeline)) = (&outputs.timeline, timeline) {
+        write(path, timeline)?;
     }
-    match &wanted.history {
+    match &outputs.history {
         Some(path) => write(path, shared.with_history(|history| history.print())),
         None => Ok(()),
     }
@@ -177,14 +177,14 @@ fn end_early(shared: &Shared, found: &Violation) -> Verdict {
     }
 }
 
-fn judge(plan: &Plan, met: &Met) -> Verdict {
+fn judge(plan: &Plan, stats: &RunStats) -> Verdict {
     let least = plan.acknowledged_min;
-    if met.acknowledged < least {
-        let reason = format!("{} calls were answered, at least {least} must be", met.acknowledged);
+    if stats.acknowledged < least {
+        let reason = format!("{} calls were answered, at least {least} must be", stats.acknowledged);
         return Verdict::Invalid { reason };
     }
-    if met.images < plan.images.places {
-        return Verdict::Invalid { reason: format!("{} of {} images were audited", met.images, plan.images.places) };
+    if stats.images < plan.images.count {
+        return Verdict::Invalid { reason: format!("{} of {} images were audited", stats.images, plan.images.count) };
     }
     Verdict::Pass
 }

@@ -20,7 +20,7 @@ type Writes = Vec<(Key, Option<Vec<u8>>)>;
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Whether a node in this folder has come to what a test is about.
-type Met = fn(&Path) -> bool;
+type RunStats = fn(&Path) -> bool;
 
 /// How often clients write all that they have to write until a test gives up.
 const ROUNDS_MAX: u32 = 10;
@@ -77,7 +77,7 @@ async fn client(node: Node, number: u64, commits: u64, bytes: Bytes, acknowledge
 }
 
 /// Runs clients on a new node until what the test is about has been met there, and cuts the power.
-fn record(base: &Path, memtable_bytes: u64, commits: u64, bytes: Bytes, met: Met) -> (Recording, Acknowledged) {
+fn record(base: &Path, memtable_bytes: u64, commits: u64, bytes: Bytes, met: RunStats) -> (Recording, Acknowledged) {
     let root = base.join("node");
     std::fs::create_dir_all(&root).unwrap();
     let drive = Drive::start("disk", &root, Disk::default());
@@ -143,7 +143,7 @@ struct Load {
     memtable_bytes: u64,
     commits: u64,
     bytes: Bytes,
-    met: Met,
+    met: RunStats,
 }
 
 fn run(name: &str, load: &Load, images: u64, places: impl Fn(&[Op]) -> Vec<usize>) {

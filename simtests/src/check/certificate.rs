@@ -172,8 +172,9 @@ fn check_refusal(
     });
     let sent =
         |other: &Call| other.key.as_deref().and_then(|key| first_sent.get(key)).copied().unwrap_or(other.begun.order);
-    let told = done.clone().filter(|(other, _)| other.ended.is_some_and(|moment| moment.order < call.begun.order));
-    let least = told.map(|(_, version)| version).max();
+    let acknowledged =
+        done.clone().filter(|(other, _)| other.ended.is_some_and(|moment| moment.order < call.begun.order));
+    let least = acknowledged.map(|(_, version)| version).max();
     // Nor by what the same call, sent twice, had written itself: then the first answer is the answer.
     let own = done.clone().find(|(other, _)| other.key.is_some() && other.key == call.key).map(|(_, version)| version);
     let most = done.filter(|(other, _)| sent(other) < ended.order).map(|(_, version)| version).max();

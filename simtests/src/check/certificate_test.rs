@@ -94,7 +94,7 @@ fn a_refusal_without_a_reason_is_named() {
 mod schemas {
     use super::*;
     use crate::workload::revision::Feature;
-    use crate::workload::schema_change::{Declaration, Said, Task};
+    use crate::workload::schema_change::{Declaration, Task, ThingInput};
 
     fn declare(number: u64, toggles: Feature) -> Action {
         Action::Schema(Task::Declare(Declaration { number, toggles: vec![toggles], accepted: false }))
@@ -104,8 +104,8 @@ mod schemas {
         done(json!({ "declare": { "commit": { "version": version.to_string() } } }), version)
     }
 
-    fn create(name: &str, said: Said) -> Action {
-        Action::Schema(Task::Create { name: name.into(), said: Said { size: Some(1), ..said } })
+    fn create(name: &str, said: ThingInput) -> Action {
+        Action::Schema(Task::Create { name: name.into(), said: ThingInput { size: Some(1), ..said } })
     }
 
     fn created(name: &str, code: Option<i64>, version: u64) -> End {
@@ -116,7 +116,7 @@ mod schemas {
 
     #[test]
     fn a_commit_holds_under_the_schema_of_its_version() {
-        let extra = || Said { extra: Some(1), ..Said::default() };
+        let extra = || ThingInput { extra: Some(1), ..ThingInput::default() };
         let calls = |version| {
             vec![
                 (Some("a"), declare(1, Feature::Extra), declared(10)),
@@ -134,7 +134,7 @@ mod schemas {
 
     #[test]
     fn a_key_that_is_being_built_may_refuse() {
-        let coded = || Said { code: Some(3), ..Said::default() };
+        let coded = || ThingInput { code: Some(3), ..ThingInput::default() };
         let mut history = history(vec![(Some("a"), create("x", coded()), created("x", Some(3), 10))]);
         let begun = history.moment(0, 0);
         let build = history.begin(1, Some("b".into()), declare(1, Feature::Unique), begun);
@@ -146,7 +146,7 @@ mod schemas {
         history.end(build, ended, declared(20));
         assert!(check(&history).is_ok());
         let begun = history.moment(0, 0);
-        let later = history.begin(2, Some("d".into()), create("z", Said::default()), begun);
+        let later = history.begin(2, Some("d".into()), create("z", ThingInput::default()), begun);
         let ended = history.moment(0, 0);
         history.end(later, ended, refused("UNIQUE_VIOLATION"));
         assert_eq!(check(&history).err().map(|found| found.class), Some("wrongly-refused".into()));

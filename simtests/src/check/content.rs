@@ -2,7 +2,7 @@
 
 use super::certificate::Replay;
 use super::model::State;
-use super::{Violation, blind};
+use super::{Violation, muted_checkers};
 use crate::history::Known;
 use crate::workload::{Action, Reply};
 use std::collections::BTreeMap;
@@ -15,8 +15,8 @@ pub type Repeated = Vec<(String, Action, Reply)>;
 /// # Errors
 /// What was told is lost.
 pub fn check_told(known: &Known, version: u64) -> Result<(), Violation> {
-    if version < known.told {
-        let detail = format!("the newest version is {version}, but {} had been told", known.told);
+    if version < known.acknowledged {
+        let detail = format!("the newest version is {version}, but {} had been told", known.acknowledged);
         return Err(Violation::new("durability", "lost", detail));
     }
     Ok(())
@@ -33,13 +33,13 @@ pub fn check(known: &Known, version: u64, found: &State, repeated: &Repeated) ->
         let Some(at) = reply.version.filter(|at| reply.errors.is_empty() && *at <= version) else { continue };
         if let Some(other) = committed.insert(at, action) {
             let detail = format!("key {key} and {other:?} both have version {at}");
-            blind::pardon(Err(Violation::new("durability", "version-used-twice", detail)))?;
+            muted_checkers::unless_muted(Err(Violation::new("durability", "version-used-twice", detail)))?;
         }
     }
     let replay = match Replay::run(committed.into_iter()) {
         Ok(replay) => replay,
-        Err(refused) => return blind::pardon(Err(refused)).map(|_| ()),
+        Err(refused) => return muted_checkers::unless_muted(Err(refused)).map(|_| ()),
     };
     let differs = |difference| Violation::new("state", "differs", format!("at version {version}: {difference}"));
-    blind::pardon(replay.at(version).difference(found).map(differs).map_or(Ok(()), Err)).map(|_| ())
+    muted_checkers::unless_muted(replay.at(version).difference(found).map(differs).map_or(Ok(()), Err)).map(|_| ())
 }

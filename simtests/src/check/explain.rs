@@ -43,7 +43,7 @@ impl From<Violation> for Explanation {
 pub fn explain(history: &History) -> Vec<Explanation> {
     let certificate = if history.is_black_box() { None } else { certificate::check(history).err() };
     let mut found: Vec<Explanation> = certificate.into_iter().map(Explanation::from).collect();
-    let others = oracles::witnesses(history).into_iter().filter(|other| other.checker != "elle");
+    let others = oracles::black_box_violations(history).into_iter().filter(|other| other.checker != "elle");
     found.extend(others.map(Explanation::from));
     found.extend(cycles(history));
     found

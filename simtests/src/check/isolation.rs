@@ -13,11 +13,11 @@ const NOTICED: Duration = Duration::from_secs(6);
 
 /// A node among several voters that hears nobody.
 #[derive(Clone, Copy, Debug)]
-pub struct Alone {
+pub struct IsolatedNode {
     /// Its number.
     pub node: u64,
     /// In which of its lives.
-    pub life: u64,
+    pub generation: u64,
     /// Its term.
     pub term: u64,
     /// It says that it leads.
@@ -26,23 +26,23 @@ pub struct Alone {
 
 /// What was seen of nodes that hear nobody, by their machines.
 #[derive(Clone, Debug, Default)]
-pub struct Isolation {
+pub struct IsolationChecker {
     seen: BTreeMap<usize, (u64, Duration, Option<u64>)>,
 }
 
-impl Isolation {
+impl IsolationChecker {
     /// Looks at a machine; `None` when its node hears somebody, stands still or needs nobody.
     ///
     /// # Errors
     /// What a node that hears nobody may not do.
-    pub fn see(&mut self, place: usize, now: Duration, alone: Option<Alone>) -> Result<(), Violation> {
-        let Some(Alone { node, life, term, leads }) = alone else {
-            self.seen.remove(&place);
+    pub fn observe(&mut self, index: usize, now: Duration, isolated: Option<IsolatedNode>) -> Result<(), Violation> {
+        let Some(IsolatedNode { node, generation, term, leads }) = isolated else {
+            self.seen.remove(&index);
             return Ok(());
         };
-        let seen = self.seen.entry(place).or_insert((life, now, None));
-        if seen.0 != life {
-            *seen = (life, now, None);
+        let seen = self.seen.entry(index).or_insert((generation, now, None));
+        if seen.0 != generation {
+            *seen = (generation, now, None);
         }
         let since = now - seen.1;
         if since < ARRIVED {
@@ -67,10 +67,10 @@ mod tests {
     use super::*;
 
     fn class(seen: &[(u64, u64, bool)]) -> Option<String> {
-        let mut isolation = Isolation::default();
+        let mut isolation = IsolationChecker::default();
         let mut looks = seen.iter().map(|(second, term, leads)| {
-            let alone = Alone { node: 1, life: 0, term: *term, leads: *leads };
-            isolation.see(0, Duration::from_secs(*second), Some(alone))
+            let isolated = IsolatedNode { node: 1, generation: 0, term: *term, leads: *leads };
+            isolation.observe(0, Duration::from_secs(*second), Some(isolated))
         });
         looks.find_map(Result::err).map(|violation| violation.class)
     }
@@ -84,11 +84,11 @@ mod tests {
 
     #[test]
     fn who_hears_somebody_again_begins_anew() {
-        let mut isolation = Isolation::default();
-        let alone = |term| Some(Alone { node: 1, life: 0, term, leads: false });
+        let mut isolation = IsolationChecker::default();
+        let isolated = |term| Some(IsolatedNode { node: 1, generation: 0, term, leads: false });
         let second = Duration::from_secs;
-        for (at, alone) in [(0, alone(3)), (3, alone(3)), (4, None), (5, alone(4)), (8, alone(4))] {
-            isolation.see(0, second(at), alone).unwrap();
+        for (at, isolated) in [(0, isolated(3)), (3, isolated(3)), (4, None), (5, isolated(4)), (8, isolated(4))] {
+            isolation.observe(0, second(at), isolated).unwrap();
         }
     }
 }

@@ -1,8 +1,5 @@
 //! What must hold, and who says when it does not.
 
-#[cfg(madsim)]
-pub mod audit;
-pub mod blind;
 pub mod certificate;
 pub mod content;
 pub mod dump;
@@ -12,6 +9,7 @@ pub mod import;
 pub mod isolation;
 pub mod linear;
 pub mod model;
+pub mod muted_checkers;
 pub mod oracles;
 pub mod raft;
 pub mod real_time;
@@ -22,7 +20,7 @@ pub mod resources;
 pub mod rows;
 pub mod schema_model;
 #[cfg(madsim)]
-pub mod standing;
+pub mod status;
 pub mod task_model;
 
 use crate::history::Call;

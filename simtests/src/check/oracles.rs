@@ -4,7 +4,7 @@
 
 use super::elle::{self, Key, MicroOperation, Outcome, Transaction, Value};
 use super::linear::{self, Verdict};
-use super::{Violation, blind, certificate, import, rows};
+use super::{Violation, certificate, import, muted_checkers, rows};
 use crate::history::{Call, End, History};
 use crate::workload::Action;
 use crate::workload::task::{Part, Task};
@@ -20,27 +20,27 @@ const LINEAR_STEPS_MAX: u64 = 2_000_000;
 /// What the certificate found, else what another found.
 pub fn check(history: &History) -> Result<(), Violation> {
     if !history.is_black_box() {
-        blind::pardon(certificate::check(history).map(|_| ()))?;
+        muted_checkers::unless_muted(certificate::check(history).map(|_| ()))?;
     }
-    for found in witnesses(history) {
-        blind::pardon(Err(found))?;
+    for found in black_box_violations(history) {
+        muted_checkers::unless_muted(Err(found))?;
     }
     Ok(())
 }
 
 /// What was found, and who else finds something in the history: checkers that are never alone still check each other.
 pub fn with_witnesses(found: Violation, history: &History) -> Violation {
-    let others = witnesses(history).into_iter().filter(|other| other.checker != found.checker);
+    let others = black_box_violations(history).into_iter().filter(|other| other.checker != found.checker);
     let others: String = others.map(|other| format!(" [also {other}]")).collect();
     Violation { detail: found.detail + &others, ..found }
 }
 
 /// What each checker finds that does not trust versions.
-pub fn witnesses(history: &History) -> Vec<Violation> {
+pub fn black_box_violations(history: &History) -> Vec<Violation> {
     let tasks = tasks(history);
     let all = [check_lists(&tasks), check_registers(history, &tasks), check_accounts(&tasks), check_set(&tasks)];
     let towns = import::check(history, &operations(history, over_towns));
-    let of_rows = rows::oracles::witnesses(history, &operations(history, over_tables));
+    let of_rows = rows::oracles::black_box_violations(history, &operations(history, over_tables));
     all.into_iter().chain([towns]).filter_map(Result::err).chain(of_rows).collect()
 }
 

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use vivarium_storage::runtime::sometimes;
 
 /// The newest version that anybody was told by some time, and who was.
-struct Told<'h> {
+struct Acknowledged<'h> {
     by: Vec<(u64, u64, &'h Call)>,
 }
 
-impl<'h> Told<'h> {
+impl<'h> Acknowledged<'h> {
     /// What these calls were told; `time` is when one ended, however that is counted.
-    fn new(calls: impl Iterator<Item = (u64, u64, &'h Call)>) -> Told<'h> {
+    fn new(calls: impl Iterator<Item = (u64, u64, &'h Call)>) -> Acknowledged<'h> {
         let mut by: Vec<(u64, u64, &Call)> = calls.collect();
         by.sort_by_key(|(time, _, _)| *time);
         for at in 1..by.len() {
@@ -23,7 +23,7 @@ impl<'h> Told<'h> {
                 (by[at].1, by[at].2) = (before, teller);
             }
         }
-        Told { by }
+        Acknowledged { by }
     }
 
     /// What had been told before a time.
@@ -46,21 +46,21 @@ fn done(history: &History) -> impl Iterator<Item = (&Call, u64)> {
 /// An answer that is older than it may be.
 pub fn check(history: &History) -> Result<(), Violation> {
     let ended = || done(history).filter_map(|(call, version)| Some((call.ended?, version, call)));
-    let in_order = Told::new(ended().map(|(at, version, call)| (at.order, version, call)));
-    let in_time = Told::new(ended().map(|(at, version, call)| (at.micros, version, call)));
+    let in_order = Acknowledged::new(ended().map(|(at, version, call)| (at.order, version, call)));
+    let in_time = Acknowledged::new(ended().map(|(at, version, call)| (at.micros, version, call)));
     let writes = ended().filter(|(_, _, call)| call.key.is_some());
-    let written = Told::new(writes.map(|(at, version, call)| (at.order, version, call)));
+    let written = Acknowledged::new(writes.map(|(at, version, call)| (at.order, version, call)));
     let repetitions = repetitions(history);
     for (call, version) in done(history) {
         // A repetition returns the first answer, which may be older. A later page is read with the first one.
         if repetitions.contains(&call.begun.order) || call.action.pinned_at().is_some() {
             continue;
         }
-        let told = in_order.before(call.begun.order);
+        let acknowledged = in_order.before(call.begun.order);
         if call.key.is_some() {
-            not_before(call, version - 1, told)?;
+            not_before(call, version - 1, acknowledged)?;
         } else if call.asked.is_strong() {
-            not_before(call, version, told)?;
+            not_before(call, version, acknowledged)?;
         } else {
             if let Some(bound_ms) = call.asked.bound_ms {
                 let long_before = call.begun.micros.saturating_sub(bound_ms * 1000);
@@ -89,17 +89,23 @@ fn repetitions(history: &History) -> BTreeSet<u64> {
     again
 }
 
-fn not_before(call: &Call, seen: u64, told: Option<(u64, &Call)>) -> Result<(), Violation> {
-    let Some((told, teller)) = told.filter(|(told, _)| seen < *told) else { return Ok(()) };
-    let detail = format!("{:?} has seen {seen}, but {told} had been told before it began", call.action);
+fn not_before(call: &Call, seen: u64, acknowledged: Option<(u64, &Call)>) -> Result<(), Violation> {
+    let Some((acknowledged, teller)) = acknowledged.filter(|(acknowledged, _)| seen < *acknowledged) else {
+        return Ok(());
+    };
+    let detail = format!("{:?} has seen {seen}, but {acknowledged} had been told before it began", call.action);
     Err(Violation::new("certificate", "stale", detail).about([teller, call]))
 }
 
-fn older_than_asked(call: &Call, version: u64, told: Option<(u64, &Call)>) -> Result<(), Violation> {
-    let Some((told, teller)) = told.filter(|(told, _)| version < *told) else { return Ok(()) };
+fn older_than_asked(call: &Call, version: u64, acknowledged: Option<(u64, &Call)>) -> Result<(), Violation> {
+    let Some((acknowledged, teller)) = acknowledged.filter(|(acknowledged, _)| version < *acknowledged) else {
+        return Ok(());
+    };
     let bound_ms = call.asked.bound_ms.unwrap_or(0);
-    let detail =
-        format!("{:?} was read at {version}, but {told} had been told {bound_ms} ms before it began", call.action);
+    let detail = format!(
+        "{:?} was read at {version}, but {acknowledged} had been told {bound_ms} ms before it began",
+        call.action
+    );
     Err(Violation::new("certificate", "older-than-bound", detail).about([teller, call]))
 }
 
@@ -116,9 +122,9 @@ mod tests {
     use serde_json::Value;
 
     /// A call of a client: its key, what it asks for, when it begins and ends in milliseconds, and its version.
-    type Told = (Option<&'static str>, Asked, [u64; 2], u64);
+    type Acknowledged = (Option<&'static str>, Asked, [u64; 2], u64);
 
-    fn class(calls: &[Told]) -> String {
+    fn class(calls: &[Acknowledged]) -> String {
         let mut history = History::default();
         for (key, asked, [begun, ended], version) in calls {
             let begun = history.moment(0, begun * 1000);

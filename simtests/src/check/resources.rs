@@ -21,7 +21,7 @@ const WAITING_BYTES_MAX: usize = 4096;
 
 /// What a node holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Held {
+pub struct ResourceCount {
     /// Tasks.
     pub tasks: usize,
     /// Open files.
@@ -40,13 +40,13 @@ pub struct Held {
 ///
 /// # Errors
 /// What there is too much of.
-pub fn check(node: &str, held: &Held) -> Result<(), Violation> {
-    let QueueDepths { requests, readers, commits, waiting, unapplied_bytes, unsent_bytes } = held.queues;
+pub fn check(node: &str, resources: &ResourceCount) -> Result<(), Violation> {
+    let QueueDepths { requests, readers, commits, waiting, unapplied_bytes, unsent_bytes } = resources.queues;
     let limits = [
-        ("tasks", held.tasks, TASKS_MAX),
-        ("nameless-files", held.nameless_files, NAMELESS_FILES_MAX),
-        ("handles", held.handles, HANDLES_MAX),
-        ("snapshots", held.snapshots, SNAPSHOTS_MAX),
+        ("tasks", resources.tasks, TASKS_MAX),
+        ("nameless-files", resources.nameless_files, NAMELESS_FILES_MAX),
+        ("handles", resources.handles, HANDLES_MAX),
+        ("snapshots", resources.snapshots, SNAPSHOTS_MAX),
         ("requests", requests, WAITING_MAX),
         ("readers", readers, WAITING_MAX),
         ("commits", commits, WAITING_MAX),
@@ -56,7 +56,7 @@ pub fn check(node: &str, held: &Held) -> Result<(), Violation> {
     ];
     match limits.into_iter().find(|(_, count, most)| count > most) {
         Some((class, count, most)) => {
-            let detail = format!("{node} at rest holds {count} {class}, at most {most} are expected: {held:?}");
+            let detail = format!("{node} at rest holds {count} {class}, at most {most} are expected: {resources:?}");
             Err(Violation::new("resources", class, detail))
         }
         None => Ok(()),
@@ -69,15 +69,21 @@ mod tests {
 
     #[test]
     fn what_is_too_much_is_named() {
-        let fine =
-            Held { tasks: 12, files: 9, nameless_files: 1, handles: 2, snapshots: 1, queues: QueueDepths::default() };
+        let fine = ResourceCount {
+            tasks: 12,
+            files: 9,
+            nameless_files: 1,
+            handles: 2,
+            snapshots: 1,
+            queues: QueueDepths::default(),
+        };
         assert_eq!(check("n1", &fine), Ok(()));
-        let class = |held: Held| check("n1", &held).unwrap_err().class;
-        assert_eq!(class(Held { tasks: 500, ..fine }), "tasks");
-        assert_eq!(class(Held { nameless_files: 9, ..fine }), "nameless-files");
-        assert_eq!(class(Held { handles: 50, ..fine }), "handles");
-        assert_eq!(class(Held { snapshots: 9, ..fine }), "snapshots");
-        let with = |queues| class(Held { queues, ..fine });
+        let class = |resources: ResourceCount| check("n1", &resources).unwrap_err().class;
+        assert_eq!(class(ResourceCount { tasks: 500, ..fine }), "tasks");
+        assert_eq!(class(ResourceCount { nameless_files: 9, ..fine }), "nameless-files");
+        assert_eq!(class(ResourceCount { handles: 50, ..fine }), "handles");
+        assert_eq!(class(ResourceCount { snapshots: 9, ..fine }), "snapshots");
+        let with = |queues| class(ResourceCount { queues, ..fine });
         assert_eq!(with(QueueDepths { requests: 9, ..QueueDepths::default() }), "requests");
         assert_eq!(with(QueueDepths { readers: 9, ..QueueDepths::default() }), "readers");
         assert_eq!(with(QueueDepths { commits: 9, ..QueueDepths::default() }), "commits");

@@ -3,7 +3,7 @@
 use super::model::Refusal;
 use super::relatives::{Relatives, Side};
 use crate::workload::revision::{Feature, Revision};
-use crate::workload::schema_change::{DAY, Declaration, MOODS, Said, Task, day};
+use crate::workload::schema_change::{DAY, Declaration, MOODS, Task, ThingInput, day};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -160,7 +160,7 @@ impl SchemaState {
         Ok(())
     }
 
-    fn create(&mut self, name: &str, said: &Said) -> Result<(), Refusal> {
+    fn create(&mut self, name: &str, said: &ThingInput) -> Result<(), Refusal> {
         if self.things.contains_key(name) {
             return Err(if self.misses_relatives(name, said) { TAKEN_OR_MISSING } else { TAKEN });
         }
@@ -168,13 +168,13 @@ impl SchemaState {
     }
 
     /// True when a thing is to be related to one that is not there. Links are made when it is there itself, a reference before.
-    fn misses_relatives(&self, name: &str, said: &Said) -> bool {
+    fn misses_relatives(&self, name: &str, said: &ThingInput) -> bool {
         let is_there =
             |other: &String| self.things.contains_key(other) || other == name && self.revision.has(Feature::Several);
         said.near.iter().chain(&said.back).any(|other| !is_there(other))
     }
 
-    fn put(&mut self, (name, said): (&str, &Said), thing: Thing) -> Result<(), Refusal> {
+    fn put(&mut self, (name, said): (&str, &ThingInput), thing: Thing) -> Result<(), Refusal> {
         let has_code = |(other, there): (&String, &Thing)| other != name && there.code == thing.code;
         let is_taken = self.revision.has(Feature::Unique) && thing.code.is_some() && self.things.iter().any(has_code);
         match (is_taken, self.misses_relatives(name, said)) {
@@ -244,7 +244,7 @@ impl SchemaState {
 }
 
 /// A thing as it is after something was said of it.
-fn changed(thing: &Thing, said: &Said) -> Thing {
+fn changed(thing: &Thing, said: &ThingInput) -> Thing {
     let mut thing = thing.clone();
     if let Some((_, title)) = &said.title {
         thing.title = Some(title.clone());
@@ -331,8 +331,8 @@ pub fn refused_for(task: &Task, code: &str) -> Vec<Feature> {
 mod tests {
     use super::*;
 
-    fn create(name: &str, said: Said) -> Task {
-        Task::Create { name: name.into(), said: Said { size: Some(1), ..said } }
+    fn create(name: &str, said: ThingInput) -> Task {
+        Task::Create { name: name.into(), said: ThingInput { size: Some(1), ..said } }
     }
 
     fn declare(number: u64, toggles: &[Feature]) -> Task {
@@ -342,7 +342,7 @@ mod tests {
     #[test]
     fn what_is_dropped_is_gone_and_comes_back_empty() {
         let mut state = SchemaState::default();
-        let extra = Said { extra: Some(7), ..Said::default() };
+        let extra = ThingInput { extra: Some(7), ..ThingInput::default() };
         assert_eq!(state.run(&create("a", extra.clone())), Err(UNKNOWN));
         state.run(&declare(1, &[Feature::Extra])).unwrap();
         state.run(&create("a", extra)).unwrap();
@@ -357,7 +357,8 @@ mod tests {
     fn values_are_shown_in_the_type_that_holds() {
         let mut state = SchemaState::default();
         let day = Some((false, DAY));
-        let said = Said { rate: Some(7), marks: vec![3], mood: Some("CALM".into()), day, ..Said::default() };
+        let said =
+            ThingInput { rate: Some(7), marks: vec![3], mood: Some("CALM".into()), day, ..ThingInput::default() };
         state.run(&create("a", said)).unwrap();
         let list = Task::List { least: 0, renamed: None, extra: false, worth: false, rate: true, several: Some(false) };
         let node = json!({ "name": "a", "code": null, "size": 1, "near": null,
@@ -377,7 +378,7 @@ mod tests {
         let converted = [Feature::Listed, Feature::Worded, Feature::Timed];
         state.run(&declare(1, &converted)).unwrap();
         let day = Some((true, DAY + 5));
-        let said = Said { marks: vec![1, 2], mood: Some("odd".into()), day, ..Said::default() };
+        let said = ThingInput { marks: vec![1, 2], mood: Some("odd".into()), day, ..ThingInput::default() };
         state.run(&create("a", said)).unwrap();
         for feature in converted {
             assert_eq!(state.clone().run(&declare(2, &[feature])), Err(UNFIT));
@@ -390,9 +391,9 @@ mod tests {
     #[test]
     fn a_relation_becomes_narrower_when_nothing_is_near_two() {
         let mut state = SchemaState::default();
-        let near = |name: &str| Said { near: Some(name.into()), ..Said::default() };
+        let near = |name: &str| ThingInput { near: Some(name.into()), ..ThingInput::default() };
         for name in ["a", "b"] {
-            state.run(&create(name, Said::default())).unwrap();
+            state.run(&create(name, ThingInput::default())).unwrap();
         }
         state.run(&declare(1, &[Feature::Several])).unwrap();
         state.run(&create("c", near("a"))).unwrap();
@@ -407,7 +408,7 @@ mod tests {
     #[test]
     fn a_unique_key_is_refused_while_two_have_a_code() {
         let mut state = SchemaState::default();
-        let coded = Said { code: Some(3), ..Said::default() };
+        let coded = ThingInput { code: Some(3), ..ThingInput::default() };
         let unique = declare(1, &[Feature::Unique]);
         state.run(&create("a", coded.clone())).unwrap();
         state.run(&create("b", coded.clone())).unwrap();

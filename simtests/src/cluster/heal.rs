@@ -1,14 +1,13 @@
 //! The liveness phase: all troubles end, and within a bounded time the cluster must answer everything again.
 
-use super::{Cluster, LOOK, PATIENCE, RECOVERY_TIME_MAX, now};
-use crate::check::{Violation, blind};
+use super::{Cluster, HANG_TIMEOUT, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
+use crate::check::{Violation, muted_checkers};
 use crate::client;
+use crate::client_network::ClientNetwork;
 use crate::history::End;
-use crate::nemesis::{partition, places};
-use crate::plan::Shape;
-use crate::record;
+use crate::nemesis::{Shape, partition, resolve};
+use crate::timeline;
 use crate::trace;
-use crate::wire::Wire;
 use crate::workload::{Action, ItemChange, NewItem, Step, Workload};
 use madsim::time::sleep;
 use std::collections::BTreeSet;
@@ -25,39 +24,39 @@ impl Cluster {
     /// Ends all troubles. Clocks stay wrong: nothing may depend on them.
     pub(super) fn heal(&mut self) {
         trace::event("nemesis", "heals", &[]);
-        record::stage("healed");
+        timeline::stage("healed");
         runtime::disable_buggify();
         self.network.heal();
-        self.mends.clear();
-        self.exiles.end();
-        self.shared.with_wire(Wire::heal);
-        for seat in &mut self.seats {
-            seat.spare(&self.shared);
+        self.heal_steps.clear();
+        self.stale_nodes.end();
+        self.shared.with_network(ClientNetwork::heal);
+        for slot in &mut self.slots {
+            slot.heal(&self.shared);
         }
     }
 
     /// Leaves a minority broken, if the plan says so: the others recover without it. Then it comes back.
-    pub(super) async fn live_on(&mut self) -> Result<(), Violation> {
-        let Some(core) = self.cluster.core.clone() else { return Ok(()) };
+    pub(super) async fn run_with_broken_minority(&mut self) -> Result<(), Violation> {
+        let Some(broken_minority) = self.cluster.broken_minority.clone() else { return Ok(()) };
         // Who is still to be made a voter is no part of a majority.
         if self.membership.asked > 0 {
             self.recover().await?;
         }
-        let scene = self.scene();
-        let broken: BTreeSet<usize> = places(&core.broken, &scene).into_iter().collect();
+        let topology = self.topology();
+        let broken: BTreeSet<usize> = resolve(&broken_minority.broken, &topology).into_iter().collect();
         let others: BTreeSet<usize> = self.members.difference(&broken).copied().collect();
         // What is damaged is repaired by the others: all of them may be needed.
         if !self.atlas.is_clear() || others.len() <= self.members.len() / 2 || others.len() == self.members.len() {
             return Ok(());
         }
-        trace::event("nemesis", &format!("leaves {broken:?} broken, cut off: {}", core.cut_off), &[]);
-        self.met.cores += 1;
-        record::stage("core");
-        if core.cut_off {
-            self.network.split(partition::links(&Shape::Split(core.broken), &scene));
+        trace::event("nemesis", &format!("leaves {broken:?} broken, cut off: {}", broken_minority.cut_off), &[]);
+        self.stats.broken_minorities += 1;
+        timeline::stage("core");
+        if broken_minority.cut_off {
+            self.network.split(partition::links(&Shape::Split(broken_minority.broken), &topology));
         } else {
-            for place in &broken {
-                self.seats[*place].shut_off(&self.shared);
+            for index in &broken {
+                self.slots[*index].kill_until_healed(&self.shared);
             }
         }
         self.recover_these(&others).await?;
@@ -77,11 +76,11 @@ impl Cluster {
     async fn recover_these(&mut self, these: &BTreeSet<usize>) -> Result<(), Violation> {
         let since = now();
         loop {
-            self.tend()?;
-            let standing = |place: &usize| self.seats[*place].machine.standing();
-            let statuses: Vec<Status> = these.iter().filter_map(standing).collect();
+            self.poll()?;
+            let status = |index: &usize| self.slots[*index].machine.status();
+            let statuses: Vec<Status> = these.iter().filter_map(status).collect();
             let numbers: BTreeSet<u64> = statuses.iter().map(|status| status.node).collect();
-            let is_up = |place: &usize| self.seats[*place].door().is_some();
+            let is_up = |index: &usize| self.slots[*index].handle().is_some();
             let all = these.iter().all(is_up) && statuses.len() == these.len();
             let agreed = |status: &Status| {
                 let voters: BTreeSet<u64> = status.voters.iter().copied().collect();
@@ -94,22 +93,22 @@ impl Cluster {
                 return Ok(());
             }
             if now() - since > RECOVERY_TIME_MAX {
-                let up: Vec<_> = self.seats.iter().map(|seat| seat.word()).collect();
+                let up: Vec<_> = self.slots.iter().map(|slot| slot.state_name()).collect();
                 let detail = format!("after {RECOVERY_TIME_MAX:?} in quiet: {up:?}, {statuses:?}");
                 return Err(Violation::new("liveness", "no-recovery", detail));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     pub(super) async fn finish_workload(&mut self) -> Result<(), Violation> {
         let since = now();
-        while self.shared.finished() < self.plan.clients.len() || self.shared.strays() > 0 {
-            self.tend()?;
-            if now() - since > PATIENCE {
+        while self.shared.finished() < self.plan.clients.len() || self.shared.detached_requests() > 0 {
+            self.poll()?;
+            if now() - since > HANG_TIMEOUT {
                 return Err(Violation::new("liveness", "hangs", "the clients do not finish"));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -118,13 +117,13 @@ impl Cluster {
     pub(super) async fn probe(&mut self, phase: &str, these: &BTreeSet<usize>) -> Result<(), Violation> {
         let workload = self.plan.knobs.workload;
         // What was added once cannot be added again.
-        let fresh = PROBES * self.seats.len() * usize::from(phase == "core");
+        let fresh = PROBES * self.slots.len() * usize::from(phase == "core");
         if workload != Workload::Mixed {
-            for place in these.iter().copied() {
+            for index in these.iter().copied() {
                 for number in 0..PROBES {
-                    let probe = workload.probe((fresh + place * PROBES + number) as u64);
-                    self.probe_through(place, &format!("{phase}-{}-{number}", place + 1), probe).await?;
-                    self.probe_through(place, "", workload.look()).await?;
+                    let probe = workload.probe((fresh + index * PROBES + number) as u64);
+                    self.probe_through(index, &format!("{phase}-{}-{number}", index + 1), probe).await?;
+                    self.probe_through(index, "", workload.look()).await?;
                 }
             }
             return Ok(());
@@ -143,32 +142,32 @@ impl Cluster {
         };
         let first = these.first().copied().unwrap_or(0);
         self.probe_through(first, &format!("{phase}-0"), Action::CreateItem { item }).await?;
-        for place in these.iter().copied() {
+        for index in these.iter().copied() {
             for number in 0..PROBES {
-                let change = ItemChange { rank: Some((place * PROBES + number) as i64), ..ItemChange::default() };
-                let key = format!("{phase}-{}-{number}", place + 1);
-                self.probe_through(place, &key, Action::UpdateItem { tag: tag.clone(), change }).await?;
-                self.probe_through(place, &key, Action::ReadItem { tag: tag.clone() }).await?;
+                let change = ItemChange { rank: Some((index * PROBES + number) as i64), ..ItemChange::default() };
+                let key = format!("{phase}-{}-{number}", index + 1);
+                self.probe_through(index, &key, Action::UpdateItem { tag: tag.clone(), change }).await?;
+                self.probe_through(index, &key, Action::ReadItem { tag: tag.clone() }).await?;
             }
         }
         Ok(())
     }
 
-    async fn probe_through(&mut self, place: usize, key: &str, action: Action) -> Result<(), Violation> {
+    async fn probe_through(&mut self, index: usize, key: &str, action: Action) -> Result<(), Violation> {
         let key = action.is_mutation().then(|| format!("probe-{key}"));
         let step = Step::at_once(key, action);
         let mut ended = End::Open;
         for _ in 0..PROBE_ATTEMPTS_MAX {
-            self.tend()?;
-            let Some(door) = self.seats[place].door().cloned() else { continue };
-            let call = client::call(&self.shared, door, 0, &step, None).await;
+            self.poll()?;
+            let Some(handle) = self.slots[index].handle().cloned() else { continue };
+            let call = client::call(&self.shared, handle, 0, &step, None).await;
             ended = self.shared.with_history(|history| history.calls[call].end.clone());
             if matches!(ended, End::Done { .. }) {
                 return Ok(());
             }
             sleep(Duration::from_millis(200)).await;
         }
-        let detail = format!("node {} of a healed cluster: {:?} ended as {ended:?}", place + 1, step.action);
-        blind::pardon(Err(Violation::new("liveness", "no-answer", detail))).map(|_| ())
+        let detail = format!("node {} of a healed cluster: {:?} ended as {ended:?}", index + 1, step.action);
+        muted_checkers::unless_muted(Err(Violation::new("liveness", "no-answer", detail))).map(|_| ())
     }
 }

@@ -2,12 +2,11 @@
 //!
 //! What was answered is so; what was refused changed nothing; what has no answer is asked for until it has one.
 
-use super::{Cluster, LOOK, now};
+use super::{Cluster, POLL_INTERVAL, now};
 use crate::check::Violation;
-use crate::house::{Start, Told};
-use crate::nemesis::places;
-use crate::plan::{Mischief, Who};
-use crate::seat::State;
+use crate::machine_slot::State;
+use crate::nemesis::{Fault, Target, resolve};
+use crate::node::{AdminResult, Start};
 use crate::simfs::Disk;
 use crate::simfs::image::Policy;
 use crate::trace;
@@ -20,7 +19,7 @@ use vivarium_consensus::Token;
 /// The most members that the product lets a cluster have.
 const MEMBERS_MAX: usize = 7;
 /// Before something is asked for again.
-const ASK_AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// In quiet, so soon all that was asked for is done or refused, and whoever was removed knows it.
 const SETTLE_TIME_MAX: Duration = Duration::from_secs(90);
 
@@ -42,8 +41,8 @@ pub(super) struct Membership {
 struct Removal {
     number: u64,
     /// Its machine; none when that lost its disk and goes on as another node.
-    place: Option<usize>,
-    answer: Option<oneshot::Receiver<Told>>,
+    index: Option<usize>,
+    answer: Option<oneshot::Receiver<AdminResult>>,
     ask_again_at: Duration,
     /// An answer was lost: it may be done already, whatever is said from here on.
     unsure: bool,
@@ -58,15 +57,15 @@ impl Membership {
 
 impl Cluster {
     /// Begins a change.
-    pub(super) fn change(&mut self, what: &Mischief) -> Result<(), Violation> {
+    pub(super) fn change(&mut self, what: &Fault) -> Result<(), Violation> {
         match what {
-            Mischief::Join { machines } => (0..*machines).try_for_each(|_| self.join()),
-            Mischief::Remove { who, runs_on } => {
-                self.remove(who, *runs_on);
+            Fault::Join { machines } => (0..*machines).try_for_each(|_| self.join()),
+            Fault::Remove { target, runs_on } => {
+                self.remove(target, *runs_on);
                 Ok(())
             }
-            Mischief::Replace { who } => self.replace(who),
-            Mischief::Transfer { to } => {
+            Fault::Replace { target } => self.replace(target),
+            Fault::Transfer { to } => {
                 self.transfer(to.as_ref());
                 Ok(())
             }
@@ -76,162 +75,162 @@ impl Cluster {
 
     /// A spare machine joins, with an empty disk.
     fn join(&mut self) -> Result<(), Violation> {
-        let spare = (0..self.seats.len()).find(|place| self.is_spare(*place));
+        let spare = (0..self.slots.len()).find(|index| self.is_spare(*index));
         let room = self.members.len() + self.membership.joining.len() < MEMBERS_MAX;
-        let Some(place) = spare.filter(|_| room) else { return Ok(()) };
-        self.enter(place)
+        let Some(index) = spare.filter(|_| room) else { return Ok(()) };
+        self.join_empty(index)
     }
 
-    fn is_spare(&self, place: usize) -> bool {
-        let busy = self.members.contains(&place) || self.membership.joining.contains(&place);
-        !busy && matches!(self.seats[place].state, State::Spare)
+    fn is_spare(&self, index: usize) -> bool {
+        let busy = self.members.contains(&index) || self.membership.joining.contains(&index);
+        !busy && matches!(self.slots[index].state, State::Spare)
     }
 
-    pub(super) fn enter(&mut self, place: usize) -> Result<(), Violation> {
+    pub(super) fn join_empty(&mut self, index: usize) -> Result<(), Violation> {
         let Some(token) = self.membership.token.clone() else { return Ok(()) };
-        let others = (0..self.seats.len()).filter(|other| *other != place);
-        let members = others.map(|other| self.seats[other].machine.address()).collect();
-        let seat = &mut self.seats[place];
-        seat.machine.put(Disk::default());
-        let start = Start::Newcomer { address: seat.machine.address(), token, members };
-        self.membership.numbers.remove(&place);
-        self.membership.joining.insert(place);
+        let others = (0..self.slots.len()).filter(|other| *other != index);
+        let members = others.map(|other| self.slots[other].machine.address()).collect();
+        let slot = &mut self.slots[index];
+        slot.machine.put(Disk::default());
+        let start = Start::Joiner { address: slot.machine.address(), token, members };
+        self.membership.numbers.remove(&index);
+        self.membership.joining.insert(index);
         self.membership.asked += 1;
-        seat.start(start)
+        slot.start(start)
     }
 
-    fn remove(&mut self, who: &Who, runs_on: bool) {
-        let place = places(who, &self.scene()).into_iter().find(|place| self.may_go(*place));
-        let Some((place, number)) = place.and_then(|place| Some((place, *self.membership.numbers.get(&place)?))) else {
+    fn remove(&mut self, target: &Target, runs_on: bool) {
+        let index = resolve(target, &self.topology()).into_iter().find(|index| self.is_removable(*index));
+        let Some((index, number)) = index.and_then(|index| Some((index, *self.membership.numbers.get(&index)?))) else {
             return;
         };
-        let seat = &mut self.seats[place];
-        seat.leaves = true;
+        let slot = &mut self.slots[index];
+        slot.is_leaving = true;
         if !runs_on {
-            seat.hold(&self.shared);
+            slot.power_off(&self.shared);
         }
-        self.ask_to_remove(number, Some(place));
+        self.ask_to_remove(number, Some(index));
     }
 
     /// Who is damaged needs the others, and a majority without it.
-    fn may_go(&self, place: usize) -> bool {
-        self.members.contains(&place)
+    fn is_removable(&self, index: usize) -> bool {
+        self.members.contains(&index)
             && self.atlas.is_clear()
-            && self.membership.removals.iter().all(|removal| removal.place != Some(place))
+            && self.membership.removals.iter().all(|removal| removal.index != Some(index))
     }
 
-    fn ask_to_remove(&mut self, number: u64, place: Option<usize>) {
+    fn ask_to_remove(&mut self, number: u64, index: Option<usize>) {
         self.membership.asked += 1;
-        let removal = Removal { number, place, answer: None, ask_again_at: now(), unsure: false };
+        let removal = Removal { number, index, answer: None, ask_again_at: now(), unsure: false };
         self.membership.removals.push(removal);
     }
 
     /// A member's disk is lost. Its machine joins anew, and the node that it was is removed. Never more than one at a
     /// time, and none while others come or go: what only a majority has must stay there.
-    fn replace(&mut self, who: &Who) -> Result<(), Violation> {
-        let scene = self.scene();
-        let place = places(who, &scene).into_iter().find(|place| self.may_go(*place));
-        let Some(place) = place.filter(|_| self.membership_rests() && self.members.len() >= 3) else {
+    fn replace(&mut self, target: &Target) -> Result<(), Violation> {
+        let topology = self.topology();
+        let index = resolve(target, &topology).into_iter().find(|index| self.is_removable(*index));
+        let Some(index) = index.filter(|_| self.is_membership_stable() && self.members.len() >= 3) else {
             return Ok(());
         };
-        let Some(number) = self.membership.numbers.get(&place).copied() else { return Ok(()) };
-        self.members.remove(&place);
-        self.seats[place].vacate(Some(Policy::ALL[0]), &self.shared);
+        let Some(number) = self.membership.numbers.get(&index).copied() else { return Ok(()) };
+        self.members.remove(&index);
+        self.slots[index].decommission(Some(Policy::ALL[0]), &self.shared);
         self.ask_to_remove(number, None);
-        self.enter(place)
+        self.join_empty(index)
     }
 
     /// True when nobody comes or goes, as far as anybody knows.
-    pub(super) fn membership_rests(&self) -> bool {
+    pub(super) fn is_membership_stable(&self) -> bool {
         self.membership.removals.is_empty() && self.membership.joining.is_empty() && self.is_agreed()
     }
 
     /// True when all nodes that are up say that the members vote and nobody else.
     pub(super) fn is_agreed(&self) -> bool {
         let numbers: BTreeSet<u64> =
-            self.members.iter().filter_map(|place| self.membership.numbers.get(place).copied()).collect();
-        let standings = self.members.iter().filter_map(|place| self.seats[*place].machine.standing());
+            self.members.iter().filter_map(|index| self.membership.numbers.get(index).copied()).collect();
+        let statuses = self.members.iter().filter_map(|index| self.slots[*index].machine.status());
         let agrees = |voters: Vec<u64>| voters.into_iter().collect::<BTreeSet<_>>() == numbers;
-        numbers.len() == self.members.len() && standings.map(|standing| standing.voters).all(agrees)
+        numbers.len() == self.members.len() && statuses.map(|status| status.voters).all(agrees)
     }
 
-    fn transfer(&mut self, to: Option<&Who>) {
-        let scene = self.scene();
-        let to = to.and_then(|who| places(who, &scene).first().copied());
-        let to = to.and_then(|place| self.membership.numbers.get(&place).copied());
-        if let Some(door) = self.somebody(None) {
+    fn transfer(&mut self, to: Option<&Target>) {
+        let topology = self.topology();
+        let to = to.and_then(|target| resolve(target, &topology).first().copied());
+        let to = to.and_then(|index| self.membership.numbers.get(&index).copied());
+        if let Some(handle) = self.serving_member(None) {
             self.membership.asked += 1;
             // Whether it came about shows in who leads.
-            madsim::task::spawn(async move { drop(door.transfer(to).await) });
+            madsim::task::spawn(async move { drop(handle.transfer(to).await) });
         }
     }
 
     /// The way into a member that serves: another one than `but`, if there is one.
-    fn somebody(&self, but: Option<usize>) -> Option<crate::house::Door> {
-        let doors = || self.members.iter().filter_map(|place| Some((*place, self.seats[*place].door()?)));
-        let other = doors().find(|(place, _)| Some(*place) != but);
-        other.or_else(|| doors().next()).map(|(_, door)| door.clone())
+    fn serving_member(&self, but: Option<usize>) -> Option<crate::node::NodeHandle> {
+        let handles = || self.members.iter().filter_map(|index| Some((*index, self.slots[*index].handle()?)));
+        let other = handles().find(|(index, _)| Some(*index) != but);
+        other.or_else(|| handles().next()).map(|(_, handle)| handle.clone())
     }
 
     /// Notes who has joined and who has gone, and asks again for what has no answer.
-    pub(super) fn tend_membership(&mut self) {
-        for place in 0..self.seats.len() {
-            if let Some(standing) = self.seats[place].machine.standing().filter(|_| !self.seats[place].exiled) {
-                self.membership.numbers.insert(place, standing.node);
+    pub(super) fn poll_membership(&mut self) {
+        for index in 0..self.slots.len() {
+            if let Some(status) = self.slots[index].machine.status().filter(|_| !self.slots[index].is_stale) {
+                self.membership.numbers.insert(index, status.node);
             }
         }
-        let came = |place: &usize| self.seats[*place].door().is_some();
+        let came = |index: &usize| self.slots[*index].handle().is_some();
         let came: Vec<usize> = self.membership.joining.iter().copied().filter(came).collect();
-        for place in came {
-            trace::event("nemesis", &format!("machine {} has joined", place + 1), &[]);
-            self.membership.joining.remove(&place);
-            self.members.insert(place);
+        for index in came {
+            trace::event("nemesis", &format!("machine {} has joined", index + 1), &[]);
+            self.membership.joining.remove(&index);
+            self.members.insert(index);
         }
         for mut removal in std::mem::take(&mut self.membership.removals) {
-            if self.tend_removal(&mut removal) {
+            if self.poll_removal(&mut removal) {
                 self.membership.removals.push(removal);
             }
         }
     }
 
     /// True while it is under way.
-    fn tend_removal(&mut self, removal: &mut Removal) -> bool {
+    fn poll_removal(&mut self, removal: &mut Removal) -> bool {
         let Some(answer) = removal.answer.as_mut() else {
             if removal.ask_again_at <= now()
-                && let Some(door) = self.somebody(removal.place)
+                && let Some(handle) = self.serving_member(removal.index)
             {
-                let (told, answer) = oneshot::channel();
+                let (result, answer) = oneshot::channel();
                 removal.answer = Some(answer);
                 let number = removal.number;
                 // Nobody listens any more when the run has ended.
-                madsim::task::spawn(async move { drop(told.send(door.remove(number).await)) });
+                madsim::task::spawn(async move { drop(result.send(handle.remove(number).await)) });
             }
             return true;
         };
-        let told = match answer.try_recv() {
+        let result = match answer.try_recv() {
             Err(oneshot::error::TryRecvError::Empty) => return true,
-            Err(oneshot::error::TryRecvError::Closed) => Told::Nothing,
-            Ok(told) => told,
+            Err(oneshot::error::TryRecvError::Closed) => AdminResult::Unknown,
+            Ok(result) => result,
         };
-        trace::event("nemesis", &format!("removal of node {}: {told:?}", removal.number), &[]);
-        (removal.answer, removal.ask_again_at) = (None, now() + ASK_AGAIN);
-        match (told, removal.place) {
-            (Told::Done, None) => false,
-            (Told::Done, Some(place)) => {
-                self.members.remove(&place);
-                if self.seats[place].is_held() {
-                    self.seats[place].vacate(None, &self.shared);
+        trace::event("nemesis", &format!("removal of node {}: {result:?}", removal.number), &[]);
+        (removal.answer, removal.ask_again_at) = (None, now() + RETRY_DELAY);
+        match (result, removal.index) {
+            (AdminResult::Done, None) => false,
+            (AdminResult::Done, Some(index)) => {
+                self.members.remove(&index);
+                if self.slots[index].is_powered_off() {
+                    self.slots[index].decommission(None, &self.shared);
                 }
                 false
             }
             // A disk that is lost stays lost: somebody asks until the others can do without it.
             // The last one stays, whatever was lost before.
-            (Told::Refused(_), Some(place)) if !removal.unsure || self.members.len() < 2 => {
-                self.seats[place].stay();
+            (AdminResult::Refused(_), Some(index)) if !removal.unsure || self.members.len() < 2 => {
+                self.slots[index].cancel_removal();
                 false
             }
-            (Told::Refused(_), _) => true,
-            (Told::Nothing, _) => {
+            (AdminResult::Refused(_), _) => true,
+            (AdminResult::Unknown, _) => {
                 removal.unsure = true;
                 true
             }
@@ -242,9 +241,9 @@ impl Cluster {
     pub(super) async fn settle_membership(&mut self) -> Result<(), Violation> {
         let since = now();
         loop {
-            self.tend()?;
+            self.poll()?;
             let Membership { joining, removals, .. } = &self.membership;
-            let leaving = self.seats.iter().filter(|seat| seat.leaves).count();
+            let leaving = self.slots.iter().filter(|slot| slot.is_leaving).count();
             if joining.is_empty() && removals.is_empty() && leaving == 0 {
                 return Ok(());
             }
@@ -256,7 +255,7 @@ impl Cluster {
                 );
                 return Err(Violation::new("liveness", "members-do-not-settle", detail));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

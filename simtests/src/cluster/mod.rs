@@ -1,29 +1,29 @@
 //! A run of several machines: set up, disturbed while clients work, healed, seen to recover, audited to the last cell.
 
+mod abandoned_schema_change;
 mod audit;
-mod disturb;
-mod exile;
 mod heal;
 mod images;
+mod inject;
+mod lost_majority;
 mod membership;
-mod orphan;
 mod set_up;
 
-use crate::check::isolation::{Alone, Isolation};
-use crate::check::raft::Watch;
-use crate::check::standing::Standings;
-use crate::check::{Violation, blind, oracles};
+use crate::check::isolation::{IsolatedNode, IsolationChecker};
+use crate::check::raft::RaftMonitor;
+use crate::check::status::StatusChecker;
+use crate::check::{Violation, muted_checkers, oracles};
 use crate::client::{Client, Shared};
-use crate::machine::{Machine, Make};
-use crate::nemesis::{Atlas, Scene};
+use crate::machine::{Machine, MachineConfig};
+use crate::machine_slot::MachineSlot;
+use crate::nemesis::{Atlas, Topology};
 use crate::network::Network;
 use crate::plan::{self, Plan};
-use crate::record;
-use crate::seat::Seat;
 use crate::simfs::interpose;
+use crate::timeline;
 use crate::trace;
-use crate::verdict::Met;
-use exile::Exiles;
+use crate::verdict::RunStats;
+use lost_majority::StaleNodes;
 use madsim::runtime::Handle;
 use membership::Membership;
 use std::collections::BTreeSet;
@@ -33,11 +33,11 @@ use std::time::Duration;
 use vivarium_consensus::{Role, Status};
 
 /// How often the supervisor looks.
-const LOOK: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// After healing, so soon there is one leader that all know.
 const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
 /// After this a start, a stop or the rest of the workload hangs.
-const PATIENCE: Duration = Duration::from_secs(200);
+const HANG_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// A run of several machines.
 pub struct Cluster {
@@ -45,29 +45,29 @@ pub struct Cluster {
     cluster: plan::Cluster,
     shared: Shared,
     /// All machines, the spare ones last.
-    seats: Vec<Seat>,
+    slots: Vec<MachineSlot>,
     /// The places of those whose nodes belong to the cluster, as the harness has arranged it.
     members: BTreeSet<usize>,
     membership: Membership,
     network: Network,
-    standings: Standings,
+    statuses: StatusChecker,
     atlas: Atlas,
-    isolation: Isolation,
-    watch: Watch,
+    isolation: IsolationChecker,
+    monitor: RaftMonitor,
     /// Nodes that were lost with the majority and are back.
-    exiles: Exiles,
+    stale_nodes: StaleNodes,
     /// Virtual time at which partitions end, and gaps between clients and nodes.
-    mends: Vec<(Duration, Mend)>,
+    heal_steps: Vec<(Duration, HealStep)>,
     /// The moment at which the set-up was done.
     set_up_at: u64,
-    met: Met,
+    stats: RunStats,
 }
 
 /// What ends by itself.
 #[derive(Clone, Copy, Debug)]
-enum Mend {
+enum HealStep {
     Partition(u64),
-    Gap(u64),
+    ClientPartition(u64),
 }
 
 /// Runs a plan below `base`, an empty folder on a tmpfs. What was met is filled in as far as it came.
@@ -78,46 +78,46 @@ pub async fn run(
     plan: Plan,
     cluster: plan::Cluster,
     base: PathBuf,
-    met: &mut Met,
+    stats: &mut RunStats,
     shared: Shared,
 ) -> Result<(), Violation> {
-    let handle = Handle::current();
-    let watch = Watch::begin();
-    let seats: Vec<Seat> = (1..=cluster.nodes + cluster.spares)
+    let simulator = Handle::current();
+    let monitor = RaftMonitor::begin();
+    let slots: Vec<MachineSlot> = (1..=cluster.nodes + cluster.spares)
         .map(|number| {
             let last = u8::try_from(number).expect("a cluster has few nodes");
-            let make = Make {
+            let config = MachineConfig {
                 number,
                 ip: Some(IpAddr::V4(Ipv4Addr::new(10, 0, 0, last))),
                 base: base.join(format!("n{number}")),
                 seed: plan.seed,
                 knobs: plan.knobs,
-                watch: Some(watch.clone()),
+                monitor: Some(monitor.clone()),
             };
-            Seat::new(Machine::new(&handle, make))
+            MachineSlot::new(Machine::new(&simulator, config))
         })
         .collect();
-    let network = Network::new(seats.iter().map(|seat| seat.machine.id()).collect(), plan.seed);
-    let standings = Standings::default();
+    let network = Network::new(slots.iter().map(|slot| slot.machine.id()).collect(), plan.seed);
+    let statuses = StatusChecker::default();
     let mut run = Cluster {
         plan,
         cluster,
         shared,
-        seats,
+        slots,
         members: BTreeSet::new(),
         membership: Membership::default(),
         network,
-        standings,
+        statuses,
         atlas: Atlas::default(),
-        isolation: Isolation::default(),
-        watch,
-        exiles: Exiles::default(),
-        mends: Vec::new(),
+        isolation: IsolationChecker::default(),
+        monitor,
+        stale_nodes: StaleNodes::default(),
+        heal_steps: Vec::new(),
         set_up_at: 0,
-        met: Met::default(),
+        stats: RunStats::default(),
     };
-    let result = run.run(&handle).await;
-    *met = run.met();
+    let result = run.run(&simulator).await;
+    *stats = run.stats();
     result
 }
 
@@ -127,20 +127,20 @@ fn now() -> Duration {
 }
 
 impl Cluster {
-    async fn run(&mut self, handle: &Handle) -> Result<(), Violation> {
-        record::stage("set-up");
+    async fn run(&mut self, simulator: &Handle) -> Result<(), Violation> {
+        timeline::stage("set-up");
         self.set_up().await?;
         for (number, client) in self.plan.clients.iter().enumerate() {
-            let machine = handle.create_node().name(format!("client-{}", number + 1)).build();
+            let machine = simulator.create_node().name(format!("client-{}", number + 1)).build();
             let number = number as u64 + 1;
-            let machines = self.seats.len() as u64;
+            let machines = self.slots.len() as u64;
             let client_of_several = Client::of_several(self.shared.clone(), number, machines, self.plan.seed);
             machine.spawn(client_of_several.run(client.steps.clone()));
         }
-        self.disturb().await?;
+        self.inject_faults().await?;
         self.heal();
         self.settle_membership().await?;
-        self.live_on().await?;
+        self.run_with_broken_minority().await?;
         self.recover().await?;
         if self.membership.asked > 0 {
             // Before that others belonged to it: what its disks held then is not the cluster of today.
@@ -148,100 +148,100 @@ impl Cluster {
         }
         self.finish_workload().await?;
         self.probe("healed", &self.members.clone()).await?;
-        self.orphan_a_change().await?;
-        record::stage("audit");
+        self.abandon_schema_change().await?;
+        timeline::stage("audit");
         self.audit().await?;
-        self.check_held().await?;
-        record::stage("power cycle");
+        self.check_resources().await?;
+        timeline::stage("power cycle");
         self.power_cycle().await?;
         self.audit().await?;
-        for seat in &mut self.seats {
-            seat.machine.compare_record()?;
-            seat.crash(None, &self.shared);
+        for slot in &mut self.slots {
+            slot.machine.compare_record()?;
+            slot.crash(None, &self.shared);
         }
         self.shared.with_history(|history| oracles::check(history))?;
-        record::stage("crash images");
+        timeline::stage("crash images");
         self.audit_images().await
     }
 
-    fn met(&self) -> Met {
-        let mut met = self.met.clone();
-        for seat in &self.seats {
-            let one = &seat.machine.met;
-            met.power_cuts += one.power_cuts;
-            met.kills += one.kills;
-            met.closes += one.closes;
-            met.faults += one.faults;
-            met.changes += one.changes;
-            met.pauses += one.pauses;
-            met.rots += one.rots;
-            met.logs_lost += one.logs_lost;
-            met.clocks += one.clocks;
+    fn stats(&self) -> RunStats {
+        let mut stats = self.stats.clone();
+        for slot in &self.slots {
+            let one = &slot.machine.stats;
+            stats.power_cuts += one.power_cuts;
+            stats.kills += one.kills;
+            stats.closes += one.closes;
+            stats.faults += one.faults;
+            stats.changes += one.changes;
+            stats.pauses += one.pauses;
+            stats.rots += one.rots;
+            stats.logs_lost += one.logs_lost;
+            stats.clocks += one.clocks;
         }
-        met.memberships = self.membership.asked;
-        met.partitions = self.network.split;
-        met.messages = self.network.troubled();
-        met.calls = self.shared.with_wire(|wire| wire.troubled);
-        met.terms = met.terms.max(self.standings.terms_led());
-        met
+        stats.memberships = self.membership.asked;
+        stats.partitions = self.network.split;
+        stats.messages = self.network.faulted();
+        stats.calls = self.shared.with_network(|network| network.faulted);
+        stats.terms = stats.terms.max(self.statuses.terms_led());
+        stats
     }
 
     /// Looks at every machine once: notes what it says, brings back those that are down for long enough.
-    fn tend(&mut self) -> Result<(), Violation> {
+    fn poll(&mut self) -> Result<(), Violation> {
         let now = now();
-        let due: Vec<(Duration, Mend)> = self.mends.extract_if(.., |(at, _)| *at <= now).collect();
-        for (_, mend) in due {
-            match mend {
-                Mend::Partition(partition) => self.network.mend(partition),
-                Mend::Gap(gap) => self.shared.with_wire(|wire| wire.close(gap)),
+        let due: Vec<(Duration, HealStep)> = self.heal_steps.extract_if(.., |(at, _)| *at <= now).collect();
+        for (_, step) in due {
+            match step {
+                HealStep::Partition(partition) => self.network.end_partition(partition),
+                HealStep::ClientPartition(partition) => self.shared.with_network(|network| network.close(partition)),
             }
         }
-        for place in 0..self.seats.len() {
-            let is_on = self.seats[place].machine.drive().is_some_and(|drive| !drive.is_cut());
-            if self.seats[place].exiled {
-                self.tend_exile(place)?;
-                self.seats[place].tend(&self.shared)?;
+        for index in 0..self.slots.len() {
+            let is_on = self.slots[index].machine.drive().is_some_and(|drive| !drive.is_cut());
+            if self.slots[index].is_stale {
+                self.poll_stale_node(index)?;
+                self.slots[index].poll(&self.shared)?;
                 continue;
             }
-            if let Some(status) = self.seats[place].machine.standing().filter(|_| is_on) {
-                blind::pardon(self.standings.see(self.seats[place].machine.generation(), &status))?;
-                blind::pardon(self.isolation.see(place, now, self.alone(place, &status)))?;
+            if let Some(status) = self.slots[index].machine.status().filter(|_| is_on) {
+                muted_checkers::unless_muted(self.statuses.observe(self.slots[index].machine.generation(), &status))?;
+                muted_checkers::unless_muted(self.isolation.observe(index, now, self.isolated(index, &status)))?;
             } else {
-                blind::pardon(self.isolation.see(place, now, None))?;
+                muted_checkers::unless_muted(self.isolation.observe(index, now, None))?;
             }
-            self.seats[place].tend(&self.shared)?;
+            self.slots[index].poll(&self.shared)?;
         }
-        self.tend_membership();
+        self.poll_membership();
         // Whoever lost its log is whole again when the others count on the node that took its place.
         let is_agreed = self.is_agreed();
-        let is_repaired = |seat: &Seat| seat.door().is_some() && !seat.machine.has_rotten_tables();
-        let is_whole = |place: &usize| is_agreed && is_repaired(&self.seats[*place]);
-        for place in self.atlas.damaged().filter(is_whole).collect::<Vec<usize>>() {
-            self.atlas.mended(place);
+        let is_repaired = |slot: &MachineSlot| slot.handle().is_some() && !slot.machine.has_rotten_tables();
+        let is_whole = |index: &usize| is_agreed && is_repaired(&self.slots[*index]);
+        for index in self.atlas.damaged().filter(is_whole).collect::<Vec<usize>>() {
+            self.atlas.mark_repaired(index);
         }
-        blind::pardon(self.watch.violation().map_or(Ok(()), Err))?;
+        muted_checkers::unless_muted(self.monitor.violation().map_or(Ok(()), Err))?;
         self.shared.violation().map_or(Ok(()), Err)
     }
 
     /// A node that hears nobody, if it is one, and needs others.
-    fn alone(&self, place: usize, status: &Status) -> Option<Alone> {
-        let machine = &self.seats[place].machine;
-        let is_alone = self.network.is_deaf(place) && !machine.is_paused() && status.voters.len() > 1;
-        let (node, life) = (status.node, machine.generation());
-        is_alone.then_some(Alone { node, life, term: status.term, leads: status.role == Role::Leader })
+    fn isolated(&self, index: usize, status: &Status) -> Option<IsolatedNode> {
+        let machine = &self.slots[index].machine;
+        let is_alone = self.network.is_deaf(index) && !machine.is_paused() && status.voters.len() > 1;
+        let (node, generation) = (status.node, machine.generation());
+        is_alone.then_some(IsolatedNode { node, generation, term: status.term, leads: status.role == Role::Leader })
     }
 
     /// The machine whose node leads in the newest term.
     fn leader(&self) -> Option<usize> {
-        let standing = |seat: &Seat| seat.machine.standing().filter(|_| !seat.exiled);
-        let standings = self.seats.iter().map(standing).enumerate();
-        let leads = standings.filter_map(|(place, standing)| Some((place, standing?)));
-        let leads = leads.filter(|(_, standing)| standing.role == Role::Leader);
-        leads.max_by_key(|(_, standing)| standing.term).map(|(place, _)| place)
+        let status = |slot: &MachineSlot| slot.machine.status().filter(|_| !slot.is_stale);
+        let statuses = self.slots.iter().map(status).enumerate();
+        let leads = statuses.filter_map(|(index, status)| Some((index, status?)));
+        let leads = leads.filter(|(_, status)| status.role == Role::Leader);
+        leads.max_by_key(|(_, status)| status.term).map(|(index, _)| index)
     }
 
     /// The cluster as a trouble finds it.
-    fn scene(&self) -> Scene {
-        Scene { machines: self.seats.len(), members: self.members.clone(), leader: self.leader() }
+    fn topology(&self) -> Topology {
+        Topology { machines: self.slots.len(), members: self.members.clone(), leader: self.leader() }
     }
 }

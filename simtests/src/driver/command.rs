@@ -1,6 +1,6 @@
 //! The words of the command line.
 
-use crate::plan::{Plan, Profile, TIME_S, TIME_S_MAX, Wish};
+use crate::plan::{Plan, Profile, RunOptions, TIME_S, TIME_S_MAX};
 use crate::workload::Workload;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ pub enum Command {
     /// Run one kept plan or one seed again, with its trace if asked.
     Replay(Replay),
     /// Draw one run as a page for people: nodes, calls, troubles and what went wrong on one axis of time.
-    Report(Draw),
+    Report(HtmlReport),
     /// Make a plan that fails small: take away what the failure does not need.
     Minimise(Minimise),
     /// Run all plans that once failed.
@@ -46,7 +46,7 @@ pub enum Command {
 
 /// What runs are about.
 #[derive(Args, Clone, Copy)]
-pub struct Choice {
+pub struct Scenario {
     /// What the runs are about.
     #[arg(long, value_enum, default_value = "swarm")]
     pub profile: Profile,
@@ -61,11 +61,11 @@ pub struct Choice {
     pub black_box: bool,
 }
 
-impl Choice {
+impl Scenario {
     /// What to draw.
-    pub fn wish(&self, mutants: &[String], images: u64) -> Wish {
-        let Choice { profile, workload, time, black_box } = *self;
-        Wish { profile, workload, time_s: time, mutants: mutants.to_vec(), images, black_box }
+    pub fn options(&self, mutants: &[String], images: u64) -> RunOptions {
+        let Scenario { profile, workload, time, black_box } = *self;
+        RunOptions { profile, workload, time_s: time, mutants: mutants.to_vec(), images, black_box }
     }
 
     /// The words that say it again.
@@ -104,7 +104,7 @@ pub struct Run {
     pub jobs: usize,
     /// What they are about.
     #[command(flatten)]
-    pub choice: Choice,
+    pub scenario: Scenario,
     /// Crash images that are opened and audited after each run.
     #[arg(long, default_value_t = 100)]
     pub images: u64,
@@ -142,7 +142,7 @@ pub struct Source {
     pub seed: Option<u64>,
     /// What the seed's run is about.
     #[command(flatten)]
-    pub choice: Choice,
+    pub scenario: Scenario,
     /// Crash images of the seed's run.
     #[arg(long, default_value_t = 100)]
     pub images: u64,
@@ -158,8 +158,8 @@ impl Source {
     /// When it cannot be read.
     pub fn plan(&self) -> Result<Plan, String> {
         match (&self.plan, self.seed) {
-            (Some(path), _) => super::survey::read(path),
-            (None, Some(seed)) => Ok(Plan::draw(seed, &self.choice.wish(&self.mutant, self.images))),
+            (Some(path), _) => super::campaign::read(path),
+            (None, Some(seed)) => Ok(Plan::draw(seed, &self.scenario.options(&self.mutant, self.images))),
             (None, None) => Err("name a plan or a seed".into()),
         }
     }
@@ -171,7 +171,7 @@ impl Source {
             (None, seed) => {
                 let seed = seed.map(|seed| format!("--seed {seed} ")).unwrap_or_default();
                 let mutants: String = self.mutant.iter().map(|id| format!(" --mutant {id}")).collect();
-                format!("{seed}{} --images {}{mutants}", self.choice.words(), self.images)
+                format!("{seed}{} --images {}{mutants}", self.scenario.words(), self.images)
             }
         }
     }
@@ -209,7 +209,7 @@ pub struct Minimise {
 
 /// Which run to draw.
 #[derive(Args)]
-pub struct Draw {
+pub struct HtmlReport {
     /// Which.
     #[command(flatten)]
     pub source: Source,
@@ -250,7 +250,7 @@ pub struct Determinism {
     pub jobs: usize,
     /// What they are about.
     #[command(flatten)]
-    pub choice: Choice,
+    pub scenario: Scenario,
     /// Crash images after each run.
     #[arg(long, default_value_t = 10)]
     pub images: u64,
@@ -290,7 +290,7 @@ pub struct Strace {
     pub from: u64,
     /// What the runs are about.
     #[command(flatten)]
-    pub choice: Choice,
+    pub scenario: Scenario,
 }
 
 /// Which plan.
@@ -301,7 +301,7 @@ pub struct PlanOf {
     pub seed: u64,
     /// What it is about.
     #[command(flatten)]
-    pub choice: Choice,
+    pub scenario: Scenario,
     /// Crash images.
     #[arg(long, default_value_t = 100)]
     pub images: u64,

@@ -17,7 +17,7 @@ const OF_DISKS: &str = include_str!("../../marks_of_disks.txt");
 const OF_LONG_RUNS: &str = include_str!("../../marks_of_long_runs.txt");
 
 /// The marks that so many runs of a profile must meet.
-pub(super) fn demanded(profile: Profile, runs: u64) -> Vec<&'static str> {
+pub(super) fn required(profile: Profile, runs: u64) -> Vec<&'static str> {
     let lists: &[&'static str] = match profile {
         // Their question is another one.
         Profile::Recover => &[OF_RECOVERY],

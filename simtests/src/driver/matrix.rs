@@ -1,10 +1,10 @@
 //! Who sees what: each planted bug with all checkers blind, so that none hides what another would have found.
 
 use super::command::Mutants;
-use super::{process, say};
-use crate::check::{CHECKERS, blind};
+use super::{print_info, process};
+use crate::check::{CHECKERS, muted_checkers};
 use crate::mutants::Mutant;
-use crate::plan::{Plan, Wish};
+use crate::plan::{Plan, RunOptions};
 use crate::verdict::{Report, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,28 +17,28 @@ pub struct Row {
 }
 
 /// Who sees something wrong in a run with all checkers blind.
-pub(super) fn who(report: &Report) -> BTreeSet<&str> {
-    let mut who: BTreeSet<&str> = report.noted.iter().map(|found| found.checker.as_str()).collect();
+pub(super) fn detecting_checkers(report: &Report) -> BTreeSet<&str> {
+    let mut detecting_checkers: BTreeSet<&str> = report.noted.iter().map(|found| found.checker.as_str()).collect();
     match &report.verdict {
-        Verdict::Fail { violation } => drop(who.insert(&violation.checker)),
+        Verdict::Fail { violation } => drop(detecting_checkers.insert(&violation.checker)),
         // A worker that dies or hangs is seen by whoever waits for it.
-        Verdict::Unknown { .. } => drop(who.insert("driver")),
+        Verdict::Unknown { .. } => drop(detecting_checkers.insert("driver")),
         Verdict::Pass | Verdict::Invalid { .. } => {}
     }
-    who
+    detecting_checkers
 }
 
 /// The plan of a seed with all checkers blind.
-pub(super) fn blind_plan(seed: u64, wish: &Wish) -> Plan {
-    Plan { blind: vec![blind::ALL.into()], ..Plan::draw(seed, wish) }
+pub(super) fn muted_plan(seed: u64, options: &RunOptions) -> Plan {
+    Plan { muted: vec![muted_checkers::ALL.into()], ..Plan::draw(seed, options) }
 }
 
 impl Row {
     fn add(&mut self, report: &Report) {
         self.runs += 1;
-        let who = who(report);
-        let is_alone = u64::from(who.len() == 1);
-        for checker in who {
+        let detecting_checkers = detecting_checkers(report);
+        let is_alone = u64::from(detecting_checkers.len() == 1);
+        for checker in detecting_checkers {
             let (seen, alone) = self.seen.entry(checker.to_owned()).or_default();
             (*seen, *alone) = (*seen + 1, *alone + is_alone);
         }
@@ -49,17 +49,17 @@ impl Row {
 pub fn print(chosen: &[&Mutant], arguments: &Mutants, limit: Duration) -> bool {
     let mut rows: BTreeMap<String, Row> = BTreeMap::new();
     for mutant in chosen {
-        let wish = mutant.wish(arguments.time, arguments.images);
-        let plans = (1..=arguments.max_seeds).map(|seed| blind_plan(seed, &wish));
+        let options = mutant.options(arguments.time, arguments.images);
+        let plans = (1..=arguments.max_seeds).map(|seed| muted_plan(seed, &options));
         let row = rows.entry(mutant.label()).or_default();
         process::run_all(plans, arguments.jobs, limit, |_, report| {
             row.add(&report);
             true
         });
-        say(&format!("{:<10} {}", mutant.label(), line(row)));
+        print_info(&format!("{:<10} {}", mutant.label(), line(row)));
     }
-    say("");
-    lines(&rows).iter().for_each(|line| say(line));
+    print_info("");
+    lines(&rows).iter().for_each(|line| print_info(line));
     rows.values().all(|row| !row.seen.is_empty())
 }
 

@@ -2,15 +2,15 @@
 //!
 //! Exit codes: 0 all passed, 1 something failed, 2 wrong use or wrong build.
 
+mod campaign;
 mod command;
-mod draw;
-mod gate;
+mod html_report;
 mod marks;
 mod matrix;
 mod process;
 mod shrink;
 mod strace;
-mod survey;
+mod strace_audit;
 
 use crate::verdict::{Report, Verdict};
 use clap::Parser;
@@ -26,30 +26,30 @@ const MISUSED: u8 = 2;
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     if !cfg!(madsim) {
-        say("This vivarium-sim was built without the simulator. Build and run it like this:");
-        say("  RUSTFLAGS=\"--cfg madsim\" CARGO_TARGET_DIR=target-sim \\");
-        say("  cargo run --profile sim -p vivarium-simtests -- run --seeds 24");
+        print_info("This vivarium-sim was built without the simulator. Build and run it like this:");
+        print_info("  RUSTFLAGS=\"--cfg madsim\" CARGO_TARGET_DIR=target-sim \\");
+        print_info("  cargo run --profile sim -p vivarium-simtests -- run --seeds 24");
         return ExitCode::from(MISUSED);
     }
     let ended = match arguments.command {
         Command::Worker(worker) => worker_main(&worker),
-        Command::Run(run) => survey::run(&run),
-        Command::Replay(replay) => survey::replay(&replay),
-        Command::Check(check) => survey::check(&check),
-        Command::Report(report) => draw::report(&report),
+        Command::Run(run) => campaign::run(&run),
+        Command::Replay(replay) => campaign::replay(&replay),
+        Command::Check(check) => campaign::check(&check),
+        Command::Report(report) => html_report::report(&report),
         Command::Minimise(minimise) => shrink::minimise(&minimise),
         Command::Strace(strace) => strace::strace(&strace),
-        Command::Regress(regress) => survey::regress(&regress),
-        Command::Determinism(determinism) => survey::determinism(&determinism),
-        Command::Mutants(mutants) => survey::mutants(&mutants),
-        Command::Marks(marks) => survey::marks(&marks),
-        Command::Plan(plan) => survey::print_plan(&plan),
+        Command::Regress(regress) => campaign::regress(&regress),
+        Command::Determinism(determinism) => campaign::determinism(&determinism),
+        Command::Mutants(mutants) => campaign::mutants(&mutants),
+        Command::Marks(marks) => campaign::marks(&marks),
+        Command::Plan(plan) => campaign::print_plan(&plan),
     };
     match ended {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(FAILED),
         Err(reason) => {
-            say(&reason);
+            print_info(&reason);
             ExitCode::from(MISUSED)
         }
     }
@@ -57,7 +57,7 @@ pub fn main() -> ExitCode {
 
 /// Prints a line: this program's output is its purpose.
 #[allow(clippy::print_stdout, reason = "a command-line program answers on standard output")]
-fn say(line: &str) {
+fn print_info(line: &str) {
     println!("{line}");
 }
 
@@ -65,9 +65,9 @@ fn say(line: &str) {
 fn worker_main(worker: &command::Worker) -> Result<bool, String> {
     let text = std::io::read_to_string(std::io::stdin()).map_err(|error| error.to_string())?;
     let plan = crate::plan::Plan::parse(&text)?;
-    let (history, record) = (worker.history.clone(), worker.record.clone());
-    let report = crate::worker::run(&plan, &crate::worker::Wanted { trace: worker.trace, history, record });
-    say(&serde_json::to_string(&report).map_err(|error| error.to_string())?);
+    let (history, timeline) = (worker.history.clone(), worker.record.clone());
+    let report = crate::worker::run(&plan, &crate::worker::Outputs { trace: worker.trace, history, timeline });
+    print_info(&serde_json::to_string(&report).map_err(|error| error.to_string())?);
     Ok(true)
 }
 
@@ -77,25 +77,25 @@ fn worker_main(_worker: &command::Worker) -> Result<bool, String> {
 }
 
 /// Prints a failed run on one screen, with the line that repeats it.
-fn say_failure(report: &Report, repeat: &str) {
-    say("");
-    say(&format!("seed {}: {}", report.seed, report.verdict.word()));
+fn print_failure(report: &Report, repeat: &str) {
+    print_info("");
+    print_info(&format!("seed {}: {}", report.seed, report.verdict.word()));
     match &report.verdict {
         Verdict::Pass => {}
         Verdict::Fail { violation } => {
-            say(&format!("  checker  {} ({})", violation.checker, violation.class));
-            say(&format!("  detail   {}", violation.detail));
+            print_info(&format!("  checker  {} ({})", violation.checker, violation.class));
+            print_info(&format!("  detail   {}", violation.detail));
         }
-        Verdict::Invalid { reason } | Verdict::Unknown { reason } => say(&format!("  reason   {reason}")),
+        Verdict::Invalid { reason } | Verdict::Unknown { reason } => print_info(&format!("  reason   {reason}")),
     }
-    let met = &report.met;
-    say(&format!(
+    let stats = &report.stats;
+    print_info(&format!(
         "  met      {} answers, {} power cuts, {} kills, {} faults, {} closes, {} images, {} disk changes",
-        met.acknowledged, met.power_cuts, met.kills, met.faults, met.closes, met.images, met.changes
+        stats.acknowledged, stats.power_cuts, stats.kills, stats.faults, stats.closes, stats.images, stats.changes
     ));
-    say(&format!("  time     {} virtual ms, {} ms", report.virtual_ms, report.wall_ms));
+    print_info(&format!("  time     {} virtual ms, {} ms", report.virtual_ms, report.wall_ms));
     for line in &report.last {
-        say(&format!("  | {line}"));
+        print_info(&format!("  | {line}"));
     }
-    say(&format!("  repeat   {repeat}"));
+    print_info(&format!("  repeat   {repeat}"));
 }

@@ -12,41 +12,41 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
 /// How often a running worker is looked at.
-const LOOK: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// What is wanted of a run beside its report.
 #[derive(Clone, Debug, Default)]
-pub struct Extras {
+pub struct Outputs {
     /// Its trace on standard output.
     pub trace: bool,
     /// Its calls in this file.
     pub history: Option<PathBuf>,
     /// What happened, as data, in this file.
-    pub record: Option<PathBuf>,
+    pub timeline: Option<PathBuf>,
 }
 
 /// Runs a plan in a process of its own.
-pub fn run(plan: &Plan, limit: Duration, extras: &Extras) -> Report {
+pub fn run(plan: &Plan, limit: Duration, outputs: &Outputs) -> Report {
     let began = Instant::now();
-    let verdict = match start(plan, extras) {
-        Ok(child) => wait(child, began, limit, extras.trace),
+    let verdict = match start(plan, outputs) {
+        Ok(child) => wait(child, began, limit, outputs.trace),
         Err(error) => Err(format!("the worker does not start: {error}")),
     };
-    let mut report = verdict.unwrap_or_else(|reason| Report::of_silence(plan.seed, Verdict::Unknown { reason }));
+    let mut report = verdict.unwrap_or_else(|reason| Report::without_output(plan.seed, Verdict::Unknown { reason }));
     report.wall_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
     report
 }
 
-fn start(plan: &Plan, extras: &Extras) -> std::io::Result<Child> {
+fn start(plan: &Plan, outputs: &Outputs) -> std::io::Result<Child> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("worker").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    if extras.trace {
+    if outputs.trace {
         command.arg("--trace").stderr(Stdio::inherit());
     }
-    if let Some(path) = &extras.history {
+    if let Some(path) = &outputs.history {
         command.arg("--history").arg(path);
     }
-    if let Some(path) = &extras.record {
+    if let Some(path) = &outputs.timeline {
         command.arg("--record").arg(path);
     }
     let mut child = command.spawn()?;
@@ -71,14 +71,14 @@ fn wait(mut child: Child, began: Instant, limit: Duration, trace: bool) -> Resul
                 let _ = std::fs::remove_dir_all(format!("/dev/shm/vivarium-sim-{}", child.id()));
                 return Err(format!("the run did not end within {} s", limit.as_secs()));
             }
-            Ok(None) => std::thread::sleep(LOOK),
+            Ok(None) => std::thread::sleep(POLL_INTERVAL),
             Err(error) => return Err(error.to_string()),
         }
     };
     let text = reader.join().map_err(|_| "the reader of the worker's output panicked".to_owned())?;
     let (lines, last) = text.trim_end().rsplit_once('\n').unwrap_or(("", text.trim_end()));
     if trace && !lines.is_empty() {
-        super::say(lines);
+        super::print_info(lines);
     }
     serde_json::from_str(last).map_err(|error| {
         let _ = std::fs::remove_dir_all(format!("/dev/shm/vivarium-sim-{}", child.id()));
@@ -104,7 +104,7 @@ pub fn run_all(
                 while !stop.load(Ordering::Relaxed) {
                     let next = plans.lock().unwrap_or_else(PoisonError::into_inner).next();
                     let Some(plan) = next else { break };
-                    let report = run(&plan, limit, &Extras::default());
+                    let report = run(&plan, limit, &Outputs::default());
                     if reports.send((plan, report)).is_err() {
                         break;
                     }

@@ -1,8 +1,8 @@
 //! Small plans out of failing ones: runs candidates in processes of their own for as long as it may take.
 
 use super::command::Minimise;
-use super::process::{self, Extras};
-use super::{say, say_failure, survey};
+use super::process::{self, Outputs};
+use super::{campaign, print_failure, print_info};
 use crate::check::Violation;
 use crate::minimise::{self, Size, Trial};
 use crate::plan::Plan;
@@ -13,32 +13,32 @@ use std::time::{Duration, Instant};
 /// Candidates that run at the same time.
 const JOBS: usize = 2;
 /// A candidate may take so much longer than the plan that it comes from.
-const PATIENCE: u32 = 4;
+const TIMEOUT_FACTOR: u32 = 4;
 /// How long any candidate may take at least.
-const PATIENCE_MIN: Duration = Duration::from_secs(10);
+const TIMEOUT_MIN: Duration = Duration::from_secs(10);
 
 /// Makes a kept plan small.
 pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
-    let plan = survey::read(&arguments.plan)?;
-    let report = process::run(&plan, survey::REPLAY_LIMIT, &Extras::default());
+    let plan = campaign::read(&arguments.plan)?;
+    let report = process::run(&plan, campaign::REPLAY_LIMIT, &Outputs::default());
     let Verdict::Fail { violation } = &report.verdict else {
-        say_failure(&report, "this command");
+        print_failure(&report, "this command");
         return Err("only a plan that fails can be made smaller".into());
     };
     let Found { small, runs } = shrink(&plan, &report, violation, Duration::from_secs(arguments.budget));
     let output = arguments.output.clone().unwrap_or_else(|| arguments.plan.with_extension("min.toml"));
     fs::write(&output, small.print()).map_err(|error| format!("{}: {error}", output.display()))?;
-    say(&format!("{} ({}): {runs} runs", violation.checker, violation.class));
-    say(&format!("  before  {}", Size::of(&plan)));
-    say(&format!("  after   {}", Size::of(&small)));
-    say(&format!("  kept    {}", output.display()));
-    say(&format!("  repeat  vivarium-sim replay {} --trace full", output.display()));
-    say(&format!("  draw    vivarium-sim report {} -o report.html", output.display()));
-    say("To keep it for ever, before the fix:");
-    say(&format!("  cp {} simtests/regress/NAME.toml", output.display()));
-    say("  echo 'NAME.toml  # what was wrong' >> simtests/regressions.txt");
+    print_info(&format!("{} ({}): {runs} runs", violation.checker, violation.class));
+    print_info(&format!("  before  {}", Size::of(&plan)));
+    print_info(&format!("  after   {}", Size::of(&small)));
+    print_info(&format!("  kept    {}", output.display()));
+    print_info(&format!("  repeat  vivarium-sim replay {} --trace full", output.display()));
+    print_info(&format!("  draw    vivarium-sim report {} -o report.html", output.display()));
+    print_info("To keep it for ever, before the fix:");
+    print_info(&format!("  cp {} simtests/regress/NAME.toml", output.display()));
+    print_info("  echo 'NAME.toml  # what was wrong' >> simtests/regressions.txt");
     if arguments.print {
-        say(&small.print());
+        print_info(&small.print());
     }
     Ok(true)
 }
@@ -51,7 +51,7 @@ struct Found {
 
 fn shrink(plan: &Plan, report: &Report, violation: &Violation, budget: Duration) -> Found {
     let deadline = Instant::now() + budget;
-    let limit = PATIENCE_MIN.max(PATIENCE * Duration::from_millis(report.wall_ms));
+    let limit = TIMEOUT_MIN.max(TIMEOUT_FACTOR * Duration::from_millis(report.wall_ms));
     let mut runs = 0;
     let small = minimise::minimise(plan, |candidates| {
         if Instant::now() >= deadline {

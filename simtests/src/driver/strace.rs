@@ -1,7 +1,7 @@
 //! Runs plans under strace and puts what it shows through the gate.
 
 use super::command::Strace;
-use super::{gate, say};
+use super::{print_info, strace_audit};
 use crate::plan::Plan;
 use std::fs;
 use std::io::Write;
@@ -9,27 +9,32 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// How many sentences about one run are printed.
-const SAID_MAX: usize = 20;
+const PRINTED_MAX: usize = 20;
 /// Characters of each string that strace shows: events of a trace begin with what they are.
 const SHOWN_CHARS: &str = "160";
 
 /// Runs some seeds under strace. Where that cannot be, says so and is content.
 pub fn strace(arguments: &Strace) -> Result<bool, String> {
     if let Some(reason) = unavailable() {
-        say(&format!("skipped: {reason}"));
+        print_info(&format!("skipped: {reason}"));
         return Ok(true);
     }
     let mut wrong = 0;
     for seed in arguments.from..arguments.from + arguments.seeds {
-        let plan = Plan::draw(seed, &arguments.choice.wish(&[], 0));
+        let plan = Plan::draw(seed, &arguments.scenario.options(&[], 0));
         let log = std::env::temp_dir().join(format!("vivarium-sim-strace-{}-{seed}", std::process::id()));
         let ran = run(&plan, &log);
         let text = fs::read_to_string(&log);
         let _ = fs::remove_file(&log);
         ran?;
-        let seen = gate::check(&text.map_err(|error| format!("{}: {error}", log.display()))?);
-        say(&format!("seed {seed}: {} changes in {} lives, {} wrong", seen.matched, seen.lives, seen.wrong.len()));
-        seen.wrong.iter().take(SAID_MAX).for_each(|sentence| say(&format!("  {sentence}")));
+        let seen = strace_audit::check(&text.map_err(|error| format!("{}: {error}", log.display()))?);
+        print_info(&format!(
+            "seed {seed}: {} changes in {} lives, {} wrong",
+            seen.matched,
+            seen.lives,
+            seen.wrong.len()
+        ));
+        seen.wrong.iter().take(PRINTED_MAX).for_each(|sentence| print_info(&format!("  {sentence}")));
         wrong += seen.wrong.len();
     }
     Ok(wrong == 0)
@@ -50,7 +55,7 @@ fn unavailable() -> Option<String> {
 fn run(plan: &Plan, log: &Path) -> Result<(), String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let mut command = Command::new("strace");
-    command.args(["-f", "-y", "-s", SHOWN_CHARS, "-e", &format!("trace={}", gate::CALLS), "-o"]).arg(log);
+    command.args(["-f", "-y", "-s", SHOWN_CHARS, "-e", &format!("trace={}", strace_audit::CALLS), "-o"]).arg(log);
     command.arg(program).args(["worker", "--trace"]);
     // A log that nobody asked for would go between the events.
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());

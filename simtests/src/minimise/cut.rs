@@ -9,22 +9,22 @@ pub(super) enum List {
     /// Whole clients.
     Clients,
     /// What goes wrong with a cluster.
-    Disturbances,
+    ClusterFaults,
     /// What goes wrong with a node that is alone.
-    Incidents,
+    NodeFaults,
     /// The steps of all clients, one client after the other.
     Steps,
 }
 
 /// All of them, those first whose parts are the largest.
-pub(super) const LISTS: [List; 4] = [List::Clients, List::Disturbances, List::Incidents, List::Steps];
+pub(super) const LISTS: [List; 4] = [List::Clients, List::ClusterFaults, List::NodeFaults, List::Steps];
 
 impl List {
     pub(super) fn len(self, plan: &Plan) -> usize {
         match self {
             List::Clients => plan.clients.len(),
-            List::Disturbances => plan.cluster.as_ref().map_or(0, |cluster| cluster.disturbances.len()),
-            List::Incidents => plan.incidents.len(),
+            List::ClusterFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len()),
+            List::NodeFaults => plan.node_faults.len(),
             List::Steps => plan.clients.iter().map(|client| client.steps.len()).sum(),
         }
     }
@@ -34,11 +34,11 @@ impl List {
         let mut plan = plan.clone();
         match self {
             List::Clients => drop(plan.clients.drain(range.clone())),
-            List::Incidents => drop(plan.incidents.drain(range.clone())),
-            List::Disturbances => {
+            List::NodeFaults => drop(plan.node_faults.drain(range.clone())),
+            List::ClusterFaults => {
                 if let Some(cluster) = &mut plan.cluster {
-                    let gone = cluster.disturbances.drain(range.clone()).map(|one| one.wait_ms).sum::<u64>();
-                    if let Some(next) = cluster.disturbances.get_mut(range.start) {
+                    let gone = cluster.faults.drain(range.clone()).map(|one| one.wait_ms).sum::<u64>();
+                    if let Some(next) = cluster.faults.get_mut(range.start) {
                         next.wait_ms += gone;
                     }
                 }
@@ -63,10 +63,10 @@ impl List {
 
 /// The pauses and lengths of a plan.
 pub(super) fn numbers(plan: &mut Plan) -> Vec<&mut u64> {
-    let disturbances = plan.cluster.iter_mut().flat_map(|cluster| &mut cluster.disturbances);
-    let disturbances = disturbances.flat_map(|one| [&mut one.wait_ms, &mut one.lasts_ms]);
-    let incidents = plan.incidents.iter_mut().flat_map(|one| [&mut one.at_ms, &mut one.wait_ms]);
+    let faults = plan.cluster.iter_mut().flat_map(|cluster| &mut cluster.faults);
+    let faults = faults.flat_map(|one| [&mut one.wait_ms, &mut one.lasts_ms]);
+    let node_faults = plan.node_faults.iter_mut().flat_map(|one| [&mut one.at_ms, &mut one.wait_ms]);
     let steps = plan.clients.iter_mut().flat_map(|client| &mut client.steps);
     let steps = steps.flat_map(|step| [&mut step.at_ms, &mut step.pause_micros]);
-    disturbances.chain(incidents).chain(steps).collect()
+    faults.chain(node_faults).chain(steps).collect()
 }

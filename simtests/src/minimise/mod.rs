@@ -4,7 +4,8 @@
 
 mod cut;
 
-use crate::plan::{Calls, Messages, Mischief, Plan};
+use crate::nemesis::Fault;
+use crate::plan::{Calls, Messages, Plan};
 use crate::workload::Sent;
 use cut::{LISTS, List};
 
@@ -31,7 +32,7 @@ pub enum Trial {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Size {
     /// What goes wrong.
-    pub troubles: usize,
+    pub faults: usize,
     /// What clients do.
     pub operations: usize,
     /// Who works.
@@ -44,7 +45,7 @@ impl Size {
     /// The size of a plan.
     pub fn of(plan: &Plan) -> Size {
         Size {
-            troubles: List::Disturbances.len(plan) + List::Incidents.len(plan),
+            faults: List::ClusterFaults.len(plan) + List::NodeFaults.len(plan),
             operations: List::Steps.len(plan),
             clients: plan.clients.len(),
             nodes: plan.cluster.as_ref().map_or(1, |cluster| cluster.nodes),
@@ -54,8 +55,8 @@ impl Size {
 
 impl std::fmt::Display for Size {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Size { troubles, operations, clients, nodes } = self;
-        write!(f, "{troubles} troubles, {operations} operations of {clients} clients, {nodes} nodes")
+        let Size { faults, operations, clients, nodes } = self;
+        write!(f, "{faults} troubles, {operations} operations of {clients} clients, {nodes} nodes")
     }
 }
 
@@ -136,7 +137,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
 
     /// Turns off what is not needed at all.
     fn simplify(&mut self) {
-        self.try_change(|plan| plan.images.places = 0);
+        self.try_change(|plan| plan.images.count = 0);
         self.try_change(|plan| plan.time_s = 0);
         self.try_change(|plan| {
             if let Some(cluster) = &mut plan.cluster {
@@ -156,10 +157,10 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         });
         self.try_change(|plan| {
             if let Some(cluster) = &mut plan.cluster {
-                cluster.core = None;
+                cluster.broken_minority = None;
             }
         });
-        self.let_nobody_come_or_go();
+        self.drop_membership_changes();
         for nodes in [1, 3, 5] {
             self.try_change(|plan| {
                 if let Some(cluster) = plan.cluster.as_mut().filter(|cluster| cluster.nodes > nodes) {
@@ -174,16 +175,16 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
     }
 
     /// Takes changes of the members out, all at once or each kind by itself, and the machines that nobody needs then.
-    fn let_nobody_come_or_go(&mut self) {
-        self.try_without(Mischief::changes_members);
-        self.try_without(|what| matches!(what, Mischief::Replace { .. }));
-        self.try_without(|what| matches!(what, Mischief::Transfer { .. }));
-        self.try_without(|what| matches!(what, Mischief::Remove { .. }));
-        self.try_without(|what| matches!(what, Mischief::Join { .. }));
+    fn drop_membership_changes(&mut self) {
+        self.try_without(Fault::changes_members);
+        self.try_without(|fault| matches!(fault, Fault::Replace { .. }));
+        self.try_without(|fault| matches!(fault, Fault::Transfer { .. }));
+        self.try_without(|fault| matches!(fault, Fault::Remove { .. }));
+        self.try_without(|fault| matches!(fault, Fault::Join { .. }));
         let one_by_one = |plan: &mut Plan| {
-            let disturbances = plan.cluster.iter_mut().flat_map(|cluster| &mut cluster.disturbances);
-            for disturbance in disturbances {
-                if let Mischief::Join { machines } = &mut disturbance.what {
+            let faults = plan.cluster.iter_mut().flat_map(|cluster| &mut cluster.faults);
+            for scheduled in faults {
+                if let Fault::Join { machines } = &mut scheduled.fault {
                     *machines = 1;
                 }
             }
@@ -199,12 +200,12 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
     }
 
     /// Takes all disturbances of a kind out; the others come no sooner.
-    fn try_without(&mut self, is_meant: impl Fn(&Mischief) -> bool) {
+    fn try_without(&mut self, is_meant: impl Fn(&Fault) -> bool) {
         let mut candidate = self.plan.clone();
-        let disturbances = |plan: &Plan| plan.cluster.as_ref().map_or(0, |cluster| cluster.disturbances.len());
-        for place in (0..disturbances(&candidate)).rev() {
-            if candidate.cluster.as_ref().is_some_and(|cluster| is_meant(&cluster.disturbances[place].what)) {
-                candidate = List::Disturbances.without(&candidate, &(place..place + 1));
+        let faults = |plan: &Plan| plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len());
+        for place in (0..faults(&candidate)).rev() {
+            if candidate.cluster.as_ref().is_some_and(|cluster| is_meant(&cluster.faults[place].fault)) {
+                candidate = List::ClusterFaults.without(&candidate, &(place..place + 1));
             }
         }
         self.attempt(candidate, SEEDS_FOR_MANY);
@@ -233,7 +234,8 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Core, Disturbance, Profile, Who, Wish};
+    use crate::nemesis::Target;
+    use crate::plan::{BrokenMinority, Profile, RunOptions, ScheduledFault};
     use crate::workload::Workload;
 
     fn plan() -> Plan {
@@ -241,7 +243,7 @@ mod tests {
     }
 
     fn plan_of(profile: Profile) -> Plan {
-        let wish = Wish {
+        let options = RunOptions {
             profile,
             workload: Some(Workload::Append),
             time_s: 60,
@@ -249,7 +251,7 @@ mod tests {
             images: 20,
             black_box: false,
         };
-        Plan::draw(3, &wish)
+        Plan::draw(3, &options)
     }
 
     fn keys(plan: &Plan) -> Vec<&str> {
@@ -260,20 +262,20 @@ mod tests {
     fn what_the_failure_does_not_need_is_gone() {
         let plan = plan();
         let wanted: Vec<String> = keys(&plan).iter().step_by(7).take(3).map(|key| (*key).to_owned()).collect();
-        let trouble = plan.cluster.as_ref().unwrap().disturbances[1].what.clone();
+        let fault = plan.cluster.as_ref().unwrap().faults[1].fault.clone();
         let mut runs = 0;
         let fails = |plan: &Plan| {
             let keys = keys(plan);
-            let troubles = &plan.cluster.as_ref().unwrap().disturbances;
-            wanted.iter().all(|key| keys.contains(&key.as_str())) && troubles.iter().any(|one| one.what == trouble)
+            let faults = &plan.cluster.as_ref().unwrap().faults;
+            wanted.iter().all(|key| keys.contains(&key.as_str())) && faults.iter().any(|one| one.fault == fault)
         };
         let small = minimise(&plan, |candidates| {
             runs += 1;
             candidates.iter().position(fails).map_or(Trial::Holds, Trial::Fails)
         });
         assert!(fails(&small));
-        assert_eq!((Size::of(&small).troubles, Size::of(&small).operations), (1, 3));
-        assert_eq!((small.images.places, small.time_s, Size::of(&small).nodes), (0, 0, 1));
+        assert_eq!((Size::of(&small).faults, Size::of(&small).operations), (1, 3));
+        assert_eq!((small.images.count, small.time_s, Size::of(&small).nodes), (0, 0, 1));
         assert!(small.clients.iter().flat_map(|client| &client.steps).all(|step| step.pause_micros == 0));
         assert!(runs < 400, "{runs}");
     }
@@ -282,13 +284,13 @@ mod tests {
     fn members_come_and_go_only_where_the_failure_needs_it() {
         let mut plan = plan_of(Profile::Membership);
         let cluster = plan.cluster.as_mut().unwrap();
-        let removal = Mischief::Remove { who: Who::Leader, runs_on: true };
-        cluster.disturbances.push(Disturbance { wait_ms: 5, lasts_ms: 5, what: removal.clone() });
-        cluster.core = Some(Core { broken: Who::Leader, cut_off: true });
-        let has = |plan: &Plan| plan.cluster.as_ref().unwrap().disturbances.iter().any(|one| one.what == removal);
+        let removal = Fault::Remove { target: Target::Leader, runs_on: true };
+        cluster.faults.push(ScheduledFault { wait_ms: 5, lasts_ms: 5, fault: removal.clone() });
+        cluster.broken_minority = Some(BrokenMinority { broken: Target::Leader, cut_off: true });
+        let has = |plan: &Plan| plan.cluster.as_ref().unwrap().faults.iter().any(|one| one.fault == removal);
         let small = minimise(&plan, |candidates| candidates.iter().position(has).map_or(Trial::Holds, Trial::Fails));
         let cluster = small.cluster.unwrap();
-        assert_eq!((cluster.disturbances.len(), cluster.spares, cluster.core), (1, 0, None));
+        assert_eq!((cluster.faults.len(), cluster.spares, cluster.broken_minority), (1, 0, None));
     }
 
     #[test]
@@ -310,8 +312,7 @@ mod tests {
         let less = List::Steps.without(&plan, &(1..4));
         let left: u64 = less.clients[0].steps.iter().take(2).map(|step| step.pause_micros).sum();
         assert_eq!(left, all);
-        let waits =
-            |plan: &Plan| plan.cluster.as_ref().unwrap().disturbances.iter().map(|one| one.wait_ms).sum::<u64>();
-        assert_eq!(waits(&List::Disturbances.without(&plan, &(0..2))), waits(&plan));
+        let waits = |plan: &Plan| plan.cluster.as_ref().unwrap().faults.iter().map(|one| one.wait_ms).sum::<u64>();
+        assert_eq!(waits(&List::ClusterFaults.without(&plan, &(0..2))), waits(&plan));
     }
 }

@@ -10,18 +10,18 @@ pub struct Atlas {
 
 impl Atlas {
     /// Notes damage on one more disk. False when too few of the members would be left whole: then it must not be done.
-    pub fn admits(&mut self, place: usize, members: &BTreeSet<usize>) -> bool {
-        let whole = members.iter().filter(|member| **member != place && !self.damaged.contains(member)).count();
-        let admits = members.contains(&place) && whole > members.len() / 2;
+    pub fn admits(&mut self, index: usize, members: &BTreeSet<usize>) -> bool {
+        let whole = members.iter().filter(|member| **member != index && !self.damaged.contains(member)).count();
+        let admits = members.contains(&index) && whole > members.len() / 2;
         if admits {
-            self.damaged.insert(place);
+            self.damaged.insert(index);
         }
         admits
     }
 
     /// A disk is whole again.
-    pub fn mended(&mut self, place: usize) {
-        self.damaged.remove(&place);
+    pub fn mark_repaired(&mut self, index: usize) {
+        self.damaged.remove(&index);
     }
 
     /// True when all disks are whole.
@@ -46,7 +46,7 @@ mod tests {
         assert!(atlas.admits(0, &five) && atlas.admits(3, &five));
         assert!(!atlas.admits(1, &five), "two of five are damaged");
         assert!(atlas.admits(3, &five), "what is damaged may be damaged again");
-        atlas.mended(0);
+        atlas.mark_repaired(0);
         assert!(atlas.admits(1, &five) && !atlas.admits(7, &five));
         let two = (0..2).collect();
         assert!(!Atlas::default().admits(0, &two), "of two nodes both are needed");

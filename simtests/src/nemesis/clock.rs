@@ -1,18 +1,17 @@
 //! Wall clocks that are wrong. They may cost time, and never anything else.
 
-use super::draw_who;
-use crate::plan::Mischief;
+use super::{Fault, draw_target};
 use crate::rng::Rng;
 
 /// What bad clocks do, and what very bad ones do.
 const DRIFTS_PPM: [i64; 6] = [-500, 500, -20_000, 20_000, -300_000, 1_000_000];
 
 /// A wall clock that jumps, or that runs too fast or too slowly.
-pub fn draw(nodes: u64, rng: &mut Rng) -> Mischief {
-    let who = draw_who(nodes, rng);
+pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
+    let target = draw_target(nodes, rng);
     match rng.below(3) {
-        0 => Mischief::Drift { who, drift_ppm: *rng.pick(&DRIFTS_PPM) },
-        _ => Mischief::Clock { who, skew_micros: draw_skew(rng) },
+        0 => Fault::Drift { target, drift_ppm: *rng.pick(&DRIFTS_PPM) },
+        _ => Fault::Clock { target, skew_micros: draw_skew(rng) },
     }
 }
 

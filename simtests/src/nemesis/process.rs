@@ -1,21 +1,20 @@
 //! Nodes that end: by power failure, killed, or closed in good order.
 
-use super::{draw_policy, draw_who};
-use crate::plan::{Mischief, Who};
+use super::{Fault, Target, draw_policy, draw_target};
 use crate::rng::Rng;
 
 /// Nodes that end and come back.
-pub fn draw(nodes: u64, rng: &mut Rng) -> Mischief {
-    let who = if rng.chance(1, 5) { Who::All } else { draw_who(nodes, rng) };
+pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
+    let target = if rng.chance(1, 5) { Target::All } else { draw_target(nodes, rng) };
     if rng.chance(1, 8) {
-        return Mischief::Close { who };
+        return Fault::Close { target };
     }
     let power = rng.chance(2, 3).then(|| draw_policy(rng));
     let after_changes = if rng.chance(1, 4) { 0 } else { rng.spread(1, 60) };
-    Mischief::Crash { who, power, after_changes }
+    Fault::Crash { target, power, after_changes }
 }
 
 /// Nodes that stand still and go on as if nothing had been.
-pub fn draw_pause(nodes: u64, rng: &mut Rng) -> Mischief {
-    Mischief::Pause { who: draw_who(nodes, rng) }
+pub fn draw_pause(nodes: u64, rng: &mut Rng) -> Fault {
+    Fault::Pause { target: draw_target(nodes, rng) }
 }

@@ -2,16 +2,17 @@
 //!
 //! A plan is a text that can be kept, edited and played again; nothing else decides what happens in a run.
 
+mod bursts;
 mod cluster;
-mod rhythm;
 
-pub use cluster::{Calls, Cluster, Core, Disturbance, Lost, Messages, Mischief, Shape, Who};
+pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 
+use crate::nemesis::disk::draw_io_fault;
+use crate::nemesis::{Fault, NodeFault};
 use crate::rng::Rng;
-use crate::simfs::faults::{Fault, Files, Kind, Reason};
 use crate::simfs::image::Policy;
 use crate::workload::{Step, Workload};
-use rhythm::Rhythm;
+use bursts::Bursts;
 use serde::{Deserialize, Serialize};
 
 /// The virtual seconds of a run that nobody said otherwise of.
@@ -107,60 +108,25 @@ pub struct Knobs {
 /// Crash images of a cluster are images of all its disks, and take that much longer to open.
 const CLUSTER_IMAGES_PART: u64 = 20;
 
-/// Something that goes wrong.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Trouble {
-    /// The power goes at the n-th change of the disk from now.
-    PowerCut {
-        /// How many changes still reach the disk's cache.
-        after_changes: u64,
-        /// What of them is on the disk afterwards.
-        policy: Policy,
-    },
-    /// The process dies at the n-th change of the disk from now; the page cache stays.
-    Kill {
-        /// How many changes still happen.
-        after_changes: u64,
-    },
-    /// A file call fails. Then the process is killed, as an operator would, and started again.
-    Fault {
-        /// Which.
-        fault: Fault,
-        /// The power goes too, right after the node has stopped.
-        power_cut: Option<Policy>,
-    },
-    /// The disk is full after so many more bytes, until the node is started again.
-    FullDisk {
-        /// Bytes that still fit.
-        bytes_more: u64,
-    },
-    /// The wall clock jumps.
-    Clock {
-        /// How far it is off from now on.
-        skew_micros: i64,
-    },
-    /// The node is closed in good order and opened again.
-    Close,
-}
-
 /// A trouble and the quiet before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Incident {
+pub struct ScheduledNodeFault {
     /// Not before so many virtual milliseconds after the run began.
     #[serde(default)]
     pub at_ms: u64,
     /// Virtual milliseconds after the node came back from the last one.
     pub wait_ms: u64,
     /// What happens.
-    pub trouble: Trouble,
+    #[serde(alias = "trouble")]
+    pub fault: NodeFault,
 }
 
 /// How many crash images are opened and audited after the run, beside the power cuts in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Images {
     /// How many places of the record, spread over all of it.
-    pub places: u64,
+    #[serde(alias = "places")]
+    pub count: u64,
 }
 
 /// One client: steps in order.
@@ -185,7 +151,8 @@ pub struct Plan {
     pub mutants: Vec<String>,
     /// Checkers whose violations are noted and ignored; `all` stands for all of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub blind: Vec<String>,
+    #[serde(alias = "blind")]
+    pub muted: Vec<String>,
     /// Versions that answers name are forgotten, so that only checkers see what is wrong that need none.
     #[serde(default, skip_serializing_if = "is_false")]
     pub black_box: bool,
@@ -200,7 +167,8 @@ pub struct Plan {
     pub cluster: Option<Cluster>,
     /// What goes wrong with a node that is alone, in order.
     #[serde(default)]
-    pub incidents: Vec<Incident>,
+    #[serde(alias = "incidents")]
+    pub node_faults: Vec<ScheduledNodeFault>,
     /// Who works meanwhile.
     pub clients: Vec<Client>,
 }
@@ -211,7 +179,7 @@ fn is_false(flag: &bool) -> bool {
 
 /// What the command line may set.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wish {
+pub struct RunOptions {
     /// What the run is about.
     pub profile: Profile,
     /// What clients do; when absent what the profile says.
@@ -228,23 +196,23 @@ pub struct Wish {
 
 impl Plan {
     /// The plan of a seed.
-    pub fn draw(seed: u64, wish: &Wish) -> Plan {
+    pub fn draw(seed: u64, options: &RunOptions) -> Plan {
         let mut rng = Rng::stream(seed, "plan");
-        let is_swarm = wish.profile == Profile::Swarm;
+        let is_swarm = options.profile == Profile::Swarm;
         let one = [Profile::Calm, Profile::Crash, Profile::Crash, Profile::Disk, Profile::Disk];
-        let profile = match wish.profile {
+        let profile = match options.profile {
             Profile::Mix => *rng.pick(&one),
             Profile::Swarm if rng.chance(1, 5) => *rng.pick(&one),
             profile => profile,
         };
-        let workload = match wish.workload {
+        let workload = match options.workload {
             None if is_swarm => *rng.pick(<Workload as clap::ValueEnum>::value_variants()),
             given => given.unwrap_or_default(),
         };
-        let rhythm = Rhythm::draw(wish.time_s, &mut Rng::stream(seed, "rhythm"));
+        let bursts = Bursts::draw(options.time_s, &mut Rng::stream(seed, "rhythm"));
         let clients = if is_swarm { rng.spread(1, 16).min(12) } else { rng.between(1, 5) };
-        let steps = (rng.between(15, 45) * (3 + rhythm.bursts()) / 4).min(STEPS_MAX / clients);
-        let cluster = cluster::draw(profile, seed, &rhythm);
+        let steps = (rng.between(15, 45) * (3 + bursts.count()) / 4).min(STEPS_MAX / clients);
+        let cluster = cluster::draw(profile, seed, &bursts);
         let clients: Vec<_> = (1..=clients)
             .map(|client| {
                 let mut rng = Rng::stream(seed, &format!("workload/c{client}"));
@@ -252,7 +220,7 @@ impl Plan {
                 if cluster.is_some() {
                     spread_out(&mut steps, &mut rng);
                 }
-                rhythm.deal(&mut steps, &mut rng);
+                bursts.deal(&mut steps, &mut rng);
                 Client { steps }
             })
             .collect();
@@ -260,19 +228,19 @@ impl Plan {
         Plan {
             seed,
             profile,
-            time_s: wish.time_s,
-            mutants: wish.mutants.clone(),
-            blind: Vec::new(),
-            black_box: workload.has_witness()
-                && (wish.black_box || (is_swarm && Rng::stream(seed, "black box").chance(1, BLACK_BOX_ONE_IN))),
+            time_s: options.time_s,
+            mutants: options.mutants.clone(),
+            muted: Vec::new(),
+            black_box: workload.has_black_box_checker()
+                && (options.black_box || (is_swarm && Rng::stream(seed, "black box").chance(1, BLACK_BOX_ONE_IN))),
             acknowledged_min: (total / 8).max(2),
             knobs: Knobs {
                 buggify: is_swarm && Rng::stream(seed, "buggify").chance(4, 5),
                 ..draw_knobs(profile, workload, &mut Rng::stream(seed, "knobs"))
             },
-            images: Images { places: wish.images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
+            images: Images { count: options.images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
             cluster,
-            incidents: draw_incidents(profile, &rhythm, &mut Rng::stream(seed, "troubles")),
+            node_faults: draw_node_faults(profile, &bursts, &mut Rng::stream(seed, "troubles")),
             clients,
         }
     }
@@ -283,12 +251,12 @@ impl Plan {
     }
 
     /// True when wall clocks jump in the run.
-    pub fn turns_clocks(&self) -> bool {
-        let alone = self.incidents.iter().any(|incident| matches!(incident.trouble, Trouble::Clock { .. }));
+    pub fn has_clock_jumps(&self) -> bool {
+        let alone = self.node_faults.iter().any(|scheduled| matches!(scheduled.fault, NodeFault::Clock { .. }));
         // A leader with another clock is a jump too.
         let cluster = self.cluster.as_ref().is_some_and(|cluster| {
-            let mut what = cluster.disturbances.iter().map(|disturbance| &disturbance.what);
-            !cluster.skews_micros.is_empty() || what.any(|what| matches!(what, Mischief::Clock { .. }))
+            let mut fault = cluster.faults.iter().map(|scheduled| &scheduled.fault);
+            !cluster.skews_micros.is_empty() || fault.any(|fault| matches!(fault, Fault::Clock { .. }))
         });
         alone || cluster
     }
@@ -336,60 +304,61 @@ fn draw_knobs(profile: Profile, workload: Workload, rng: &mut Rng) -> Knobs {
     }
 }
 
-fn draw_incidents(profile: Profile, rhythm: &Rhythm, rng: &mut Rng) -> Vec<Incident> {
+fn draw_node_faults(profile: Profile, bursts: &Bursts, rng: &mut Rng) -> Vec<ScheduledNodeFault> {
     let count = match profile {
-        Profile::Crash | Profile::Disk => rng.between(2, 6 + rhythm.bursts()),
+        Profile::Crash | Profile::Disk => rng.between(2, 6 + bursts.count()),
         _ => 0,
     };
     let [_, burst_ms] = BURST_MS;
-    let mut moments_ms: Vec<u64> = (0..count).map(|_| rhythm.moment_ms(burst_ms, rng)).collect();
+    let mut moments_ms: Vec<u64> = (0..count).map(|_| bursts.moment_ms(burst_ms, rng)).collect();
     moments_ms.sort_unstable();
-    let incident = |at_ms| Incident { at_ms, wait_ms: rng.spread(1, 300), trouble: draw_trouble(profile, rng) };
-    moments_ms.into_iter().map(incident).collect()
+    let scheduled =
+        |at_ms| ScheduledNodeFault { at_ms, wait_ms: rng.spread(1, 300), fault: draw_node_fault(profile, rng) };
+    moments_ms.into_iter().map(scheduled).collect()
 }
 
-fn draw_trouble(profile: Profile, rng: &mut Rng) -> Trouble {
+fn draw_node_fault(profile: Profile, rng: &mut Rng) -> NodeFault {
     let policy = *rng.pick(&Policy::ALL);
     // A start takes some tens of changes: a small number hits recovery itself.
     let after_changes = rng.spread(1, 120);
     match (profile, rng.below(20)) {
-        (_, 0) => Trouble::Close,
-        (_, 1) => Trouble::Clock { skew_micros: *rng.pick(&[-3_600_000_000, -500_000, -1_000, 10_000, 3_600_000_000]) },
-        (_, 2..=4) => Trouble::Kill { after_changes },
+        (_, 0) => NodeFault::Close,
+        (_, 1) => {
+            NodeFault::Clock { skew_micros: *rng.pick(&[-3_600_000_000, -500_000, -1_000, 10_000, 3_600_000_000]) }
+        }
+        (_, 2..=4) => NodeFault::Kill { after_changes },
         (Profile::Disk, 5..=14) => {
             let power_cut = rng.chance(1, 2).then_some(policy);
-            Trouble::Fault { fault: draw_fault(rng), power_cut }
+            NodeFault::Io { fault: draw_io_fault(rng), power_cut }
         }
-        (Profile::Disk, 15..=16) => Trouble::FullDisk { bytes_more: rng.spread(1, 64 << 10) },
-        _ => Trouble::PowerCut { after_changes, policy },
+        (Profile::Disk, 15..=16) => NodeFault::FullDisk { bytes_more: rng.spread(1, 64 << 10) },
+        _ => NodeFault::PowerCut { after_changes, policy },
     }
-}
-
-/// A file call that fails.
-pub fn draw_fault(rng: &mut Rng) -> Fault {
-    let kind = *rng.pick(&[Kind::Read, Kind::Write, Kind::Write, Kind::Sync, Kind::Sync, Kind::Create]);
-    let files = *rng.pick(&[Files::Any, Files::Log, Files::Store]);
-    let reason = *rng.pick(&[Reason::Io, Reason::Io, Reason::NoSpace]);
-    let short_bytes = if kind == Kind::Write && rng.chance(1, 2) { rng.spread(1, 600) } else { 0 };
-    Fault { kind, files, nth: rng.spread(1, 30), reason, short_bytes }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn wish() -> Wish {
+    fn options() -> RunOptions {
         of(Profile::Mix)
     }
 
-    fn of(profile: Profile) -> Wish {
-        Wish { profile, workload: None, time_s: TIME_S, mutants: vec!["idx-01".into()], images: 10, black_box: false }
+    fn of(profile: Profile) -> RunOptions {
+        RunOptions {
+            profile,
+            workload: None,
+            time_s: TIME_S,
+            mutants: vec!["idx-01".into()],
+            images: 10,
+            black_box: false,
+        }
     }
 
     #[test]
     fn a_plan_is_a_function_of_its_seed() {
-        assert_eq!(Plan::draw(7, &wish()), Plan::draw(7, &wish()));
-        assert_ne!(Plan::draw(7, &wish()).clients, Plan::draw(8, &wish()).clients);
+        assert_eq!(Plan::draw(7, &options()), Plan::draw(7, &options()));
+        assert_ne!(Plan::draw(7, &options()).clients, Plan::draw(8, &options()).clients);
     }
 
     #[test]
@@ -418,13 +387,13 @@ mod tests {
 
     #[test]
     fn versions_are_forgotten_only_where_somebody_sees_without_them() {
-        let all = |wish: &Wish| (0..300).map(|seed| Plan::draw(seed, wish)).collect::<Vec<Plan>>();
+        let all = |options: &RunOptions| (0..300).map(|seed| Plan::draw(seed, options)).collect::<Vec<Plan>>();
         let plans = all(&of(Profile::Swarm));
         assert!(plans.iter().any(|plan| plan.black_box) && plans.iter().any(|plan| !plan.black_box));
-        assert!(plans.iter().all(|plan| !plan.black_box || plan.knobs.workload.has_witness()));
+        assert!(plans.iter().all(|plan| !plan.black_box || plan.knobs.workload.has_black_box_checker()));
         assert!(all(&of(Profile::Mix)).iter().all(|plan| !plan.black_box), "nobody asked for it");
-        let wished = all(&Wish { black_box: true, ..of(Profile::Swarm) });
-        assert!(wished.iter().all(|plan| plan.black_box == plan.knobs.workload.has_witness()));
+        let wished = all(&RunOptions { black_box: true, ..of(Profile::Swarm) });
+        assert!(wished.iter().all(|plan| plan.black_box == plan.knobs.workload.has_black_box_checker()));
     }
 
     #[test]
@@ -437,7 +406,7 @@ mod tests {
 
     #[test]
     fn a_named_workload_wins_over_the_draw() {
-        let wish = Wish { workload: Some(Workload::Bank), ..of(Profile::Swarm) };
-        assert!((0..50).all(|seed| Plan::draw(seed, &wish).knobs.workload == Workload::Bank));
+        let options = RunOptions { workload: Some(Workload::Bank), ..of(Profile::Swarm) };
+        assert!((0..50).all(|seed| Plan::draw(seed, &options).knobs.workload == Workload::Bank));
     }
 }

@@ -50,23 +50,23 @@ function callDetails(call) {
 function momentDetails(at) {
   const rows = data.nodes.map((node) => {
     const last = (changes) => changes.filter((change) => change[0] <= at).at(-1);
-    const state = last(node.states), standing = last(node.standings), schema = last(node.schemas);
+    const state = last(node.states), status = last(node.statuses), schema = last(node.schemas);
     const up = state && state[1] === 'up';
-    return [`n${node.number}`, !state ? 'not started' : [state[1], up && standing ? `${standing[1]}, term ${standing[2]}` : state[2],
-      up && standing && standing[1] !== 'leader' ? (standing[3] ? `follows n${standing[3]}` : 'knows no leader') : '', up && schema ? `schema ${schema[1]}` : ''].filter(Boolean).join(', ')];
+    return [`n${node.number}`, !state ? 'not started' : [state[1], up && status ? `${status[1]}, term ${status[2]}` : state[2],
+      up && status && status[1] !== 'leader' ? (status[3] ? `follows n${status[3]}` : 'knows no leader') : '', up && schema ? `schema ${schema[1]}` : ''].filter(Boolean).join(', ')];
   });
-  const troubles = data.troubles.filter((trouble) => trouble.from <= at && at <= Math.max(trouble.until, trouble.from));
+  const faults = data.faults.filter((fault) => fault.from <= at && at <= Math.max(fault.until, fault.from));
   const cut = data.links.filter((change) => change[0] <= at).at(-1);
   return [
     element('h2', {}, `At ${seconds(at)}`), facts(rows),
-    ...(troubles.length ? [element('h3', {}, 'Troubles'), ...troubles.map((trouble) => element('p', { class: 'quiet' }, `${trouble.kind}: ${trouble.words}`))] : []),
+    ...(faults.length ? [element('h3', {}, 'Faults'), ...faults.map((fault) => element('p', { class: 'quiet' }, `${fault.kind}: ${fault.words}`))] : []),
     ...(cut && cut[1].length ? [element('h3', {}, 'Cut links'), element('p', { class: 'quiet' }, cut[1].map(([from, to]) => `n${from}→n${to}`).join(', '))] : []),
   ];
 }
 
-function troubleDetails(trouble) {
-  return [element('h2', {}, `${trouble.kind}`), facts([['what', trouble.words], ['nodes', trouble.nodes.map((node) => `n${node}`).join(', ')],
-    ['began', seconds(trouble.from)], ['lasts', trouble.until > trouble.from ? span(trouble.until - trouble.from) : 'a moment']])];
+function troubleDetails(fault) {
+  return [element('h2', {}, `${fault.kind}`), facts([['what', fault.words], ['nodes', fault.nodes.map((node) => `n${node}`).join(', ')],
+    ['began', seconds(fault.from)], ['lasts', fault.until > fault.from ? span(fault.until - fault.from) : 'a moment']])];
 }
 
 const haystack = data.calls.map((call) => [clientName(call.client), `c${call.client}`, call.node ? `n${call.node}` : '', call.kind, call.key || '', call.end,
@@ -85,11 +85,11 @@ const cell = (content, kind) => element('td', kind ? { class: kind } : {}, conte
 
 function eventRows() {
   const events = data.stages.map(([at, name]) => [at, 'run', `stage: ${name}`]);
-  data.troubles.forEach((trouble) => events.push([trouble.from, trouble.nodes.map((node) => `n${node}`).join(' ') || 'network',
-    `${trouble.kind}: ${trouble.words}${trouble.until > trouble.from ? `, for ${span(trouble.until - trouble.from)}` : ''}`]));
+  data.faults.forEach((fault) => events.push([fault.from, fault.nodes.map((node) => `n${node}`).join(' ') || 'network',
+    `${fault.kind}: ${fault.words}${fault.until > fault.from ? `, for ${span(fault.until - fault.from)}` : ''}`]));
   data.nodes.forEach((node) => {
     node.states.forEach(([at, state, why]) => events.push([at, `n${node.number}`, why ? `${state}: ${why}` : state]));
-    node.standings.forEach(([at, role, term, leader]) => events.push([at, `n${node.number}`, `${role} in term ${term}${role === 'leader' ? '' : leader ? `, leader n${leader}` : ', no leader'}`]));
+    node.statuses.forEach(([at, role, term, leader]) => events.push([at, `n${node.number}`, `${role} in term ${term}${role === 'leader' ? '' : leader ? `, leader n${leader}` : ', no leader'}`]));
     node.schemas.forEach(([at, version]) => events.push([at, `n${node.number}`, `serves schema ${version}`]));
   });
   if (data.violation) events.push([data.violation.at, 'violation', `${data.violation.checker} (${data.violation.class}): ${data.violation.detail}`]);

@@ -1,13 +1,13 @@
 //! A run as a page for people: one file without a network, with all that is needed to see what went wrong.
 //!
-//! What is drawn is data (`picture.rs`); the page only shows it.
+//! What is drawn is data (`page_data.rs`); the page only shows it.
 
+mod describe;
 mod page;
-mod picture;
-mod words;
+mod page_data;
 
 pub use page::page;
-pub use picture::Picture;
+pub use page_data::PageData;
 
 #[cfg(test)]
 #[path = "report_test.rs"]

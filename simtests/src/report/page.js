@@ -46,7 +46,7 @@ function drawOverview() {
   const bins = new Float32Array(Math.ceil(width)), bad = new Float32Array(Math.ceil(width));
   data.calls.forEach((call) => { const bin = Math.min(bins.length - 1, Math.floor(px(call.from))); bins[bin] += 1; if (call.end !== 'done') bad[bin] += 1; });
   const most = Math.max(4, ...bins);
-  for (const trouble of data.troubles) { pen.fillStyle = faded(colours.warn, 16); pen.fillRect(px(trouble.from), 0, Math.max(2, px(trouble.until) - px(trouble.from)), height); }
+  for (const fault of data.faults) { pen.fillStyle = faded(colours.warn, 16); pen.fillRect(px(fault.from), 0, Math.max(2, px(fault.until) - px(fault.from)), height); }
   bins.forEach((count, bin) => {
     if (!count) return;
     const tall = Math.sqrt(count / most) * (height - 6), part = bad[bin] / count;
@@ -84,7 +84,7 @@ function drawNode(pen, lane, width) {
     }
   }
   const alive = lane.states.filter((one) => one.is[0] === 'up' || one.is[0] === 'opening' || one.is[0] === 'closing');
-  for (const one of lane.standings) {
+  for (const one of lane.statuses) {
     // A node that is down stands nowhere.
     for (const life of alive) {
       const part = clipped({ from: Math.max(one.from, life.from), to: Math.min(one.to, life.to) }), wide = part.right - part.left;
@@ -179,7 +179,7 @@ function drawLanes({ step }) {
       pen.fillStyle = colours['ink-3']; pen.fillRect(left, lane.top + 2, 1, 16);
       text(pen, one.is[0], left + 6, lane.top + 14, { colour: 'ink-2', size: 11, room: right - left - 8 });
     }
-    if (lane.kind === 'troubles') for (const one of lane.items) {
+    if (lane.kind === 'faults') for (const one of lane.items) {
       const left = Math.max(x(one.from, width), GUTTER), right = Math.min(x(one.to, width), width);
       if (right < left || x(one.from, width) > width || x(one.to, width) < GUTTER) continue;
       const top = lane.top + 4 + one.row * ROW_HEIGHT;
@@ -191,7 +191,7 @@ function drawLanes({ step }) {
     if (lane.kind === 'node') drawNode(pen, lane, width);
     if (lane.kind === 'client') drawClient(pen, lane, width);
     pen.restore();
-    text(pen, lane.name, 8, lane.top + (lane.kind === 'node' ? 18 : 16), { mono: true, weight: lane.kind === 'node' ? 600 : 400, size: 12, colour: lane.kind === 'stages' || lane.kind === 'troubles' ? 'ink-3' : 'ink-1' });
+    text(pen, lane.name, 8, lane.top + (lane.kind === 'node' ? 18 : 16), { mono: true, weight: lane.kind === 'node' ? 600 : 400, size: 12, colour: lane.kind === 'stages' || lane.kind === 'faults' ? 'ink-3' : 'ink-1' });
     if (lane.kind === 'node') { const schema = lane.node.schemas.filter((change) => change[1] > 0 && change[0] <= view.to).at(-1); if (schema) text(pen, `schema ${schema[1]}`, 8, lane.top + 34, { colour: 'ink-3', size: 10.5, room: 84 }); }
     if (lane.kind === 'client') text(pen, `${lane.calls.length} calls`, 8, lane.top + 29, { colour: 'ink-3', size: 10.5, room: lane.height > 32 ? 80 : 0 });
   }
@@ -226,9 +226,9 @@ function under(event) {
     const near = lane.calls.filter((call) => { const place = placeOf(call, width); return py >= place.top - 1 && py <= place.top + place.height + 2 && px >= place.left - 2 && px <= Math.max(place.right, place.left + 3) + 2; });
     return { at: at(px, width), call: near.at(-1) };
   }
-  if (lane.kind === 'troubles') {
+  if (lane.kind === 'faults') {
     const row = Math.floor((py - lane.top - 4) / ROW_HEIGHT);
-    return { at: at(px, width), trouble: lane.items.filter((one) => one.row === row && x(one.from, width) - 6 <= px && px <= x(one.to, width) + 6).at(-1) };
+    return { at: at(px, width), fault: lane.items.filter((one) => one.row === row && x(one.from, width) - 6 <= px && px <= x(one.to, width) + 6).at(-1) };
   }
   return { at: at(px, width) };
 }
@@ -296,14 +296,14 @@ function listen() {
   let drag = null;
   lanes.addEventListener('pointerdown', (event) => { drag = { px: event.clientX, view: { ...view }, moved: false }; lanes.setPointerCapture(event.pointerId); });
   lanes.addEventListener('pointermove', (event) => {
-    if (!drag) { const { call, trouble } = under(event); lanes.classList.toggle('is-over', Boolean(call || trouble)); lanes.title = call ? `${clientName(call.client)}: ${call.kind}, ${ENDS[call.end]}, ${call.until === null ? '' : span(call.until - call.from)}` : trouble ? `${trouble.kind}: ${trouble.words}` : ''; return; }
+    if (!drag) { const { call, fault } = under(event); lanes.classList.toggle('is-over', Boolean(call || fault)); lanes.title = call ? `${clientName(call.client)}: ${call.kind}, ${ENDS[call.end]}, ${call.until === null ? '' : span(call.until - call.from)}` : fault ? `${fault.kind}: ${fault.words}` : ''; return; }
     const by = (drag.px - event.clientX) / (lanes.clientWidth - GUTTER) * (drag.view.to - drag.view.from);
     if (Math.abs(event.clientX - drag.px) > 3) { drag.moved = true; lanes.classList.add('is-dragged'); }
     if (drag.moved) look(drag.view.from + by, drag.view.to + by);
   });
   lanes.addEventListener('pointerup', (event) => {
     lanes.classList.remove('is-dragged');
-    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.trouble) show(troubleDetails(found.trouble)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
+    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.fault) show(troubleDetails(found.fault)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
     drag = null;
   });
   lanes.addEventListener('dblclick', (event) => { const found = under(event); if (found.at !== undefined) zoom(0.4, found.at); });

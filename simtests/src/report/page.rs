@@ -1,16 +1,16 @@
 //! The page around a picture: markup, styles, script and data in one file.
 
-use super::Picture;
+use super::PageData;
 
 /// The whole page.
-pub fn page(picture: &Picture) -> String {
+pub fn page(page_data: &PageData) -> String {
     // `<` could end the element that the data stands in.
-    let data = serde_json::to_string(picture).expect("a picture is plain data").replace('<', "\\u003c");
+    let data = serde_json::to_string(page_data).expect("a picture is plain data").replace('<', "\\u003c");
     let script = concat!(include_str!("scene.js"), include_str!("details.js"), include_str!("page.js"));
     let parts = [
         ("/*styles*/", include_str!("page.css")),
         ("/*script*/", script),
-        ("/*title*/", &picture.title.replace('<', "&lt;")),
+        ("/*title*/", &page_data.title.replace('<', "&lt;")),
         // The data comes last: nothing in it is looked at again.
         ("/*data*/", &data),
     ];

@@ -45,10 +45,10 @@ function makeLanes() {
   let top = 4;
   const add = (lane) => { lane.top = top; top += lane.height; lanes.push(lane); return lane; };
   add({ kind: 'stages', name: 'stage', height: 22, items: intervals(data.stages, data.ends) });
-  if (data.troubles.length) {
-    const items = data.troubles.map((trouble) => ({ ...trouble, to: trouble.until })).sort((a, b) => a.from - b.from);
+  if (data.faults.length) {
+    const items = data.faults.map((fault) => ({ ...fault, to: fault.until })).sort((a, b) => a.from - b.from);
     const rows = pack(items, data.ends / 60);
-    add({ kind: 'troubles', name: 'troubles', height: rows * ROW_HEIGHT + 8, items });
+    add({ kind: 'faults', name: 'faults', height: rows * ROW_HEIGHT + 8, items });
   }
   const links = intervals(data.links, data.ends);
   for (const node of data.nodes) {
@@ -62,7 +62,7 @@ function makeLanes() {
       return merged;
     }, []);
     add({ kind: 'node', name: `n${node.number}`, node, height: NODE_HEIGHT + 8, cut,
-      states: intervals(node.states, data.ends), standings: intervals(node.standings, data.ends), schemas: intervals(node.schemas.filter((change, place, all) => place > 0 && all[place - 1][1] > 0), data.ends) });
+      states: intervals(node.states, data.ends), statuses: intervals(node.statuses, data.ends), schemas: intervals(node.schemas.filter((change, place, all) => place > 0 && all[place - 1][1] > 0), data.ends) });
   }
   const clients = [...new Set(data.calls.map((call) => call.client))].sort((a, b) => (a || 1e9) - (b || 1e9));
   for (const client of clients) {

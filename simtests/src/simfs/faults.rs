@@ -61,7 +61,7 @@ impl Reason {
 
 /// One failure to come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fault {
+pub struct IoFault {
     /// What kind of call.
     pub kind: Kind,
     /// On which files.
@@ -77,7 +77,7 @@ pub struct Fault {
 
 /// What a call must do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum CallOutcome {
     /// Nothing special.
     Pass,
     /// Do so many bytes and say so.
@@ -87,13 +87,13 @@ pub enum Verdict {
 }
 
 struct Armed {
-    fault: Fault,
+    fault: IoFault,
     left: u64,
 }
 
 /// The faults that are armed, and the space that there is.
 #[derive(Default)]
-pub struct Faults {
+pub struct IoFaults {
     armed: Vec<Armed>,
     /// How many fired.
     pub fired: u64,
@@ -103,9 +103,9 @@ pub struct Faults {
     pub quota_bytes: Option<u64>,
 }
 
-impl Faults {
+impl IoFaults {
     /// Arms a fault.
-    pub fn arm(&mut self, fault: Fault) {
+    pub fn arm(&mut self, fault: IoFault) {
         self.was_armed = true;
         self.armed.push(Armed { fault, left: fault.nth.max(1) });
     }
@@ -117,7 +117,7 @@ impl Faults {
     }
 
     /// Takes back what has not come about.
-    pub fn relieve(&mut self) {
+    pub fn disarm(&mut self) {
         self.armed.clear();
         self.quota_bytes = None;
     }
@@ -128,8 +128,8 @@ impl Faults {
     }
 
     /// What a call of this kind on this path must do. Counts it.
-    pub fn meet(&mut self, kind: Kind, path: &str) -> Verdict {
-        let mut verdict = Verdict::Pass;
+    pub fn intercept(&mut self, kind: Kind, path: &str) -> CallOutcome {
+        let mut verdict = CallOutcome::Pass;
         for armed in &mut self.armed {
             if armed.fault.kind != kind || !armed.fault.files.covers(path) || armed.left == 0 {
                 continue;
@@ -139,11 +139,11 @@ impl Faults {
                 let short = kind == Kind::Write && armed.fault.short_bytes > 0;
                 if short {
                     // The rest of the write comes as another call: that one fails.
-                    verdict = Verdict::Short(armed.fault.short_bytes);
+                    verdict = CallOutcome::Short(armed.fault.short_bytes);
                     armed.fault.short_bytes = 0;
                     armed.left = 1;
                 } else {
-                    verdict = Verdict::Fail(armed.fault.reason.errno());
+                    verdict = CallOutcome::Fail(armed.fault.reason.errno());
                     self.fired += 1;
                 }
             }

@@ -2,7 +2,7 @@
 //!
 //! What an fsync covered is always there, byte for byte; everything later is the policy's to keep, tear or lose.
 
-use super::model::{Change, Content, Disk, Entry, File, Folder, Ino, Inode, MessageFault, Op, ROOT};
+use super::model::{Change, Content, Disk, Durability, Entry, File, Folder, Ino, Inode, Op, ROOT};
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -166,7 +166,7 @@ fn draw_file(file: &File, rule: DataRule, rng: &mut Rng) -> Content {
         rule => rule,
     };
     let mut content = file.durable.clone();
-    let cached = file.changes.iter().filter(|(_, fate)| *fate == MessageFault::Cached).count() as u64;
+    let cached = file.changes.iter().filter(|(_, fate)| *fate == Durability::Cached).count() as u64;
     // Of the cached changes so many are whole; the next one is torn.
     let whole = match rule {
         DataRule::Keep | DataRule::Sectors => cached,
@@ -178,8 +178,8 @@ fn draw_file(file: &File, rule: DataRule, rng: &mut Rng) -> Content {
     let mut seen = 0;
     for (change, fate) in &file.changes {
         match fate {
-            MessageFault::Durable => change.apply(&mut content),
-            MessageFault::Unknown => match rule {
+            Durability::Durable => change.apply(&mut content),
+            Durability::Unknown => match rule {
                 DataRule::Keep => change.apply(&mut content),
                 DataRule::Drop => {}
                 _ => {
@@ -188,7 +188,7 @@ fn draw_file(file: &File, rule: DataRule, rng: &mut Rng) -> Content {
                     }
                 }
             },
-            MessageFault::Cached => {
+            Durability::Cached => {
                 match rule {
                     DataRule::Sectors => draw_sectors(change, &mut content, lost_of, rng),
                     _ if seen < whole => change.apply(&mut content),

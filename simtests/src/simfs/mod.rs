@@ -5,10 +5,11 @@
 pub mod faults;
 pub mod image;
 pub mod interpose;
+pub mod log_image;
 pub mod model;
 pub mod rot;
 
-pub use faults::{Fault, Faults, Files, Kind, Reason};
+pub use faults::{Files, IoFault, IoFaults, Kind, Reason};
 pub use image::{DataRule, EntryRule, Image, Policy};
 pub use interpose::{Drive, Recording};
 pub use model::{Disk, Ino, Op};

@@ -171,7 +171,7 @@ impl Change {
 
 /// How far a change of a file has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum MessageFault {
+pub(super) enum Durability {
     /// In the page cache only.
     Cached,
     /// Its fsync failed: nobody knows, for ever.
@@ -183,7 +183,7 @@ pub(super) enum MessageFault {
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
     pub(super) durable: Content,
-    pub(super) changes: Vec<(Change, MessageFault)>,
+    pub(super) changes: Vec<(Change, Durability)>,
 }
 
 /// One change of a folder's names.
@@ -228,7 +228,7 @@ pub(super) enum Inode {
 
 /// What a file holds.
 #[derive(Clone, Debug)]
-pub struct Held {
+pub struct FileState {
     /// The file.
     pub ino: Ino,
     /// What a power failure leaves for certain.
@@ -300,39 +300,39 @@ impl Disk {
 
     /// What is read from a file.
     pub fn bytes(&self, ino: Ino) -> Option<Vec<u8>> {
-        self.held(ino).map(|held| held.now.bytes())
+        self.file_state(ino).map(|file_state| file_state.now.bytes())
     }
 
     /// The first file below a folder of the root that holds exactly these bytes.
     pub fn holding(&self, folder: &str, bytes: &[u8]) -> Option<Ino> {
         let inos = self.inodes.keys().copied();
-        let mut holding = inos.filter(|ino| self.bytes(*ino).is_some_and(|held| held == bytes));
+        let mut holding = inos.filter(|ino| self.bytes(*ino).is_some_and(|file_state| file_state == bytes));
         holding.find(|ino| self.path(*ino).split('/').next() == Some(folder))
     }
 
     /// The files in a folder of the root, in the order of their names.
-    pub fn files_in(&self, folder: &str) -> Vec<Held> {
+    pub fn files_in(&self, folder: &str) -> Vec<FileState> {
         let folder = self.child(ROOT, folder).and_then(|ino| self.inodes.get(&ino));
         let Some(Inode::Folder(folder)) = folder else { return Vec::new() };
-        folder.now.values().filter_map(|ino| self.held(*ino)).collect()
+        folder.now.values().filter_map(|ino| self.file_state(*ino)).collect()
     }
 
     /// What a file of the root holds now; empty when there is none.
     pub fn root_file(&self, name: &str) -> Vec<u8> {
-        let held = self.child(ROOT, name).and_then(|ino| self.held(ino));
-        held.map_or_else(Vec::new, |held| held.now.bytes())
+        let file_state = self.child(ROOT, name).and_then(|ino| self.file_state(ino));
+        file_state.map_or_else(Vec::new, |file_state| file_state.now.bytes())
     }
 
-    fn held(&self, ino: Ino) -> Option<Held> {
+    fn file_state(&self, ino: Ino) -> Option<FileState> {
         let Inode::File(file) = self.inodes.get(&ino)? else { return None };
         let (mut durable, mut now) = (file.durable.clone(), file.durable.clone());
         for (change, fate) in &file.changes {
             change.apply(&mut now);
-            if *fate == MessageFault::Durable {
+            if *fate == Durability::Durable {
                 change.apply(&mut durable);
             }
         }
-        Some(Held { ino, durable, now })
+        Some(FileState { ino, durable, now })
     }
 
     /// Plays one operation.
@@ -348,8 +348,8 @@ impl Disk {
             Op::Sync { ino } => self.sync(*ino),
             Op::SyncFailed { ino } => {
                 if let Some(Inode::File(file)) = self.inodes.get_mut(ino) {
-                    for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == MessageFault::Cached) {
-                        *fate = MessageFault::Unknown;
+                    for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == Durability::Cached) {
+                        *fate = Durability::Unknown;
                     }
                 }
             }
@@ -364,7 +364,7 @@ impl Disk {
 
     fn change(&mut self, ino: Ino, change: Change) {
         if let Some(Inode::File(file)) = self.inodes.get_mut(&ino) {
-            file.changes.push((change, MessageFault::Cached));
+            file.changes.push((change, Durability::Cached));
         }
     }
 
@@ -389,10 +389,10 @@ impl Disk {
         self.entries_journaled = self.entries_changed;
         match self.inodes.get_mut(&ino) {
             Some(Inode::File(file)) => {
-                for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == MessageFault::Cached) {
-                    *fate = MessageFault::Durable;
+                for (_, fate) in file.changes.iter_mut().filter(|(_, fate)| *fate == Durability::Cached) {
+                    *fate = Durability::Durable;
                 }
-                let known = file.changes.iter().take_while(|(_, fate)| *fate == MessageFault::Durable).count();
+                let known = file.changes.iter().take_while(|(_, fate)| *fate == Durability::Durable).count();
                 for (change, _) in file.changes.drain(..known) {
                     change.apply(&mut file.durable);
                 }

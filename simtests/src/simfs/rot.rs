@@ -3,8 +3,8 @@
 //! The end of a log is left alone: damage there cannot be told from a write that a crash tore.
 
 use super::image::{Image, Node};
+use super::log_image::Batch;
 use super::model::Content;
-use crate::check::raft::Batch;
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -47,12 +47,12 @@ impl Damage {
     }
 
     /// True when a node may open, and go on until somebody reads what is damaged.
-    pub fn sleeps(self) -> bool {
+    pub fn is_latent(self) -> bool {
         matches!(self, Damage::Table | Damage::Rows)
     }
 
     /// True when the node cannot know any more what it promised.
-    pub fn takes_the_log(self) -> bool {
+    pub fn loses_log(self) -> bool {
         matches!(self, Damage::Log | Damage::NoLog | Damage::NoLogAndStore)
     }
 }

@@ -45,13 +45,13 @@ impl Freshness {
 
     /// What a client asks for that says so now.
     pub(crate) fn asked(self, history: &History, client: u64) -> Asked {
-        let own = || history.told(|call| call.client == client);
+        let own = || history.acknowledged(|call| call.client == client);
         let (bound_ms, at_least) = match self {
             Freshness::Newest => return Asked::default(),
             Freshness::Any => (None, None),
             Freshness::Within(bound_ms) => (Some(bound_ms), None),
             Freshness::Own => (None, own()),
-            Freshness::Heard => (None, history.told(|_| true)),
+            Freshness::Heard => (None, history.acknowledged(|_| true)),
             Freshness::OwnWithin(bound_ms) => (Some(bound_ms), own()),
         };
         Asked { stale: true, bound_ms, at_least }
@@ -124,7 +124,7 @@ mod tests {
     use crate::workload::{PagePlace, Reply, Step, Workload};
     use serde_json::Value;
 
-    fn told(history: &mut History, client: u64, version: u64) {
+    fn acknowledged(history: &mut History, client: u64, version: u64) {
         let begun = history.moment(0, 0);
         let call = history.begin(client, None, Action::CountItems, begun);
         let ended = history.moment(0, 0);
@@ -138,7 +138,7 @@ mod tests {
         let asked = |freshness: Freshness, history: &History| freshness.asked(history, 1);
         assert_eq!(asked(Freshness::Own, &history).at_least, None, "nobody was told anything");
         for (client, version) in [(1, 5), (1, 3), (2, 9)] {
-            told(&mut history, client, version);
+            acknowledged(&mut history, client, version);
         }
         assert_eq!(asked(Freshness::Own, &history).at_least, Some(5));
         assert_eq!(asked(Freshness::Heard, &history).at_least, Some(9));

@@ -99,7 +99,7 @@ pub struct Batch {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "the documents below say what each does")]
-pub enum Deed {
+pub enum ImportAction {
     Import(Batch),
     OpenStation {
         number: u64,
@@ -129,36 +129,36 @@ pub struct Task {
     /// Which town.
     pub town: u64,
     /// What is done.
-    pub deed: Deed,
+    pub deed: ImportAction,
 }
 
 impl Task {
     /// A write that no step makes.
     pub(super) fn probe(number: u64) -> Task {
-        Task { town: PROBE_TOWN + number, deed: Deed::OpenStation { number, zone: 0 } }
+        Task { town: PROBE_TOWN + number, deed: ImportAction::OpenStation { number, zone: 0 } }
     }
 
     /// A read that no step makes.
     pub(super) fn look() -> Task {
-        Task { town: PROBE_TOWN, deed: Deed::Read }
+        Task { town: PROBE_TOWN, deed: ImportAction::Read }
     }
 
     /// True when it writes.
     pub fn writes(&self) -> bool {
-        self.deed != Deed::Read
+        self.deed != ImportAction::Read
     }
 
     /// What it does, without values.
     pub fn kind(&self) -> String {
         match &self.deed {
-            Deed::Import(batch) => format!("Import {:?} {:?} {:?}", batch.sort, batch.stage, batch.on_conflict),
+            ImportAction::Import(batch) => format!("Import {:?} {:?} {:?}", batch.sort, batch.stage, batch.on_conflict),
             deed => word(deed),
         }
     }
 
     /// The body that `/admin/import` takes for it, if it is an import.
     pub fn body(&self) -> Option<Value> {
-        let Deed::Import(batch) = &self.deed else { return None };
+        let ImportAction::Import(batch) = &self.deed else { return None };
         let rows: Vec<Value> = batch.rows.iter().map(|row| self.row(batch.sort, row)).collect();
         let (stage, on_conflict) = (batch.stage, batch.on_conflict);
         Some(json!({ "collection": word(&batch.sort), "stage": stage, "onConflict": on_conflict, "rows": rows }))
@@ -194,25 +194,25 @@ impl Task {
     /// The GraphQL document, or where an import goes.
     pub fn document(&self) -> Cow<'static, str> {
         Cow::Borrowed(match &self.deed {
-            Deed::Import(_) => "POST /admin/import",
-            Deed::OpenStation { .. } => {
+            ImportAction::Import(_) => "POST /admin/import",
+            ImportAction::OpenStation { .. } => {
                 "mutation($data: StationCreate!) { createStation(data: $data) { station { name } commit { version } } }"
             }
-            Deed::CloseStation { .. } => {
+            ImportAction::CloseStation { .. } => {
                 "mutation($name: String!) { deleteStation(by: { name: $name }) { station { name } commit { version } } }"
             }
-            Deed::MoveStation { .. } => {
+            ImportAction::MoveStation { .. } => {
                 "mutation($name: String!, $zone: Int!) { updateStation(by: { name: $name }, data: { zone: $zone }) \
                  { station { name } commit { version } } }"
             }
-            Deed::AddRide { .. } => {
+            ImportAction::AddRide { .. } => {
                 "mutation($data: RideCreate!) { createRide(data: $data) { ride { fare } commit { version } } }"
             }
-            Deed::DeleteRides { .. } => {
+            ImportAction::DeleteRides { .. } => {
                 "mutation($town: Int!, $fare: Int!) { deleteRides(where: { town: { eq: $town }, fare: { eq: $fare } }) \
                  { affectedCount commit { version } } }"
             }
-            Deed::Read => {
+            ImportAction::Read => {
                 "query($town: Int!) { \
                  stations(where: { town: { eq: $town } }, first: 100) { totalCount nodes { name zone next { name } previous { name } } } \
                  rides(where: { town: { eq: $town } }, first: 200) { totalCount nodes { fare start { name } } } }"
@@ -224,21 +224,21 @@ impl Task {
     pub fn variables(&self) -> Value {
         let town = self.town;
         match &self.deed {
-            Deed::Import(_) => self.body().unwrap_or_default(),
-            Deed::OpenStation { number, zone } => {
+            ImportAction::Import(_) => self.body().unwrap_or_default(),
+            ImportAction::OpenStation { number, zone } => {
                 json!({ "data": { "name": self.station(*number), "town": town, "zone": zone } })
             }
-            Deed::CloseStation { number } => json!({ "name": self.station(*number) }),
-            Deed::MoveStation { number, zone } => json!({ "name": self.station(*number), "zone": zone }),
-            Deed::AddRide { fare, .. } => json!({ "data": { "town": town, "fare": fare } }),
-            Deed::DeleteRides { fare } => json!({ "town": town, "fare": fare }),
-            Deed::Read => json!({ "town": town }),
+            ImportAction::CloseStation { number } => json!({ "name": self.station(*number) }),
+            ImportAction::MoveStation { number, zone } => json!({ "name": self.station(*number), "zone": zone }),
+            ImportAction::AddRide { fare, .. } => json!({ "data": { "town": town, "fare": fare } }),
+            ImportAction::DeleteRides { fare } => json!({ "town": town, "fare": fare }),
+            ImportAction::Read => json!({ "town": town }),
         }
     }
 
     /// What is left to be sent when an import was answered so: the rows that wait, until nothing more comes of it.
     pub fn next(&self, reply: &Reply) -> Option<(String, Task)> {
-        let Deed::Import(batch) = &self.deed else { return None };
+        let ImportAction::Import(batch) = &self.deed else { return None };
         let left = |refusal: &Value| {
             let row = batch.rows.get(usize::try_from(refusal["row"].as_u64()?).ok()?)?;
             Some(Row { begun: row.begun || refusal["begun"] == true, ..row.clone() })
@@ -249,7 +249,7 @@ impl Task {
         }
         let stage = if batch.stage == Stage::Whole || rows != batch.rows { Stage::Partial } else { Stage::Last };
         let next = Batch { stage, rows, then: format!("{}+", batch.then), ..batch.clone() };
-        Some((batch.then.clone(), Task { town: self.town, deed: Deed::Import(next) }))
+        Some((batch.then.clone(), Task { town: self.town, deed: ImportAction::Import(next) }))
     }
 }
 
@@ -271,14 +271,14 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
             let often = [OnConflict::Refuse, OnConflict::Refuse, OnConflict::Refuse, OnConflict::Update];
             let on_conflict = if rng.chance(1, 10) { OnConflict::Ignore } else { *rng.pick(&often) };
             let then = format!("c{client}-{number}-then");
-            Deed::Import(Batch { sort, stage: Stage::Whole, on_conflict, then, rows })
+            ImportAction::Import(Batch { sort, stage: Stage::Whole, on_conflict, then, rows })
         }
-        11 => Deed::OpenStation { number: station, zone: value },
-        12 => Deed::CloseStation { number: station },
-        13 => Deed::MoveStation { number: station, zone: value },
-        14 => Deed::AddRide { number: OWN_RIDES + client * STEPS_MAX + number, fare: value },
-        15 => Deed::DeleteRides { fare: value },
-        _ => Deed::Read,
+        11 => ImportAction::OpenStation { number: station, zone: value },
+        12 => ImportAction::CloseStation { number: station },
+        13 => ImportAction::MoveStation { number: station, zone: value },
+        14 => ImportAction::AddRide { number: OWN_RIDES + client * STEPS_MAX + number, fare: value },
+        15 => ImportAction::DeleteRides { fare: value },
+        _ => ImportAction::Read,
     };
     Task { town, deed }
 }

@@ -130,7 +130,7 @@ impl Workload {
                 Action::Task(Task::AddMember { value: number + PROBE_VALUE })
             }
             Workload::Schema => {
-                let said = schema_change::Said { size: Some(0), ..schema_change::Said::default() };
+                let said = schema_change::ThingInput { size: Some(0), ..schema_change::ThingInput::default() };
                 Action::Schema(schema_change::Task::Create { name: format!("probe{number}"), said })
             }
             Workload::Import => Action::Town(import::Task::probe(number)),

@@ -18,7 +18,7 @@ const ALL: u64 = 1000;
 
 impl Workload {
     /// True when a checker that needs no versions knows it.
-    pub fn has_witness(self) -> bool {
+    pub fn has_black_box_checker(self) -> bool {
         !matches!(self, Workload::Mixed | Workload::Schema)
     }
 
@@ -69,7 +69,7 @@ fn towns(past: &History) -> Vec<Action> {
         _ => None,
     };
     let towns: BTreeSet<u64> = past.calls.iter().filter_map(town).collect();
-    towns.into_iter().map(|town| Action::Town(import::Task { town, deed: import::Deed::Read })).collect()
+    towns.into_iter().map(|town| Action::Town(import::Task { town, deed: import::ImportAction::Read })).collect()
 }
 
 fn tasks(past: &History) -> impl Iterator<Item = &Task> {
@@ -119,7 +119,7 @@ mod tests {
                 past.begin(1, step.key, step.action, begun);
             }
             let reads = workload.overview(&past);
-            assert_eq!(!reads.is_empty(), workload.has_witness(), "{workload:?}");
+            assert_eq!(!reads.is_empty(), workload.has_black_box_checker(), "{workload:?}");
             assert!(reads.iter().all(|read| !read.is_mutation()), "{reads:?}");
         }
     }

@@ -22,7 +22,7 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Operation {
         0..=3 => Operation::of(group(client, number, rng)),
         4 | 5 => move_group(rng),
         6 => {
-            let (client, number) = somebody(rng);
+            let (client, number) = any_leaf(rng);
             let delete = |place| {
                 let (of, name) = leaf(client, number, place);
                 Part::Delete { of, name }
@@ -56,7 +56,7 @@ pub fn group_of(name: &str) -> Option<&str> {
     name.rsplit_once('-').map(|(group, _)| group)
 }
 
-fn somebody(rng: &mut Rng) -> (u64, u64) {
+fn any_leaf(rng: &mut Rng) -> (u64, u64) {
     (rng.between(1, 4), rng.between(1, 12))
 }
 
@@ -88,7 +88,7 @@ fn group(client: u64, number: u64, rng: &mut Rng) -> Vec<Part> {
 
 /// All four get another rank, or another shade.
 fn move_group(rng: &mut Rng) -> Operation {
-    let (client, number) = somebody(rng);
+    let (client, number) = any_leaf(rng);
     let (field, value) = if rng.chance(2, 3) { ("rank", rank(rng)) } else { ("shade", shade(rng)) };
     let change = |place| {
         let (of, name) = leaf(client, number, place);

@@ -26,7 +26,7 @@ pub const DAY: i64 = 24;
 /// What is said of a thing; what is absent is not spoken of.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Said {
+pub struct ThingInput {
     /// Its title, and whether the client believes that it is called `label`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub title: Option<(bool, String)>,
@@ -59,7 +59,7 @@ pub struct Said {
     pub back: Option<String>,
 }
 
-impl Said {
+impl ThingInput {
     fn input(&self) -> Map<String, Value> {
         let mut input = Map::new();
         let mut say = |name: &str, value: Option<Value>| input.extend(value.map(|value| (name.to_owned(), value)));
@@ -93,9 +93,9 @@ impl Said {
     }
 
     /// The same of a thing that is to be made, which is not there to be related to.
-    fn of_new(self, name: &str) -> Said {
+    fn of_new(self, name: &str) -> ThingInput {
         let other = |related: Option<String>| related.filter(|related| related != name);
-        Said { near: other(self.near), back: other(self.back), ..self }
+        ThingInput { near: other(self.near), back: other(self.back), ..self }
     }
 }
 
@@ -113,11 +113,11 @@ pub enum Task {
     Declare(Declaration),
     Create {
         name: String,
-        said: Said,
+        said: ThingInput,
     },
     Change {
         name: String,
-        said: Said,
+        said: ThingInput,
     },
     Delete {
         name: String,
@@ -147,7 +147,7 @@ pub enum Task {
     /// Writes a thing and a shop in one operation.
     Both {
         name: String,
-        said: Said,
+        said: ThingInput,
     },
     ReadShops,
 }
@@ -234,7 +234,7 @@ impl Task {
 
     /// The variables of the document.
     pub fn variables(&self) -> Value {
-        let thing = |name: &str, said: &Said| {
+        let thing = |name: &str, said: &ThingInput| {
             let mut input = said.input();
             input.insert("name".into(), json!(name));
             Value::Object(input)
@@ -271,7 +271,7 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
     match if number <= 2 { 0 } else { rng.below(16) } {
         0..=3 => {
             let name = thing(rng);
-            let said = Said { size: Some(size(rng)), ..said(rng) }.of_new(&name);
+            let said = ThingInput { size: Some(size(rng)), ..said(rng) }.of_new(&name);
             Task::Create { name, said }
         }
         4..=7 => Task::Change { name: thing(rng), said: said(rng) },
@@ -285,7 +285,7 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
         12 => Task::Find { code: rng.below(CODES) as i64 },
         13 => Task::Stock { name: format!("shop{client}-{number}"), stock: rng.below(9) as i64 },
         14 => {
-            let said = Said { size: Some(size(rng)), ..said(rng) };
+            let said = ThingInput { size: Some(size(rng)), ..said(rng) };
             Task::Both { name: format!("both{client}-{number}"), said }
         }
         _ => Task::ReadShops,
@@ -317,14 +317,14 @@ fn size(rng: &mut Rng) -> i64 {
     if rng.chance(1, 2) { *rng.pick(&SIZES) } else { rng.below(6) as i64 }
 }
 
-fn said(rng: &mut Rng) -> Said {
-    let mut said = Said {
+fn said(rng: &mut Rng) -> ThingInput {
+    let mut said = ThingInput {
         title: rng.chance(1, 5).then(|| (rng.chance(1, 2), format!("title {}", rng.below(9)))),
         code: rng.chance(1, 3).then(|| if rng.chance(1, 4) { -1 } else { rng.below(CODES) as i64 }),
         size: rng.chance(1, 2).then(|| size(rng)),
         extra: rng.chance(1, 8).then(|| rng.below(9) as i64),
         rate: rng.chance(1, 2).then(|| rng.below(9) as i64),
-        ..Said::default()
+        ..ThingInput::default()
     };
     // What few schemas take is said rarely: most of what is said is to be done.
     if rng.chance(1, 3) {

@@ -35,7 +35,7 @@ pub enum Part {
 
 /// An account as it was read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Held {
+pub struct AccountRead {
     /// Its name.
     pub name: String,
     /// What was on it.
@@ -53,7 +53,7 @@ pub enum Task {
     ReadAccounts,
     ReadAccountsByBalance,
     ReadPair { from: String, to: String, amount: i64, key: String },
-    Transfer { from: Held, to: Held, amount: i64 },
+    Transfer { from: AccountRead, to: AccountRead, amount: i64 },
     OpenRegister { name: String },
     ReadRegister { name: String },
     ReadToSwap { name: String, to: i64, key: String },
@@ -164,7 +164,7 @@ impl Task {
         };
         let held = |side: &str| {
             let account = &reply.data[side];
-            Some(Held { name: account["name"].as_str()?.to_owned(), balance: account["balance"].as_i64()? })
+            Some(AccountRead { name: account["name"].as_str()?.to_owned(), balance: account["balance"].as_i64()? })
         };
         let (from, to) = (held("from")?, held("to")?);
         let amount = (*amount).min(from.balance);

@@ -30,7 +30,7 @@ pub(super) fn draw(rng: &mut Rng) -> Operation {
         12 | 13 => vec![get(rng)],
         // What somebody else has, looked for before it is taken.
         14 => vec![get(rng), Part::Change(change(rng)), get(rng)],
-        15 => vec![Part::List(everybody(rng))],
+        15 => vec![Part::List(all_persons(rng))],
         16..=19 => vec![meets(rng)],
         _ => vec![upserts(rng)],
     })
@@ -125,7 +125,7 @@ fn get(rng: &mut Rng) -> Part {
     Part::Get { of: Table::Person, by: by.into(), value }
 }
 
-fn everybody(rng: &mut Rng) -> Query {
+fn all_persons(rng: &mut Rng) -> Query {
     let filter = match rng.below(3) {
         0 => Some(Filter::test("mail", Operator::Gte(Datum::Text(String::new())))),
         1 => Some(Filter::test("number", Operator::IsNull(false))),

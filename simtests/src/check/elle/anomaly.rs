@@ -129,12 +129,17 @@ pub(super) struct Found {
 
 impl Found {
     /// Notes an anomaly of these transactions that one sentence tells; it is only made for the first of its class.
-    pub(super) fn say(&mut self, class: Class, transactions: &[usize], sentence: impl FnOnce() -> String) {
-        self.tell(class, 1, || (transactions.to_vec(), vec![sentence()]));
+    pub(super) fn report(&mut self, class: Class, transactions: &[usize], sentence: impl FnOnce() -> String) {
+        self.report_with(class, 1, || (transactions.to_vec(), vec![sentence()]));
     }
 
     /// Notes an anomaly of so many sentences; it is only told if it is the shortest of its class.
-    pub(super) fn tell(&mut self, class: Class, length: usize, told: impl FnOnce() -> (Vec<usize>, Vec<String>)) {
+    pub(super) fn report_with(
+        &mut self,
+        class: Class,
+        length: usize,
+        told: impl FnOnce() -> (Vec<usize>, Vec<String>),
+    ) {
         let none = Anomaly { class, count: 0, words: Vec::new(), transactions: Vec::new() };
         let anomaly = self.by_class.entry(class).or_insert(none);
         anomaly.count += 1;

@@ -3,9 +3,9 @@
 //! That there is a cycle is exact. Which of several in one knot is named is best effort, within a bound on the search.
 
 use super::anomaly::Found;
+use super::describe;
 use super::graph::{GATE, Graph, Kinds, PR, RT, RW, WR, WW};
 use super::order::Orders;
-use super::words;
 use super::{Class, Cycle, Through, Transaction};
 use std::collections::VecDeque;
 
@@ -17,14 +17,14 @@ const THROUGH: [Kinds; 3] = [0, PR, PR | RT];
 
 /// Finds a shortest cycle in each knot of a graph, and says what it is.
 pub(super) fn classify(graph: &Graph, history: &[Transaction], orders: &Orders<'_>, found: &mut Found) {
-    for knot in graph.knots(WW | WR | RW | PR | RT | GATE) {
+    for knot in graph.strong_components(WW | WR | RW | PR | RT | GATE) {
         let among = graph.among(&knot);
         for cycle in cycles(&among) {
             let steps: Vec<Step> = cycle.into_iter().map(|step| step.renumbered(&knot)).collect();
             let steps = without_gates(steps, history.len());
-            let sentence = |step| words::sentence(step, history, orders);
+            let sentence = |step| describe::sentence(step, history, orders);
             let told = || (steps.iter().map(|step| step.from).collect(), steps.iter().map(sentence).collect());
-            found.tell(class(&steps), steps.len(), told);
+            found.report_with(class(&steps), steps.len(), told);
         }
     }
 }
@@ -112,7 +112,7 @@ fn shortest(graph: &Graph, shape: Cycle, through: Kinds) -> Option<Vec<Step>> {
     };
     // The first edge has to lie in a knot of what may be used: elsewhere no search is needed.
     let mut knot = vec![0; graph.nodes()];
-    for (number, nodes) in graph.knots(mask | first).into_iter().enumerate() {
+    for (number, nodes) in graph.strong_components(mask | first).into_iter().enumerate() {
         nodes.into_iter().for_each(|node| knot[node] = number + 1);
     }
     let mut search = Search::new(graph, mask, no_two_misses);

@@ -1,6 +1,6 @@
 //! Each class has its smallest history, the toy store is right when it is right, and each of its bugs is seen.
 
-use super::toy::{self, Bug};
+use super::test_store::{self, Bug};
 use super::*;
 use crate::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
@@ -244,7 +244,7 @@ fn the_verdict_is_that_of_trying_all_orders() {
 #[test]
 fn the_right_store_is_clean() {
     for seed in 0..60 {
-        let history = toy::history(Bug::None, seed, 400, 10);
+        let history = test_store::history(Bug::None, seed, 400, 10);
         assert_eq!(check(&history), [], "seed {seed}");
         assert_eq!(replay(&history), Ok(()), "seed {seed}");
     }
@@ -269,7 +269,7 @@ fn each_bug_of_the_store_is_seen_and_both_checkers_agree() {
         let mut seen = 0;
         let mut classes: BTreeSet<&str> = BTreeSet::new();
         for seed in 0..SEEDS {
-            let history = toy::history(bug, seed, 500, 10);
+            let history = test_store::history(bug, seed, 500, 10);
             let found = check(&history);
             assert_eq!(found.is_empty(), replay(&history).is_ok(), "{bug:?}, seed {seed}: {found:#?}");
             seen += u32::from(!found.is_empty());

@@ -88,12 +88,12 @@ impl Graph {
     /// The nodes that can reach each other along edges of some kinds: every set of two or more, each in rising order.
     ///
     /// Tarjan's algorithm with a stack of its own.
-    pub(super) fn knots(&self, mask: Kinds) -> Vec<Vec<usize>> {
+    pub(super) fn strong_components(&self, mask: Kinds) -> Vec<Vec<usize>> {
         const UNSEEN: usize = usize::MAX;
         let nodes = self.nodes();
         let (mut index, mut low) = (vec![UNSEEN; nodes], vec![0; nodes]);
         let mut is_open = vec![false; nodes];
-        let (mut open, mut calls, mut knots) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut open, mut calls, mut strong_components) = (Vec::new(), Vec::new(), Vec::new());
         let mut count = 0;
         for root in 0..nodes {
             if index[root] != UNSEEN {
@@ -114,7 +114,7 @@ impl Graph {
                         low[*parent] = low[*parent].min(low[node]);
                     }
                     if low[node] == index[node] {
-                        close(node, &mut open, &mut is_open, &mut knots);
+                        close(node, &mut open, &mut is_open, &mut strong_components);
                     }
                     continue;
                 };
@@ -129,7 +129,7 @@ impl Graph {
                 }
             }
         }
-        knots
+        strong_components
     }
 
     /// The graph among some nodes, given in rising order; they are numbered anew in it.
@@ -147,7 +147,7 @@ impl Graph {
 }
 
 /// Takes a finished component off the stack.
-fn close(first: usize, open: &mut Vec<usize>, is_open: &mut [bool], knots: &mut Vec<Vec<usize>>) {
+fn close(first: usize, open: &mut Vec<usize>, is_open: &mut [bool], strong_components: &mut Vec<Vec<usize>>) {
     let begin = open.iter().rposition(|node| *node == first).expect("an open node is on the stack");
     let mut knot = open.split_off(begin);
     for node in &knot {
@@ -155,7 +155,7 @@ fn close(first: usize, open: &mut Vec<usize>, is_open: &mut [bool], knots: &mut 
     }
     if knot.len() > 1 {
         knot.sort_unstable();
-        knots.push(knot);
+        strong_components.push(knot);
     }
 }
 
@@ -182,8 +182,8 @@ mod tests {
         let mut edges: Vec<_> = (0..200_000).map(|node| (node, node + 1, WW)).collect();
         edges.push((200_000, 0, RT));
         let graph = graph(200_001, &edges);
-        assert!(graph.knots(WW).is_empty());
-        assert_eq!(graph.knots(WW | RT)[0].len(), 200_001);
+        assert!(graph.strong_components(WW).is_empty());
+        assert_eq!(graph.strong_components(WW | RT)[0].len(), 200_001);
     }
 
     #[test]
@@ -209,9 +209,9 @@ mod tests {
                 .collect();
             expected.sort();
             expected.dedup();
-            let mut knots = graph(nodes, &edges).knots(WW);
-            knots.sort();
-            assert_eq!(knots, expected, "{edges:?}");
+            let mut strong_components = graph(nodes, &edges).strong_components(WW);
+            strong_components.sort();
+            assert_eq!(strong_components, expected, "{edges:?}");
         }
     }
 }

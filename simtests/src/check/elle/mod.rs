@@ -6,15 +6,15 @@
 mod anomaly;
 mod classify;
 mod dependency;
+mod describe;
 mod graph;
 mod observation;
 mod order;
 mod realtime;
 mod replay;
 #[cfg(test)]
-mod toy;
+mod test_store;
 mod transaction;
-mod words;
 
 pub use anomaly::{Anomaly, Class, Cycle, Through};
 pub use replay::replay;

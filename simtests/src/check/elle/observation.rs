@@ -56,7 +56,7 @@ impl Observed {
             let Some(write) = orders.write(seen.list, *last) else { continue };
             if !write.is_final && write.transaction != seen.transaction {
                 let (reader, writer, key) = (seen.transaction, write.transaction, orders.key(seen.list));
-                found.say(Class::G1b, &[reader, writer], || {
+                found.report(Class::G1b, &[reader, writer], || {
                     format!("T{reader} read {key} up to {last}, after which T{writer} appended more to it")
                 });
             }
@@ -75,7 +75,7 @@ impl Observed {
             let [first, second] = pair else { continue };
             if (first.list, first.length) == (second.list, second.length) {
                 let (one, other, key) = (first.transaction, second.transaction, orders.key(first.list));
-                found.say(Class::LostUpdate, &[one, other], || {
+                found.report(Class::LostUpdate, &[one, other], || {
                     format!("T{one} and T{other} both read {} elements of {key}, and both appended to it", first.length)
                 });
             }
@@ -120,7 +120,7 @@ impl<'h> Walk<'h, '_> {
                 }
             }
         }
-        self.check_foresight(found);
+        self.check_future_reads(found);
     }
 
     fn view(&mut self, key: Key) -> &mut View<'h> {
@@ -140,7 +140,7 @@ impl<'h> Walk<'h, '_> {
         let is_first = view.read.is_none();
         let expected = if is_first { others.is_some() } else { others == view.read };
         if !expected {
-            found.say(Class::Internal, &[reader], || {
+            found.report(Class::Internal, &[reader], || {
                 let before = view.read.map_or_else(String::new, |read| format!("{} before, ", listed(read)));
                 let own = listed(&view.own);
                 format!("T{reader} read {} in {key}; it had read {before}and had appended {own}", listed(elements))
@@ -152,7 +152,7 @@ impl<'h> Walk<'h, '_> {
             } else {
                 let (seen, order) = (listed(others), listed(order));
                 let what = || format!("T{reader} read {seen} in {key}, others read {order}");
-                found.say(Class::IncompatibleOrder, &[reader], what);
+                found.report(Class::IncompatibleOrder, &[reader], what);
             }
         }
         view.read = Some(elements);
@@ -160,7 +160,7 @@ impl<'h> Walk<'h, '_> {
     }
 
     /// Looks for reads of what the same transaction appended only later.
-    fn check_foresight(&mut self, found: &mut Found) {
+    fn check_future_reads(&mut self, found: &mut Found) {
         for (key, value) in self.transaction.appends() {
             let Some(view) = self.views.iter_mut().find(|view| view.key == key) else { continue };
             let position = self.orders.write(view.list, value).and_then(|write| write.position);
@@ -168,7 +168,7 @@ impl<'h> Walk<'h, '_> {
                 view.length = None;
                 let reader = self.number;
                 let what = || format!("T{reader} read {value} in {key} before it appended it");
-                found.say(Class::Internal, &[reader], what);
+                found.report(Class::Internal, &[reader], what);
             }
         }
     }

@@ -118,20 +118,20 @@ impl<'h> Orders<'h> {
         for value in reading.elements {
             let Some(writer) = self.write(reading.list, *value).map(|write| write.transaction) else {
                 let what = || format!("T{reader} read {value} in {key}, and nobody appended it");
-                found.say(Class::GarbageRead, &[reader], what);
+                found.report(Class::GarbageRead, &[reader], what);
                 continue;
             };
             is_seen[writer] = true;
             if history[writer].outcome == Outcome::Fail {
                 let what = || format!("T{reader} read {value} in {key}, which T{writer} appended and then failed");
-                found.say(Class::G1a, &[reader, writer], what);
+                found.report(Class::G1a, &[reader, writer], what);
             }
         }
         let mut sorted = reading.elements.to_vec();
         sorted.sort_unstable();
         if let Some([twice, _]) = sorted.array_windows().find(|[one, other]| one == other) {
             let what = || format!("T{reader} read {twice} in {key} more than once");
-            found.say(Class::DuplicateElements, &[reader], what);
+            found.report(Class::DuplicateElements, &[reader], what);
         }
     }
 
@@ -145,7 +145,7 @@ impl<'h> Orders<'h> {
                     (Outcome::Fail, _) => failed = Some(write),
                     (Outcome::Ok, Some(before)) => {
                         let (key, first, second) = (self.key(list), before.transaction, write.transaction);
-                        found.say(Class::DirtyUpdate, &[first, second], || {
+                        found.report(Class::DirtyUpdate, &[first, second], || {
                             format!(
                                 "T{second} appended {value} to {key} behind {} of T{first}, which failed",
                                 before.value
@@ -193,7 +193,7 @@ fn writes(history: &[Transaction], list_of: impl Fn(Key) -> usize, found: &mut F
         if same {
             let (one, other) = (first.transaction, later.transaction);
             let what = || format!("T{one} and T{other} both append {} to one list", first.value);
-            found.say(Class::DuplicateWrite, &[one, other], what);
+            found.report(Class::DuplicateWrite, &[one, other], what);
         }
         same
     });

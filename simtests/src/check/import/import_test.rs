@@ -24,7 +24,7 @@ fn a_circle_is_written_in_two_passes_and_a_row_that_leads_nowhere_is_refused() {
     assert_eq!(partial.waiting, BTreeMap::from([(2, true)]));
     let last = town.import(&batch(Sort::Station, Stage::Last, &[Row { begun: true, ..rows[2].clone() }]));
     assert_eq!(last.refused, BTreeMap::from([(0, "NOT_FOUND".into())]));
-    let seen = Seen::of(&town);
+    let seen = TownRead::of(&town);
     assert_eq!(seen.stations, BTreeMap::from([(0, (1, Some(1), Some(1))), (1, (1, Some(0), Some(0)))]));
 }
 
@@ -35,11 +35,11 @@ fn what_a_broken_off_import_has_begun_is_finished_by_the_next() {
     town.import(&batch(Sort::Ride, Stage::Partial, &rows));
     town.import(&batch(Sort::Station, Stage::Whole, &[row(7, 1, None)]));
     town.import(&batch(Sort::Ride, Stage::Whole, &rows));
-    assert_eq!(Seen::of(&town).rides, BTreeMap::from([((5, Some(7)), 1)]));
+    assert_eq!(TownRead::of(&town).rides, BTreeMap::from([((5, Some(7)), 1)]));
 }
 
 /// A history of calls one after the other: what was done, and the `data` of its answer if there was one.
-fn verdict(calls: &[(Deed, Option<Value>)]) -> Result<(), String> {
+fn verdict(calls: &[(ImportAction, Option<Value>)]) -> Result<(), String> {
     let mut history = History::default();
     for (nth, (deed, data)) in calls.iter().enumerate() {
         let action = Action::Town(Task { town: 3, deed: deed.clone() });
@@ -51,7 +51,7 @@ fn verdict(calls: &[(Deed, Option<Value>)]) -> Result<(), String> {
             history.end(call, ended, End::Done { reply, version: None });
         }
     }
-    let found = crate::check::oracles::witnesses(&history);
+    let found = crate::check::oracles::black_box_violations(&history);
     found.into_iter().next().map_or(Ok(()), |found| Err(format!("{} {}", found.checker, found.class)))
 }
 
@@ -59,18 +59,18 @@ fn written(created: u64, there: u64) -> Option<Value> {
     Some(json!({ "created": created, "there": there, "differ": 0, "updated": 0, "refused": [], "waiting": [] }))
 }
 
-fn read(fares: &[i64]) -> (Deed, Option<Value>) {
+fn read(fares: &[i64]) -> (ImportAction, Option<Value>) {
     let rides: Vec<Value> = fares.iter().map(|fare| json!({ "fare": fare, "start": null })).collect();
     let data = json!({
         "stations": { "totalCount": 0, "nodes": [] },
         "rides": { "totalCount": rides.len(), "nodes": rides },
     });
-    (Deed::Read, Some(data))
+    (ImportAction::Read, Some(data))
 }
 
 #[test]
 fn equal_rows_are_as_many_records_and_are_in_once() {
-    let import = || Deed::Import(batch(Sort::Ride, Stage::Whole, &[row(0, 5, None), row(1, 5, None)]));
+    let import = || ImportAction::Import(batch(Sort::Ride, Stage::Whole, &[row(0, 5, None), row(1, 5, None)]));
     let wrong = Err("import wrong-answer".to_owned());
     assert_eq!(verdict(&[(import(), written(2, 0)), (import(), written(0, 2)), read(&[5, 5])]), Ok(()));
     assert_eq!(verdict(&[(import(), written(2, 0)), (import(), written(2, 0)), read(&[5, 5, 5, 5])]), wrong);
@@ -80,12 +80,12 @@ fn equal_rows_are_as_many_records_and_are_in_once() {
 
 #[test]
 fn an_import_without_an_answer_may_be_done_late_or_never_and_once() {
-    let import = || Deed::Import(batch(Sort::Ride, Stage::Whole, &[row(0, 5, None)]));
+    let import = || ImportAction::Import(batch(Sort::Ride, Stage::Whole, &[row(0, 5, None)]));
     let wrong = Err("import wrong-answer".to_owned());
     assert_eq!(verdict(&[(import(), None), read(&[])]), Ok(()));
     assert_eq!(verdict(&[(import(), None), read(&[]), read(&[5]), (import(), written(0, 1))]), Ok(()));
     assert_eq!(verdict(&[(import(), None), (import(), None), read(&[5, 5])]), wrong);
     assert_eq!(verdict(&[(import(), None), read(&[5]), read(&[])]), wrong);
-    let delete = (Deed::DeleteRides { fare: 5 }, Some(json!({ "deleteRides": { "affectedCount": 1 } })));
+    let delete = (ImportAction::DeleteRides { fare: 5 }, Some(json!({ "deleteRides": { "affectedCount": 1 } })));
     assert_eq!(verdict(&[(import(), None), (import(), written(0, 1)), delete, read(&[])]), Ok(()));
 }

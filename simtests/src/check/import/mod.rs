@@ -10,11 +10,11 @@ use super::Violation;
 use super::oracles::{Ended, Sent};
 use crate::history::{End, History};
 use crate::workload::Action;
-use crate::workload::import::{Deed, Task};
+use crate::workload::import::{ImportAction, Task};
 use search::{Act, Operation, Search};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use town::{Record, Told, Town};
+use town::{ImportResult, Record, Town};
 
 /// States after which the search for an order is given up.
 const STATES_MAX: usize = 300_000;
@@ -32,15 +32,15 @@ pub(super) fn check(history: &History, operations: &[Sent<'_, Task>]) -> Result<
             Ended::Unknown => None,
         };
         let act = match (&sent.what.deed, &sent.ended) {
-            (Deed::Import(_), _) | (Deed::Read, Ended::Refused | Ended::Unknown) => continue,
-            (Deed::Read, Ended::Done(_, data, _)) => Act::Read(Seen::parse(data)?),
+            (ImportAction::Import(_), _) | (ImportAction::Read, Ended::Refused | Ended::Unknown) => continue,
+            (ImportAction::Read, Ended::Done(_, data, _)) => Act::Read(TownRead::parse(data)?),
             (deed, Ended::Done(_, data, _)) => Act::Write(deed.clone(), data["deleteRides"]["affectedCount"].as_u64()),
             (deed, _) => Act::Write(deed.clone(), None),
         };
         towns.entry(sent.what.town).or_default().push(Operation { invoked: sent.invoked, returned, act });
     }
     for call in &history.calls {
-        let Action::Town(Task { town, deed: Deed::Import(batch) }) = &call.action else { continue };
+        let Action::Town(Task { town, deed: ImportAction::Import(batch) }) = &call.action else { continue };
         let (returned, told) = match (&call.end, call.ended) {
             (End::Done { reply, .. }, Some(moment)) => (Some(moment.order), Some(answer(&reply.data)?)),
             (End::Refused(_), _) => continue,
@@ -65,15 +65,15 @@ pub(super) fn check(history: &History, operations: &[Sent<'_, Task>]) -> Result<
 
 /// What a read shows of a town. Rides have no name: equal ones are counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Seen {
+struct TownRead {
     /// With the station that each refers to, and the one that refers to it.
     stations: BTreeMap<u64, (i64, Option<u64>, Option<u64>)>,
     rides: BTreeMap<(i64, Option<u64>), u64>,
 }
 
-impl Seen {
+impl TownRead {
     /// What a read of this town shows.
-    fn of(town: &Town) -> Seen {
+    fn of(town: &Town) -> TownRead {
         let shown = |record: &Record| (record.value, record.to);
         let before: BTreeMap<u64, u64> =
             town.stations.iter().filter_map(|(number, record)| Some((record.to?, *number))).collect();
@@ -82,14 +82,14 @@ impl Seen {
         let stations = town.stations.iter().map(station).collect();
         let mut rides = BTreeMap::new();
         town.rides.values().for_each(|ride| *rides.entry(shown(ride)).or_default() += 1);
-        Seen { stations, rides }
+        TownRead { stations, rides }
     }
 
-    fn parse(data: &Value) -> Result<Seen, Violation> {
+    fn parse(data: &Value) -> Result<TownRead, Violation> {
         let malformed = || Violation::new("import", "malformed-answer", format!("a town was read as {data}"));
         let nodes = |name: &str| data[name]["nodes"].as_array().filter(|nodes| data[name]["totalCount"] == nodes.len());
         let number = |station: &Value| station["name"].as_str()?.split_once('/')?.1.parse::<u64>().ok();
-        let mut seen = Seen::default();
+        let mut seen = TownRead::default();
         for node in nodes("stations").ok_or_else(malformed)? {
             let value = node["zone"].as_i64().ok_or_else(malformed)?;
             let value = (value, number(&node["next"]), number(&node["previous"]));
@@ -107,12 +107,12 @@ impl Seen {
 }
 
 /// The answer to an import.
-fn answer(data: &Value) -> Result<Told, Violation> {
+fn answer(data: &Value) -> Result<ImportResult, Violation> {
     let read = || {
         let row = |refusal: &Value| refusal["row"].as_u64();
         let refused = data["refused"].as_array()?.iter().map(|one| Some((row(one)?, one["code"].as_str()?.to_owned())));
         let waiting = data["waiting"].as_array()?.iter().map(|one| Some((row(one)?, one["begun"].as_bool()?)));
-        Some(Told {
+        Some(ImportResult {
             created: data["created"].as_u64()?,
             there: data["there"].as_u64()?,
             differ: data["differ"].as_u64()?,

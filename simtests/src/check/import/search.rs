@@ -2,21 +2,21 @@
 //!
 //! Towns are small and states repeat, so what was tried is remembered by what is ordered and what the town holds then.
 
-use super::Seen;
-use super::town::{Record, Told, Town};
-use crate::workload::import::{Batch, Deed};
+use super::TownRead;
+use super::town::{ImportResult, Record, Town};
+use crate::workload::import::{Batch, ImportAction};
 use std::collections::BTreeSet;
 
 /// How many of the operations that were ordered last a message names.
-const TOLD_MAX: usize = 4;
+const REPORTED_MAX: usize = 4;
 
 /// What was done, and answered where that says something.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Act {
-    Import(Batch, Option<Told>),
+    Import(Batch, Option<ImportResult>),
     /// A mutation, with the number of records that it said it deleted.
-    Write(Deed, Option<u64>),
-    Read(Seen),
+    Write(ImportAction, Option<u64>),
+    Read(TownRead),
 }
 
 /// An operation: when it was asked for, and when answered.
@@ -32,27 +32,27 @@ impl Act {
     fn apply(&self, town: &Town) -> Option<Town> {
         let mut next = town.clone();
         let fits = match self {
-            Act::Read(seen) => *seen == Seen::of(town),
+            Act::Read(seen) => *seen == TownRead::of(town),
             Act::Import(batch, told) => {
                 let expected = next.import(batch);
                 told.as_ref().map_or_else(|| next != *town, |told| *told == expected)
             }
             Act::Write(deed, deleted) => match deed {
-                Deed::OpenStation { number, zone } => {
+                ImportAction::OpenStation { number, zone } => {
                     next.stations.insert(*number, Record { value: *zone, ..Record::default() }).is_none()
                 }
-                Deed::CloseStation { number } => next.close(*number),
-                Deed::MoveStation { number, zone } => {
+                ImportAction::CloseStation { number } => next.close(*number),
+                ImportAction::MoveStation { number, zone } => {
                     next.stations.get_mut(number).map(|station| station.value = *zone).is_some()
                 }
-                Deed::AddRide { number, fare } => {
+                ImportAction::AddRide { number, fare } => {
                     next.rides.insert(*number, Record { value: *fare, ..Record::default() }).is_none()
                 }
-                Deed::DeleteRides { fare } => {
+                ImportAction::DeleteRides { fare } => {
                     next.rides.retain(|_, ride| ride.value != *fare);
                     deleted.is_none_or(|deleted| deleted == (town.rides.len() - next.rides.len()) as u64)
                 }
-                Deed::Import(_) | Deed::Read => unreachable!("they are acts of their own"),
+                ImportAction::Import(_) | ImportAction::Read => unreachable!("they are acts of their own"),
             },
         };
         fits.then_some(next)
@@ -128,7 +128,7 @@ impl<'o> Search<'o> {
             let until = returned.map_or_else(|| "on".to_owned(), |returned| format!("to {returned}"));
             format!("{act:?} (from {invoked} {until})")
         };
-        let last: Vec<String> = order.iter().rev().take(TOLD_MAX).rev().map(|at| tell(*at)).collect();
+        let last: Vec<String> = order.iter().rev().take(REPORTED_MAX).rev().map(|at| tell(*at)).collect();
         let stuck = (0..self.operations.len()).find(|at| !ordered.contains(at)).map(tell).unwrap_or_default();
         let after = if last.is_empty() { "at the beginning".into() } else { format!("after {}", last.join(", ")) };
         let (count, all) = (ordered.len(), self.operations.len());

@@ -25,7 +25,7 @@ pub struct Town {
 
 /// What an import is answered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Told {
+pub struct ImportResult {
     /// Records that are new.
     pub created: u64,
     /// Records that were there.
@@ -75,9 +75,9 @@ impl Town {
     }
 
     /// Writes a batch: first rows whose records are there, then the others, each in their order.
-    pub fn import(&mut self, batch: &Batch) -> Told {
+    pub fn import(&mut self, batch: &Batch) -> ImportResult {
         let mut import =
-            Import { town: self, batch, told: Told::default(), begun: Vec::new(), counted: BTreeSet::new() };
+            Import { town: self, batch, told: ImportResult::default(), begun: Vec::new(), counted: BTreeSet::new() };
         let rows = (0..).zip(&batch.rows);
         let (there, new): (Vec<_>, Vec<_>) = rows.partition(|(_, row)| import.is_there(row));
         for (at, row) in there.into_iter().chain(new) {
@@ -100,7 +100,7 @@ impl Town {
 struct Import<'t> {
     town: &'t mut Town,
     batch: &'t Batch,
-    told: Told,
+    told: ImportResult,
     /// Rows whose records this batch has written without what they refer to.
     begun: Vec<u64>,
     /// Records that it has counted as new: a row that repeats is no other one.

@@ -6,7 +6,7 @@ use super::{Operation, Verdict};
 use std::collections::BTreeSet;
 
 /// How many of the operations that were ordered last are told of a broken history.
-const TOLD_MAX: usize = 4;
+const REPORTED_MAX: usize = 4;
 /// Stands before the first and after the last event.
 const ENDS: usize = 0;
 
@@ -160,8 +160,13 @@ impl Search {
 
     fn words(&self) -> String {
         let (order, state, stuck) = &self.best;
-        let last: Vec<String> =
-            order.iter().rev().take(TOLD_MAX).rev().map(|(number, _)| self.operations[*number].to_string()).collect();
+        let last: Vec<String> = order
+            .iter()
+            .rev()
+            .take(REPORTED_MAX)
+            .rev()
+            .map(|(number, _)| self.operations[*number].to_string())
+            .collect();
         let after = if last.is_empty() { "at the beginning".into() } else { format!("after {}", last.join(", ")) };
         let (count, all) = (order.len(), self.operations.len());
         format!(

@@ -2,12 +2,11 @@
 //!
 //! The disks are the simulator's, and the log on them is read anew from its format: no word of the product is taken for it.
 
-pub mod chronicle;
-pub mod log_image;
 #[cfg(madsim)]
-pub mod watch;
+pub mod monitor;
+pub mod raft_history;
 
-pub use chronicle::Chronicle;
-pub use log_image::{Batch, Log, Record, Vow};
+pub use crate::simfs::log_image::{Batch, HardState, Log, Record};
 #[cfg(madsim)]
-pub use watch::{Watch, log_of};
+pub use monitor::{RaftMonitor, log_of};
+pub use raft_history::RaftHistory;

@@ -16,7 +16,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What each of these finds.
-pub(in crate::check) fn witnesses(history: &History, operations: &[Sent<'_, Operation>]) -> Vec<Violation> {
+pub(in crate::check) fn black_box_violations(history: &History, operations: &[Sent<'_, Operation>]) -> Vec<Violation> {
     let all = [
         check_purses(operations),
         check_folded_purses(operations),

@@ -34,7 +34,7 @@ fn found(calls: Vec<Made>) -> Vec<String> {
         history.end(call, ended, end);
     }
     let operations = operations(&history, over_tables);
-    witnesses(&history, &operations).into_iter().map(|it| format!("{} ({})", it.checker, it.class)).collect()
+    black_box_violations(&history, &operations).into_iter().map(|it| format!("{} ({})", it.checker, it.class)).collect()
 }
 
 fn none() -> Vec<String> {

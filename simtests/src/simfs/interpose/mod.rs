@@ -10,9 +10,9 @@ mod kernel;
 mod names;
 mod open;
 mod read;
+mod recorder;
 mod registry;
-mod strangers;
-mod world;
+mod unmodelled_calls;
 mod write;
 
 pub use drive::{Drive, Recording};

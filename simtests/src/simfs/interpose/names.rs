@@ -1,18 +1,18 @@
 //! Calls that change names: new folders, removals, renames.
 
 use super::kernel::{kernel, small, text};
+use super::recorder::Location;
 use super::registry::{at_path, observe};
-use super::world::Place;
 use crate::simfs::model::Op;
 use libc::{c_char, c_int, c_uint, mode_t};
 
 fn make_folder(dirfd: c_int, path: *const c_char, name: Option<&str>, mode: mode_t) -> c_int {
-    let watched = at_path(dirfd, name, |world, place, _| {
-        let Place::In(folder, name) = place else { return None };
+    let watched = at_path(dirfd, name, |recorder, place, _| {
+        let Location::In(folder, name) = place else { return None };
         let result = small(kernel!(SYS_mkdirat, dirfd, path, mode));
         if result == 0 {
-            let ino = world.disk.next_ino();
-            world.record(Op::MakeFolder { folder, name, ino });
+            let ino = recorder.disk.next_ino();
+            recorder.record(Op::MakeFolder { folder, name, ino });
         }
         Some(result)
     });
@@ -36,15 +36,15 @@ pub unsafe extern "C" fn mkdirat(dirfd: c_int, path: *const c_char, mode: mode_t
 }
 
 fn remove(dirfd: c_int, path: *const c_char, name: Option<&str>, flags: c_int) -> c_int {
-    let watched = at_path(dirfd, name, |world, place, _| {
-        let known = world.ino(&place);
-        let Place::In(folder, name) = place else { return None };
+    let watched = at_path(dirfd, name, |recorder, place, _| {
+        let known = recorder.ino(&place);
+        let Location::In(folder, name) = place else { return None };
         let result = small(kernel!(SYS_unlinkat, dirfd, path, flags));
         if result == 0 {
             if let Some(ino) = known {
-                world.space.remove(&ino);
+                recorder.space.remove(&ino);
             }
-            world.record(Op::Remove { folder, name });
+            recorder.record(Op::Remove { folder, name });
         }
         Some(result)
     });
@@ -87,25 +87,25 @@ unsafe fn rename_at(from: From, to: From, flags: c_uint) -> c_int {
     let watched = observe(|registry| {
         let places = (registry.place(from.0, source?), registry.place(to.0, target?));
         let (drive, folder, name, target_folder, target_name) = match places {
-            (Some((one, Place::In(folder, name))), Some((other, Place::In(into, new)))) if one == other => {
+            (Some((one, Location::In(folder, name))), Some((other, Location::In(into, new)))) if one == other => {
                 (one, folder, name, into, new)
             }
             (None, None) => return None,
             (Some((drive, _)), _) | (None, Some((drive, _))) => {
-                registry.worlds.get_mut(&drive)?.escape("rename into or out of the folder");
+                registry.recorders.get_mut(&drive)?.escape("rename into or out of the folder");
                 return None;
             }
         };
-        let world = registry.worlds.get_mut(&drive)?;
+        let recorder = registry.recorders.get_mut(&drive)?;
         if flags & libc::RENAME_EXCHANGE != 0 {
-            world.escape("rename that exchanges two names");
+            recorder.escape("rename that exchanges two names");
         }
-        if let Some(replaced) = world.disk.child(target_folder, &target_name) {
-            world.space.remove(&replaced);
+        if let Some(replaced) = recorder.disk.child(target_folder, &target_name) {
+            recorder.space.remove(&replaced);
         }
         let result = forward();
         if result == 0 {
-            world.record(Op::Rename { from: (folder, name), to: (target_folder, target_name) });
+            recorder.record(Op::Rename { from: (folder, name), to: (target_folder, target_name) });
         }
         Some(result)
     });

@@ -1,9 +1,9 @@
 //! Calls that open, close and duplicate files.
 
 use super::kernel::{fail, kernel, small, text};
+use super::recorder::Location;
 use super::registry::{at_path, observe};
-use super::world::Place;
-use crate::simfs::faults::{Kind, Verdict};
+use crate::simfs::faults::{CallOutcome, Kind};
 use crate::simfs::model::Op;
 use libc::{c_char, c_int, c_long, mode_t};
 
@@ -17,13 +17,13 @@ fn forget(fd: c_int) {
 unsafe fn open_at(dirfd: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
     // SAFETY: the caller's contract.
     let name = unsafe { text(path) };
-    let watched = at_path(dirfd, name, |world, place, files| {
-        let known = world.ino(&place);
+    let watched = at_path(dirfd, name, |recorder, place, files| {
+        let known = recorder.ino(&place);
         let creates = known.is_none() && flags & libc::O_CREAT != 0;
         if creates
-            && let Verdict::Fail(errno) = {
-                let Place::In(folder, _) = &place else { return None };
-                world.meet(Kind::Create, *folder)
+            && let CallOutcome::Fail(errno) = {
+                let Location::In(folder, _) = &place else { return None };
+                recorder.intercept(Kind::Create, *folder)
             }
         {
             return Some(fail(errno));
@@ -34,21 +34,21 @@ unsafe fn open_at(dirfd: c_int, path: *const c_char, flags: c_int, mode: mode_t)
         }
         let ino = match (known, place) {
             (Some(ino), _) => ino,
-            (None, Place::In(folder, name)) if creates => {
-                let ino = world.disk.next_ino();
-                world.record(Op::Create { folder, name, ino });
+            (None, Location::In(folder, name)) if creates => {
+                let ino = recorder.disk.next_ino();
+                recorder.record(Op::Create { folder, name, ino });
                 ino
             }
             _ => {
-                world.escape("open of a file that the record does not know");
+                recorder.escape("open of a file that the record does not know");
                 return Some(fd);
             }
         };
         if flags & libc::O_TRUNC != 0 && !creates {
-            world.space.remove(&ino);
-            world.record(Op::Truncate { ino, len: 0 });
+            recorder.space.remove(&ino);
+            recorder.record(Op::Truncate { ino, len: 0 });
         }
-        files.insert(fd, (world.drive, ino));
+        files.insert(fd, (recorder.drive, ino));
         Some(fd)
     });
     watched.unwrap_or_else(|| {

@@ -2,14 +2,14 @@
 
 use super::kernel::{fail, kernel};
 use super::registry::at_file;
-use crate::simfs::faults::{Kind, Verdict};
+use crate::simfs::faults::{CallOutcome, Kind};
 use libc::{c_int, c_void, iovec, off64_t, size_t, ssize_t};
 
 /// The error that a read must answer, if a fault says so.
 fn read_fault(fd: c_int) -> Option<c_int> {
-    at_file(fd, |world, ino| match world.meet(Kind::Read, ino) {
-        Verdict::Fail(errno) => Some(errno),
-        Verdict::Pass | Verdict::Short(_) => None,
+    at_file(fd, |recorder, ino| match recorder.intercept(Kind::Read, ino) {
+        CallOutcome::Fail(errno) => Some(errno),
+        CallOutcome::Pass | CallOutcome::Short(_) => None,
     })
 }
 

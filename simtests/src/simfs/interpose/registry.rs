@@ -3,7 +3,7 @@
 //! One lock orders all file calls of the process, so that one number, the stamp, names a moment on all disks at once.
 
 use super::kernel::keeping_error_number;
-use super::world::{Place, World};
+use super::recorder::{Location, Recorder};
 use crate::simfs::model::{Ino, ROOT};
 use libc::c_int;
 use std::cell::Cell;
@@ -18,14 +18,15 @@ pub type Files = BTreeMap<c_int, (u64, Ino)>;
 /// The recorded folders.
 pub struct Registry {
     /// By the number of their drive.
-    pub worlds: BTreeMap<u64, World>,
+    pub recorders: BTreeMap<u64, Recorder>,
     /// Files that are open below any of them.
     pub files: Files,
     /// Drives so far.
     pub drives: u64,
 }
 
-static REGISTRY: Mutex<Registry> = Mutex::new(Registry { worlds: BTreeMap::new(), files: BTreeMap::new(), drives: 0 });
+static REGISTRY: Mutex<Registry> =
+    Mutex::new(Registry { recorders: BTreeMap::new(), files: BTreeMap::new(), drives: 0 });
 
 /// Operations recorded so far, on all disks. Changed only under the lock.
 static STAMP: AtomicU64 = AtomicU64::new(0);
@@ -77,37 +78,37 @@ pub fn observe<R>(act: impl FnOnce(&mut Registry) -> Option<R>) -> Option<R> {
 pub fn at_path<R>(
     dirfd: c_int,
     path: Option<&str>,
-    act: impl FnOnce(&mut World, Place, &mut Files) -> Option<R>,
+    act: impl FnOnce(&mut Recorder, Location, &mut Files) -> Option<R>,
 ) -> Option<R> {
     observe(|registry| {
         let (drive, place) = registry.place(dirfd, path?)?;
-        act(registry.worlds.get_mut(&drive)?, place, &mut registry.files)
+        act(registry.recorders.get_mut(&drive)?, place, &mut registry.files)
     })
 }
 
 /// Acts on the disk that an open file is on. `None` when there is none, or its power is cut.
-pub fn at_file<R>(fd: c_int, act: impl FnOnce(&mut World, Ino) -> Option<R>) -> Option<R> {
+pub fn at_file<R>(fd: c_int, act: impl FnOnce(&mut Recorder, Ino) -> Option<R>) -> Option<R> {
     observe(|registry| {
         let (drive, ino) = *registry.files.get(&fd)?;
-        let world = registry.worlds.get_mut(&drive)?;
-        if world.cut { None } else { act(world, ino) }
+        let recorder = registry.recorders.get_mut(&drive)?;
+        if recorder.cut { None } else { act(recorder, ino) }
     })
 }
 
 impl Registry {
     /// Where a path leads: to which drive, and to what on it. `None` when to none whose power is on.
-    pub fn place(&self, dirfd: c_int, path: &str) -> Option<(u64, Place)> {
+    pub fn place(&self, dirfd: c_int, path: &str) -> Option<(u64, Location)> {
         let (drive, folder, rest) = if path.starts_with('/') {
-            let below = |(drive, world): (&u64, &World)| {
-                let rest = Path::new(path).strip_prefix(&world.root).ok()?.to_str()?.to_owned();
+            let below = |(drive, recorder): (&u64, &Recorder)| {
+                let rest = Path::new(path).strip_prefix(&recorder.root).ok()?.to_str()?.to_owned();
                 Some((*drive, ROOT, rest))
             };
-            self.worlds.iter().find_map(below)?
+            self.recorders.iter().find_map(below)?
         } else {
             let (drive, folder) = *self.files.get(&dirfd)?;
             (drive, folder, path.to_owned())
         };
-        let world = self.worlds.get(&drive).filter(|world| !world.cut)?;
-        Some((drive, world.place(folder, &rest)?))
+        let recorder = self.recorders.get(&drive).filter(|recorder| !recorder.cut)?;
+        Some((drive, recorder.place(folder, &rest)?))
     }
 }

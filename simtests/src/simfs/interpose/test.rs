@@ -2,7 +2,7 @@
 
 use super::{Drive, Recording};
 use crate::rng::Rng;
-use crate::simfs::faults::{Fault, Files, Kind, Reason};
+use crate::simfs::faults::{Files, IoFault, Kind, Reason};
 use crate::simfs::image::Policy;
 use crate::simfs::model::{Disk, Op, ROOT};
 use std::fs::{self, File, OpenOptions};
@@ -83,7 +83,7 @@ fn a_lock_of_a_file_passes_through() {
 fn the_third_write_fails_and_the_next_one_does_not() {
     let recording = recorded("write", |root, drive| {
         let mut file = File::create(root.join("file")).unwrap();
-        drive.arm(Fault { kind: Kind::Write, files: Files::Any, nth: 3, reason: Reason::Io, short_bytes: 0 });
+        drive.arm(IoFault { kind: Kind::Write, files: Files::Any, nth: 3, reason: Reason::Io, short_bytes: 0 });
         let results: Vec<bool> = (0..4).map(|_| file.write(b"x").is_ok()).collect();
         assert_eq!(results, [true, true, false, true]);
     });
@@ -94,7 +94,7 @@ fn the_third_write_fails_and_the_next_one_does_not() {
 fn a_short_write_is_followed_by_its_error() {
     recorded("short", |root, drive| {
         let mut file = File::create(root.join("file")).unwrap();
-        drive.arm(Fault { kind: Kind::Write, files: Files::Any, nth: 1, reason: Reason::NoSpace, short_bytes: 2 });
+        drive.arm(IoFault { kind: Kind::Write, files: Files::Any, nth: 1, reason: Reason::NoSpace, short_bytes: 2 });
         assert_eq!(file.write(b"four").unwrap(), 2);
         assert_eq!(file.write(b"ur").unwrap_err().raw_os_error(), Some(libc::ENOSPC));
     });
@@ -105,9 +105,9 @@ fn reads_and_fsyncs_fail_too() {
     let recording = recorded("read", |root, drive| {
         fs::write(root.join("file"), b"bytes").unwrap();
         let mut file = OpenOptions::new().read(true).write(true).open(root.join("file")).unwrap();
-        drive.arm(Fault { kind: Kind::Read, files: Files::Any, nth: 1, reason: Reason::Io, short_bytes: 0 });
+        drive.arm(IoFault { kind: Kind::Read, files: Files::Any, nth: 1, reason: Reason::Io, short_bytes: 0 });
         assert!(file.read(&mut [0; 5]).is_err());
-        drive.arm(Fault { kind: Kind::Sync, files: Files::Any, nth: 1, reason: Reason::Io, short_bytes: 0 });
+        drive.arm(IoFault { kind: Kind::Sync, files: Files::Any, nth: 1, reason: Reason::Io, short_bytes: 0 });
         assert!(file.sync_all().is_err());
         assert!(file.sync_all().is_ok());
     });

@@ -2,7 +2,7 @@
 
 use super::kernel::{fail, kernel, small};
 use super::registry::at_file;
-use crate::simfs::faults::{Kind, Verdict};
+use crate::simfs::faults::{CallOutcome, Kind};
 use crate::simfs::model::{Op, PAGE_BYTES};
 use libc::{c_int, c_long, c_void, iovec, off64_t, size_t, ssize_t};
 
@@ -18,17 +18,17 @@ unsafe fn write_at(fd: c_int, bytes: *const c_void, count: size_t, offset: Optio
     if fd <= 2 {
         return forward(count);
     }
-    let watched = at_file(fd, |world, ino| {
-        let count = match world.meet(Kind::Write, ino) {
-            Verdict::Pass => count,
-            Verdict::Short(most) => count.min(usize::try_from(most).unwrap_or(usize::MAX)),
-            Verdict::Fail(errno) => return Some(fail(errno) as ssize_t),
+    let watched = at_file(fd, |recorder, ino| {
+        let count = match recorder.intercept(Kind::Write, ino) {
+            CallOutcome::Pass => count,
+            CallOutcome::Short(most) => count.min(usize::try_from(most).unwrap_or(usize::MAX)),
+            CallOutcome::Fail(errno) => return Some(fail(errno) as ssize_t),
         };
         let start = match offset {
             Some(offset) => offset,
             None => kernel!(SYS_lseek, fd, 0, libc::SEEK_CUR),
         };
-        if let Err(errno) = world.take_space(ino, u64::try_from(start).unwrap_or(0), count as u64) {
+        if let Err(errno) = recorder.take_space(ino, u64::try_from(start).unwrap_or(0), count as u64) {
             return Some(fail(errno) as ssize_t);
         }
         let written = forward(count);
@@ -40,7 +40,7 @@ unsafe fn write_at(fd: c_int, bytes: *const c_void, count: size_t, offset: Optio
             };
             // SAFETY: the caller's contract, and `length` is at most `count`.
             let data = unsafe { std::slice::from_raw_parts(bytes.cast::<u8>(), length) };
-            world.record(Op::Write { ino, offset: u64::try_from(start).unwrap_or(0), data: data.into() });
+            recorder.record(Op::Write { ino, offset: u64::try_from(start).unwrap_or(0), data: data.into() });
         }
         Some(written)
     });
@@ -120,13 +120,13 @@ pub unsafe extern "C" fn pwritev64(fd: c_int, vectors: *const iovec, count: c_in
 }
 
 fn sync(fd: c_int, data_only: bool) -> c_int {
-    let watched = at_file(fd, |world, ino| {
-        if let Verdict::Fail(errno) = world.meet(Kind::Sync, ino) {
-            world.record(Op::SyncFailed { ino });
+    let watched = at_file(fd, |recorder, ino| {
+        if let CallOutcome::Fail(errno) = recorder.intercept(Kind::Sync, ino) {
+            recorder.record(Op::SyncFailed { ino });
             return Some(fail(errno));
         }
         // A tmpfs has no device behind it: the record is all there is to do.
-        world.record(Op::Sync { ino });
+        recorder.record(Op::Sync { ino });
         Some(0)
     });
     watched.unwrap_or_else(|| match data_only {
@@ -153,17 +153,17 @@ pub unsafe extern "C" fn fdatasync(fd: c_int) -> c_int {
 /// As ftruncate(2).
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn ftruncate(fd: c_int, length: off64_t) -> c_int {
-    let watched = at_file(fd, |world, ino| {
-        if let Verdict::Fail(errno) = world.meet(Kind::Write, ino) {
+    let watched = at_file(fd, |recorder, ino| {
+        if let CallOutcome::Fail(errno) = recorder.intercept(Kind::Write, ino) {
             return Some(fail(errno));
         }
         let result = small(kernel!(SYS_ftruncate, fd, length));
         if result == 0 {
             let len = u64::try_from(length).unwrap_or(0);
-            if let Some(pages) = world.space.get_mut(&ino) {
+            if let Some(pages) = recorder.space.get_mut(&ino) {
                 pages.retain(|page| page * PAGE_BYTES < len);
             }
-            world.record(Op::Truncate { ino, len });
+            recorder.record(Op::Truncate { ino, len });
         }
         Some(result)
     });
@@ -179,17 +179,17 @@ pub unsafe extern "C" fn ftruncate64(fd: c_int, length: off64_t) -> c_int {
 }
 
 fn allocate(fd: c_int, mode: c_int, offset: off64_t, length: off64_t) -> c_int {
-    let watched = at_file(fd, |world, ino| {
+    let watched = at_file(fd, |recorder, ino| {
         if mode != 0 {
-            world.escape("fallocate with a mode");
+            recorder.escape("fallocate with a mode");
         }
         let (start, count) = (u64::try_from(offset).unwrap_or(0), u64::try_from(length).unwrap_or(0));
-        if let Err(errno) = world.take_space(ino, start, count) {
+        if let Err(errno) = recorder.take_space(ino, start, count) {
             return Some(fail(errno));
         }
         let result = small(kernel!(SYS_fallocate, fd, mode, offset, length));
         if result == 0 {
-            world.record(Op::Allocate { ino, len: start + count });
+            recorder.record(Op::Allocate { ino, len: start + count });
         }
         Some(result)
     });

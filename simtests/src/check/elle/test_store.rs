@@ -38,7 +38,7 @@ const APPENDS_MAX: u64 = 24;
 const STALE_VERSIONS: u64 = 15;
 
 /// A transaction under way.
-struct Flight {
+struct OpenTransaction {
     process: u64,
     invoked: u64,
     snapshot: u64,
@@ -49,7 +49,7 @@ struct Flight {
 }
 
 /// The store, and who uses it.
-struct Toy {
+struct TestStore {
     bug: Bug,
     rng: Rng,
     now: u64,
@@ -63,7 +63,7 @@ struct Toy {
 
 /// A history of `count` transactions by `processes` processes.
 pub fn history(bug: Bug, seed: u64, count: usize, processes: u64) -> Vec<Transaction> {
-    let mut toy = Toy {
+    let mut toy = TestStore {
         bug,
         rng: Rng::stream(seed, "toy"),
         now: 0,
@@ -74,7 +74,7 @@ pub fn history(bug: Bug, seed: u64, count: usize, processes: u64) -> Vec<Transac
         processes,
     };
     let mut idle: BTreeSet<(u64, u64)> = (0..processes).map(|process| (process, process)).collect();
-    let mut flights: Vec<Flight> = Vec::new();
+    let mut flights: Vec<OpenTransaction> = Vec::new();
     while toy.history.len() < count {
         toy.now += 1;
         if let Some(first) = idle.first().copied().filter(|(since, _)| *since <= toy.now) {
@@ -89,8 +89,8 @@ pub fn history(bug: Bug, seed: u64, count: usize, processes: u64) -> Vec<Transac
     toy.history
 }
 
-impl Toy {
-    fn begin(&mut self, process: u64) -> Flight {
+impl TestStore {
+    fn begin(&mut self, process: u64) -> OpenTransaction {
         let operations: Vec<_> = (0..self.rng.between(1, 4)).map(|_| self.draw()).collect();
         let is_early = self.bug == Bug::EarlyAppend && self.rng.chance(1, 4);
         let is_early = match operations[0] {
@@ -102,7 +102,7 @@ impl Toy {
             _ => false,
         };
         let commits = self.now + self.rng.between(1, 20);
-        Flight { process, invoked: self.now * 2, snapshot: self.version, commits, operations, is_early }
+        OpenTransaction { process, invoked: self.now * 2, snapshot: self.version, commits, operations, is_early }
     }
 
     fn draw(&mut self) -> MicroOperation {
@@ -120,7 +120,7 @@ impl Toy {
     }
 
     /// Ends a transaction: when its process goes on, and as whom.
-    fn end(&mut self, mut flight: Flight) -> (u64, u64) {
+    fn end(&mut self, mut flight: OpenTransaction) -> (u64, u64) {
         let appends: Vec<(Key, Value)> = appends(&flight.operations);
         let reads_only = appends.is_empty();
         if self.bug == Bug::StaleReads && reads_only && self.rng.chance(1, 20) {
@@ -146,13 +146,13 @@ impl Toy {
             (false, true) => Outcome::Fail,
             (false, false) => Outcome::Ok,
         };
-        let Flight { process, invoked, operations, .. } = flight;
+        let OpenTransaction { process, invoked, operations, .. } = flight;
         self.history.push(Transaction { process, invoked, returned: returned * 2 + 1, outcome, operations, version });
         // Whoever does not know goes on as somebody else.
         (returned + 1, if is_unknown { process + self.processes } else { process })
     }
 
-    fn refuses(&self, flight: &Flight, appends: &[(Key, Value)]) -> bool {
+    fn refuses(&self, flight: &OpenTransaction, appends: &[(Key, Value)]) -> bool {
         let changed = |key: &Key| {
             let newest = self.lists.get(key).and_then(|list| list.last());
             newest.is_some_and(|(version, _)| *version > flight.snapshot)
@@ -172,7 +172,7 @@ impl Toy {
     }
 
     /// Fills in what the reads show.
-    fn answer(&self, flight: &mut Flight) {
+    fn answer(&self, flight: &mut OpenTransaction) {
         let mut own: BTreeMap<Key, Vec<Value>> = BTreeMap::new();
         let mut skip = flight.is_early;
         for operation in &mut flight.operations {
@@ -192,7 +192,7 @@ impl Toy {
     }
 
     /// Applies a committed transaction: its version.
-    fn commit(&mut self, flight: &Flight, appends: &[(Key, Value)]) -> u64 {
+    fn commit(&mut self, flight: &OpenTransaction, appends: &[(Key, Value)]) -> u64 {
         let rarely = self.rng.chance(1, 50);
         let often = self.rng.chance(1, 5);
         let appends = if flight.is_early { &appends[1..] } else { appends };
@@ -226,7 +226,7 @@ impl Toy {
     }
 
     /// Takes back what a failed transaction has written early.
-    fn forget(&mut self, flight: &Flight) {
+    fn forget(&mut self, flight: &OpenTransaction) {
         if let (true, MicroOperation::Append(key, value)) = (flight.is_early, &flight.operations[0]) {
             self.lists.entry(*key).or_default().retain(|(_, other)| other != value);
         }

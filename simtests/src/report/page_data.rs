@@ -2,11 +2,11 @@
 //!
 //! Made from what was recorded and from the calls, never from words. Bounded: texts are cut before the page grows too big.
 
-use super::words;
+use super::describe;
 use crate::check::explain::Explanation;
 use crate::history::{Call, End, History};
 use crate::plan::Plan;
-use crate::record::{Record, State, What};
+use crate::timeline::{EventKind, State, Timeline};
 use crate::verdict::{Report, Verdict};
 use serde::Serialize;
 use serde_json::Value;
@@ -21,7 +21,7 @@ const STRING_CHARS_MAX: usize = 80;
 
 /// All that a page shows.
 #[derive(Clone, Debug, Serialize)]
-pub struct Picture {
+pub struct PageData {
     /// What it is about, in a line.
     pub title: String,
     /// The line that runs the plan again.
@@ -31,7 +31,7 @@ pub struct Picture {
     /// How the run ended, in a word.
     pub verdict: String,
     /// What did not hold.
-    pub violation: Option<Wrong>,
+    pub violation: Option<ShownViolation>,
     /// What each checker of histories finds.
     pub explanations: Vec<Explanation>,
     /// The end of the axis, in virtual microseconds.
@@ -41,20 +41,20 @@ pub struct Picture {
     /// The machines.
     pub nodes: Vec<Node>,
     /// What goes wrong.
-    pub troubles: Vec<Trouble>,
+    pub faults: Vec<FaultSpan>,
     /// From when which links are cut.
     pub links: Vec<(u64, Vec<(u64, u64)>)>,
     /// The documents of the requests.
     pub documents: Vec<String>,
     /// All calls.
-    pub calls: Vec<Drawn>,
+    pub calls: Vec<ShownCall>,
     /// The last events of the trace.
     pub last: Vec<String>,
 }
 
 /// What did not hold.
 #[derive(Clone, Debug, Serialize)]
-pub struct Wrong {
+pub struct ShownViolation {
     /// Who says so.
     pub checker: String,
     /// What kind it is.
@@ -70,7 +70,7 @@ pub struct Wrong {
 }
 
 /// From when a node stands how: its role, the term, the leader that it knows, the voters.
-pub type Standing = (u64, String, u64, Option<u64>, Vec<u64>);
+pub type StatusChange = (u64, String, u64, Option<u64>, Vec<u64>);
 
 /// A machine.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -80,14 +80,14 @@ pub struct Node {
     /// From when it does what, and why.
     pub states: Vec<(u64, State, String)>,
     /// How it stands.
-    pub standings: Vec<Standing>,
+    pub statuses: Vec<StatusChange>,
     /// From when it serves which version of the schema.
     pub schemas: Vec<(u64, u32)>,
 }
 
 /// Something that goes wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Trouble {
+pub struct FaultSpan {
     /// When it begins.
     pub from: u64,
     /// When it ends; at once when it is a moment.
@@ -102,7 +102,7 @@ pub struct Trouble {
 
 /// A call.
 #[derive(Clone, Debug, Serialize)]
-pub struct Drawn {
+pub struct ShownCall {
     /// The order of its begin.
     pub order: u64,
     /// Which client made it; 0 is the harness.
@@ -123,7 +123,7 @@ pub struct Drawn {
     pub version: Option<u64>,
     /// Its idempotency key.
     pub key: Option<String>,
-    /// Its document, by its place among [`Picture::documents`].
+    /// Its document, by its place among [`PageData::documents`].
     pub document: usize,
     /// Its variables.
     pub variables: String,
@@ -131,71 +131,71 @@ pub struct Drawn {
     pub answer: String,
 }
 
-impl Picture {
+impl PageData {
     /// The picture of a run.
     pub fn new(
         plan: &Plan,
         report: &Report,
-        (record, history): (&Record, &History),
+        (timeline, history): (&Timeline, &History),
         explanations: Vec<Explanation>,
         repeat: &str,
-    ) -> Picture {
-        let ends = end_of_time(report, record, history);
-        let mut picture = Picture {
+    ) -> PageData {
+        let ends = end_of_time(report, timeline, history);
+        let mut page_data = PageData {
             title: title(plan, report),
             repeat: repeat.to_owned(),
             facts: facts(plan, report),
             verdict: report.verdict.word().to_owned(),
-            violation: violation(report, record, history, ends),
+            violation: violation(report, timeline, history, ends),
             explanations,
             ends,
             stages: Vec::new(),
             nodes: Vec::new(),
-            troubles: Vec::new(),
+            faults: Vec::new(),
             links: Vec::new(),
             documents: Vec::new(),
             calls: Vec::new(),
             last: report.last.clone(),
         };
-        picture.take_record(record);
-        picture.add_messages(plan);
-        picture.take_calls(record, history);
-        picture
+        page_data.add_timeline(timeline);
+        page_data.add_messages(plan);
+        page_data.add_calls(timeline, history);
+        page_data
     }
 
-    fn take_record(&mut self, record: &Record) {
+    fn add_timeline(&mut self, timeline: &Timeline) {
         let mut nodes: BTreeMap<u64, Node> = BTreeMap::new();
         let mut node_of = |number: u64, act: &mut dyn FnMut(&mut Node)| {
             act(nodes.entry(number).or_insert_with(|| Node { number, ..Node::default() }));
         };
         // What comes after the end of the axis is another time line: crash images.
-        for happening in record.happenings.iter().filter(|happening| happening.micros <= self.ends) {
-            let at = happening.micros;
-            match &happening.what {
-                What::Stage { name } => self.stages.push((at, name.clone())),
-                What::Machine { node, state, why } => {
+        for event in timeline.events.iter().filter(|event| event.micros <= self.ends) {
+            let at = event.micros;
+            match &event.what {
+                EventKind::Stage { name } => self.stages.push((at, name.clone())),
+                EventKind::Machine { node, state, why } => {
                     node_of(*node, &mut |node| node.states.push((at, *state, why.clone())));
                 }
-                What::Standing { node, role, term, leader, voters } => {
+                EventKind::Status { node, role, term, leader, voters } => {
                     node_of(*node, &mut |node| {
-                        node.standings.push((at, role.clone(), *term, *leader, voters.clone()));
+                        node.statuses.push((at, role.clone(), *term, *leader, voters.clone()));
                     });
                 }
-                What::Schema { node, version } => node_of(*node, &mut |node| node.schemas.push((at, *version))),
-                What::Trouble { what, leader, until } => {
-                    let (kind, words) = words::trouble(what, *leader);
-                    let nodes = words::nodes(what, *leader);
-                    self.troubles.push(Trouble { from: at, until: *until, kind, words, nodes });
+                EventKind::Schema { node, version } => node_of(*node, &mut |node| node.schemas.push((at, *version))),
+                EventKind::Fault { what, leader, until } => {
+                    let (kind, words) = describe::fault(what, *leader);
+                    let nodes = describe::nodes(what, *leader);
+                    self.faults.push(FaultSpan { from: at, until: *until, kind, words, nodes });
                 }
-                What::Links { cut } => self.links.push((at, cut.clone())),
-                What::Image { .. } => {}
+                EventKind::Links { cut } => self.links.push((at, cut.clone())),
+                EventKind::Image { .. } => {}
             }
         }
         self.nodes = nodes.into_values().collect();
         // Whatever is still going on when the cluster is healed ends then.
         let healed = self.stages.iter().find(|(_, name)| name == "healed").map(|(at, _)| *at);
-        for trouble in &mut self.troubles {
-            trouble.until = trouble.until.min(healed.unwrap_or(self.ends)).max(trouble.from);
+        for fault in &mut self.faults {
+            fault.until = fault.until.min(healed.unwrap_or(self.ends)).max(fault.from);
         }
     }
 
@@ -210,7 +210,7 @@ impl Picture {
         let (Some(from), false) = (begun, words.is_empty()) else { return };
         let healed = self.stages.iter().find(|(_, name)| name == "healed").map(|(at, _)| *at);
         let until = healed.unwrap_or(self.ends);
-        self.troubles.push(Trouble {
+        self.faults.push(FaultSpan {
             from,
             until,
             kind: "messages".into(),
@@ -219,7 +219,7 @@ impl Picture {
         });
     }
 
-    fn take_calls(&mut self, record: &Record, history: &History) {
+    fn add_calls(&mut self, timeline: &Timeline, history: &History) {
         for chars_max in TEXT_CHARS_MAX {
             let mut documents: BTreeMap<String, usize> = BTreeMap::new();
             let calls = history.calls.iter().enumerate().filter(|(_, call)| call.begun.micros <= self.ends);
@@ -227,8 +227,8 @@ impl Picture {
                 .map(|(place, call)| {
                     let next = documents.len();
                     let document = *documents.entry(call.asked.document(&call.action).into_owned()).or_insert(next);
-                    let node = record.nodes_of_calls.get(&place).copied().unwrap_or(0);
-                    drawn(call, (node, document), chars_max)
+                    let node = timeline.nodes_of_calls.get(&place).copied().unwrap_or(0);
+                    shown_call(call, (node, document), chars_max)
                 })
                 .collect();
             self.documents = vec![String::new(); documents.len()];
@@ -252,21 +252,21 @@ fn title(plan: &Plan, report: &Report) -> String {
 }
 
 fn facts(plan: &Plan, report: &Report) -> Vec<(String, String)> {
-    let met = &report.met;
+    let stats = &report.stats;
     let nodes = plan.cluster.as_ref().map_or(1, |cluster| cluster.nodes);
     let mut facts = vec![
         ("profile", plan.profile.word()),
         ("workload", plan.knobs.workload.word()),
         ("nodes", nodes.to_string()),
         ("clients", plan.clients.len().to_string()),
-        ("virtual time", words::time(i64::try_from(report.virtual_ms * 1000).unwrap_or(i64::MAX))),
-        ("answered", met.acknowledged.to_string()),
-        ("terms led", met.terms.to_string()),
-        ("partitions", met.partitions.to_string()),
-        ("kills", met.kills.to_string()),
-        ("power cuts", met.power_cuts.to_string()),
-        ("disk faults", met.faults.to_string()),
-        ("messages in trouble", met.messages.to_string()),
+        ("virtual time", describe::time(i64::try_from(report.virtual_ms * 1000).unwrap_or(i64::MAX))),
+        ("answered", stats.acknowledged.to_string()),
+        ("terms led", stats.terms.to_string()),
+        ("partitions", stats.partitions.to_string()),
+        ("kills", stats.kills.to_string()),
+        ("power cuts", stats.power_cuts.to_string()),
+        ("disk faults", stats.faults.to_string()),
+        ("messages in trouble", stats.messages.to_string()),
         ("trace", report.trace.clone()),
     ];
     if !plan.mutants.is_empty() {
@@ -277,20 +277,20 @@ fn facts(plan: &Plan, report: &Report) -> Vec<(String, String)> {
 }
 
 /// The axis ends with the last call of a client or the last stage before crash images are opened.
-fn end_of_time(report: &Report, record: &Record, history: &History) -> u64 {
-    let images = record.happenings.iter().find_map(|happening| match &happening.what {
-        What::Stage { name } if name == "crash images" => Some(happening.micros),
+fn end_of_time(report: &Report, timeline: &Timeline, history: &History) -> u64 {
+    let images = timeline.events.iter().find_map(|event| match &event.what {
+        EventKind::Stage { name } if name == "crash images" => Some(event.micros),
         _ => None,
     });
-    let last = record.happenings.last().map_or(0, |happening| happening.micros);
+    let last = timeline.events.last().map_or(0, |event| event.micros);
     let calls = history.calls.iter().filter_map(|call| call.ended.or(Some(call.begun))).map(|moment| moment.micros);
     images.unwrap_or_else(|| last.max(report.virtual_ms * 1000)).max(calls.max().unwrap_or(0)).max(1)
 }
 
-fn violation(report: &Report, record: &Record, history: &History, ends: u64) -> Option<Wrong> {
+fn violation(report: &Report, timeline: &Timeline, history: &History, ends: u64) -> Option<ShownViolation> {
     let Verdict::Fail { violation } = &report.verdict else { return None };
-    let image = record.happenings.iter().rev().find_map(|happening| match happening.what {
-        What::Image { stamp } => Some(stamp),
+    let image = timeline.events.iter().rev().find_map(|event| match event.what {
+        EventKind::Image { stamp } => Some(stamp),
         _ => None,
     });
     let blamed = history.calls.iter().filter(|call| violation.about.contains(&call.begun.order));
@@ -300,7 +300,7 @@ fn violation(report: &Report, record: &Record, history: &History, ends: u64) -> 
         (None, Some(stamp)) => moment_of(stamp, history),
         (None, None) => ends,
     };
-    Some(Wrong {
+    Some(ShownViolation {
         checker: violation.checker.clone(),
         class: violation.class.clone(),
         detail: violation.detail.clone(),
@@ -316,7 +316,7 @@ fn moment_of(stamp: u64, history: &History) -> u64 {
     moments.filter(|moment| moment.stamp <= stamp).map(|moment| moment.micros).max().unwrap_or(0)
 }
 
-fn drawn(call: &Call, (node, document): (u64, usize), chars_max: usize) -> Drawn {
+fn shown_call(call: &Call, (node, document): (u64, usize), chars_max: usize) -> ShownCall {
     let (end, version, answer) = match &call.end {
         End::Open => ("open", None, String::new()),
         End::Done { reply, version } => ("done", *version, shortened(&reply.data, chars_max)),
@@ -326,7 +326,7 @@ fn drawn(call: &Call, (node, document): (u64, usize), chars_max: usize) -> Drawn
         }
         End::Lost(reason) => ("lost", None, cut(reason, chars_max.max(200))),
     };
-    Drawn {
+    ShownCall {
         order: call.begun.order,
         client: call.client,
         node,

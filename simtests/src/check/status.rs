@@ -6,7 +6,7 @@ use vivarium_consensus::{Role, Status};
 
 /// All that was seen of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Standings {
+pub struct StatusChecker {
     /// Who led in each term.
     leaders: BTreeMap<u64, u64>,
     /// The version of the store after each entry of the log.
@@ -15,12 +15,12 @@ pub struct Standings {
     last: BTreeMap<u64, (u64, Status)>,
 }
 
-impl Standings {
+impl StatusChecker {
     /// Looks at one node in one of its lives.
     ///
     /// # Errors
     /// What cannot be.
-    pub fn see(&mut self, life: u64, status: &Status) -> Result<(), Violation> {
+    pub fn observe(&mut self, generation: u64, status: &Status) -> Result<(), Violation> {
         let node = status.node;
         let wrong = |class: &str, detail: String| Err(Violation::new("raft", class, detail));
         if status.role == Role::Leader {
@@ -42,8 +42,8 @@ impl Standings {
             );
             return wrong("histories-differ", detail);
         }
-        if let Some((before_life, before)) = self.last.insert(node, (life, status.clone()))
-            && before_life == life
+        if let Some((generation_before, before)) = self.last.insert(node, (generation, status.clone()))
+            && generation_before == generation
             && before.stopped.is_none()
             && (status.term < before.term || applied < before.applied_index || version < before.version.0)
         {

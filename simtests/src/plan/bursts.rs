@@ -14,26 +14,26 @@ const LEAD_MS_MAX: u64 = 100;
 
 /// When clients work.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rhythm {
+pub struct Bursts {
     time_ms: u64,
     /// When bursts begin, in order; the first one at once.
     bursts_ms: Vec<u64>,
 }
 
-impl Rhythm {
+impl Bursts {
     /// The rhythm of a run of so many seconds.
-    pub fn draw(time_s: u64, rng: &mut Rng) -> Rhythm {
+    pub fn draw(time_s: u64, rng: &mut Rng) -> Bursts {
         let time_ms = time_s * 1000;
         let count = rng.between(1, (time_s / BURST_TIME_S).max(1));
         // The last ones shall have time to end.
         let mut bursts_ms: Vec<u64> = (1..count).map(|_| rng.below(time_ms * 9 / 10)).collect();
         bursts_ms.push(0);
         bursts_ms.sort_unstable();
-        Rhythm { time_ms, bursts_ms }
+        Bursts { time_ms, bursts_ms }
     }
 
     /// How many bursts there are.
-    pub fn bursts(&self) -> u64 {
+    pub fn count(&self) -> u64 {
         self.bursts_ms.len() as u64
     }
 
@@ -67,25 +67,25 @@ mod tests {
     fn bursts_and_troubles_lie_within_the_run() {
         for seed in 0..200 {
             let mut rng = Rng::stream(seed, "rhythm");
-            let rhythm = Rhythm::draw(60, &mut rng);
-            assert!(rhythm.bursts() <= 6 && rhythm.bursts_ms[0] == 0 && rhythm.bursts_ms.is_sorted());
-            assert!(rhythm.bursts_ms.iter().all(|begin| *begin < 54_000));
-            assert!((0..20).all(|_| rhythm.moment_ms(4000, &mut rng) <= 60_000));
+            let bursts = Bursts::draw(60, &mut rng);
+            assert!(bursts.count() <= 6 && bursts.bursts_ms[0] == 0 && bursts.bursts_ms.is_sorted());
+            assert!(bursts.bursts_ms.iter().all(|begin| *begin < 54_000));
+            assert!((0..20).all(|_| bursts.moment_ms(4000, &mut rng) <= 60_000));
         }
     }
 
     #[test]
     fn steps_wait_for_their_bursts_in_order() {
         let mut rng = Rng::stream(5, "rhythm");
-        let rhythm = Rhythm { time_ms: 60_000, bursts_ms: vec![0, 20_000, 40_000] };
+        let bursts = Bursts { time_ms: 60_000, bursts_ms: vec![0, 20_000, 40_000] };
         let mut steps = Workload::Mixed.draw(1, 30, &mut rng);
-        rhythm.deal(&mut steps, &mut rng);
+        bursts.deal(&mut steps, &mut rng);
         let waits: Vec<u64> = steps.iter().map(|step| step.at_ms).filter(|at_ms| *at_ms > 0).collect();
         assert!(waits.is_sorted() && waits.last().is_some_and(|last| *last >= 40_000), "{waits:?}");
     }
 
     #[test]
     fn a_short_run_is_one_burst() {
-        assert_eq!(Rhythm::draw(10, &mut Rng::stream(1, "rhythm")).bursts(), 1);
+        assert_eq!(Bursts::draw(10, &mut Rng::stream(1, "rhythm")).count(), 1);
     }
 }

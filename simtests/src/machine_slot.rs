@@ -1,10 +1,10 @@
 //! A machine's place in a cluster: up, opening, closing or down, what its next cut means, and when it comes back.
 
-use crate::check::{Violation, blind};
+use crate::check::{Violation, muted_checkers};
 use crate::client::Shared;
-use crate::house::{Door, Start};
-use crate::machine::{Machine, Opened, Opens};
-use crate::plan::Trouble;
+use crate::machine::{Machine, PendingStart, StartOutcome};
+use crate::nemesis::NodeFault;
+use crate::node::{NodeHandle, Start};
 use crate::simfs::Recording;
 use crate::simfs::image::Policy;
 use crate::simfs::model::Disk;
@@ -28,7 +28,7 @@ const FOR_EVER: Duration = Duration::from_secs(1 << 30);
 
 /// What the next cut of a machine is.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Strike {
+pub struct PlannedCrash {
     /// A power failure under this policy; a kill when absent.
     pub power: Option<Policy>,
     /// How long the machine stays down.
@@ -40,13 +40,13 @@ pub enum State {
     /// It is not started until somebody does.
     Spare,
     /// Its power was taken, until somebody gives it back.
-    Held,
+    PoweredOff,
     /// Nothing, until a virtual time.
     Down(Duration),
     /// Its node opens.
-    Opening(Opens),
+    Opening(PendingStart),
     /// Its node serves.
-    Up(Door),
+    Up(NodeHandle),
     /// Its node closes in good order; then it stays down.
     Closing {
         /// The answer.
@@ -59,22 +59,22 @@ pub enum State {
 }
 
 /// A machine's place in a cluster.
-pub struct Seat {
+pub struct MachineSlot {
     /// The machine.
     pub machine: Machine,
     /// What it does.
     pub state: State,
     /// Its node was told to go: once it learns of that, it may end.
-    pub leaves: bool,
+    pub is_leaving: bool,
     /// It comes back with what it had before its cluster was recovered without it: clients do not know it.
-    pub exiled: bool,
+    pub is_stale: bool,
     /// How its node is started again: who joins may be told to ask again and again.
     origin: Option<Start>,
-    strike: Strike,
+    planned_crash: PlannedCrash,
     /// Until when it stands still.
     paused_until: Option<Duration>,
     /// Its disk may fail until then. Then, or as soon as its node has stopped for that, it is struck so.
-    trial: Option<(Duration, Strike)>,
+    disk_fault: Option<(Duration, PlannedCrash)>,
     /// What is damaged on its disk when it falls.
     rots: Option<Damage>,
     /// When somebody comes to delete a store that is damaged, unless its node has stopped before.
@@ -89,18 +89,18 @@ fn now() -> Duration {
     Duration::from_micros(trace::micros())
 }
 
-impl Seat {
+impl MachineSlot {
     /// A machine that was never started.
-    pub fn new(machine: Machine) -> Seat {
-        Seat {
+    pub fn new(machine: Machine) -> MachineSlot {
+        MachineSlot {
             machine,
             state: State::Spare,
-            leaves: false,
-            exiled: false,
+            is_leaving: false,
+            is_stale: false,
             origin: None,
-            strike: Strike::default(),
+            planned_crash: PlannedCrash::default(),
             paused_until: None,
-            trial: None,
+            disk_fault: None,
             rots: None,
             repair_at: None,
             sync_failed_at: None,
@@ -109,19 +109,19 @@ impl Seat {
     }
 
     /// The way in, while its node serves.
-    pub fn door(&self) -> Option<&Door> {
+    pub fn handle(&self) -> Option<&NodeHandle> {
         match &self.state {
-            State::Up(door) if !door.is_off() => Some(door),
+            State::Up(handle) if !handle.is_off() => Some(handle),
             _ => None,
         }
     }
 
     /// What it does, in a word.
-    pub fn word(&self) -> &'static str {
+    pub fn state_name(&self) -> &'static str {
         match self.state {
             State::Spare => "spare",
             State::Down(_) => "down",
-            State::Held => "held",
+            State::PoweredOff => "held",
             State::Opening(_) => "opening",
             State::Up(_) => "up",
             State::Closing { .. } => "closing",
@@ -133,9 +133,9 @@ impl Seat {
     /// # Errors
     /// When the disk cannot be made.
     pub fn start(&mut self, start: Start) -> Result<(), Violation> {
-        self.strike = Strike::default();
-        self.trial = None;
-        self.origin = matches!(start, Start::Newcomer { .. }).then(|| start.clone());
+        self.planned_crash = PlannedCrash::default();
+        self.disk_fault = None;
+        self.origin = matches!(start, Start::Joiner { .. }).then(|| start.clone());
         self.state = State::Opening(self.machine.start(start, None)?);
         Ok(())
     }
@@ -143,7 +143,7 @@ impl Seat {
     /// Starts its node as a member on what it has.
     ///
     /// # Errors
-    /// As [`Seat::start`].
+    /// As [`MachineSlot::start`].
     pub fn start_again(&mut self) -> Result<(), Violation> {
         let member = Start::Member { address: self.machine.address() };
         let start = self.origin.take().unwrap_or(member);
@@ -151,45 +151,45 @@ impl Seat {
     }
 
     /// Ends this life of the machine and lets it be without a node, until somebody starts one.
-    pub fn vacate(&mut self, power: Option<Policy>, shared: &Shared) {
+    pub fn decommission(&mut self, power: Option<Policy>, shared: &Shared) {
         self.crash(power, shared);
-        (self.state, self.leaves, self.exiled, self.origin) = (State::Spare, false, false, None);
+        (self.state, self.is_leaving, self.is_stale, self.origin) = (State::Spare, false, false, None);
     }
 
     /// Takes its power, for as long as nobody gives it back.
-    pub fn hold(&mut self, shared: &Shared) {
-        self.hold_after(Policy::ALL[0], shared);
+    pub fn power_off(&mut self, shared: &Shared) {
+        self.power_off_with(Policy::ALL[0], shared);
     }
 
     /// The same, with what this policy leaves on its disk.
-    pub fn hold_after(&mut self, power: Policy, shared: &Shared) {
+    pub fn power_off_with(&mut self, power: Policy, shared: &Shared) {
         self.crash(Some(power), shared);
-        self.state = State::Held;
+        self.state = State::PoweredOff;
     }
 
     /// Gives its power back; it goes on with what it has.
-    pub fn release(&mut self) {
+    pub fn power_on(&mut self) {
         self.state = State::Down(now());
     }
 
     /// True when its power was taken.
-    pub fn is_held(&self) -> bool {
-        matches!(self.state, State::Held)
+    pub fn is_powered_off(&self) -> bool {
+        matches!(self.state, State::PoweredOff)
     }
 
     /// Its node does not go after all.
-    pub fn stay(&mut self) {
-        self.leaves = false;
-        if self.is_held() {
+    pub fn cancel_removal(&mut self) {
+        self.is_leaving = false;
+        if self.is_powered_off() {
             self.state = State::Down(now());
         }
     }
 
     /// The end of a node that stopped by itself: to be expected once it was told to go.
-    fn ends(&mut self, what: &str, reason: &str, shared: &Shared) -> Result<(), Violation> {
-        if self.leaves && reason.contains(REMOVED) {
+    fn on_stopped(&mut self, what: &str, reason: &str, shared: &Shared) -> Result<(), Violation> {
+        if self.is_leaving && reason.contains(REMOVED) {
             trace::event(&self.machine.name(), "knows that it was removed", &[]);
-            self.vacate(None, shared);
+            self.decommission(None, shared);
             return Ok(());
         }
         Err(Violation::new("liveness", "stopped", format!("{} without a fault{what}: {reason}", self.machine.name())))
@@ -198,15 +198,15 @@ impl Seat {
     /// Ends this life of the machine, and starts it again at once. A spare machine has none.
     pub fn crash(&mut self, power: Option<Policy>, shared: &Shared) {
         if !matches!(self.state, State::Spare) {
-            self.strike = Strike { power, down: Duration::ZERO };
-            self.fall(shared);
+            self.planned_crash = PlannedCrash { power, down: Duration::ZERO };
+            self.go_down(shared);
         }
     }
 
-    fn fall(&mut self, shared: &Shared) {
-        shared.set_door(self.place(), None);
-        let Strike { power, down } = std::mem::take(&mut self.strike);
-        (self.paused_until, self.trial) = (None, None);
+    fn go_down(&mut self, shared: &Shared) {
+        shared.set_handle(self.index(), None);
+        let PlannedCrash { power, down } = std::mem::take(&mut self.planned_crash);
+        (self.paused_until, self.disk_fault) = (None, None);
         self.machine.crash(power);
         self.sync_failed_at = None;
         if let Some(damage) = self.rots.take() {
@@ -215,15 +215,15 @@ impl Seat {
         self.state = State::Down(now() + down);
     }
 
-    fn place(&self) -> usize {
+    fn index(&self) -> usize {
         usize::try_from(self.machine.number() - 1).expect("machines are few")
     }
 
     /// Lets the machine crash after so many changes of its disk, or at once.
-    pub fn strike(&mut self, strike: Strike, after_changes: u64) {
+    pub fn schedule_crash(&mut self, planned_crash: PlannedCrash, after_changes: u64) {
         let Some(drive) = self.machine.drive() else { return };
-        self.go_on();
-        self.strike = strike;
+        self.resume();
+        self.planned_crash = planned_crash;
         match after_changes {
             0 => drive.cut(),
             changes => drive.cut_after(changes),
@@ -236,7 +236,7 @@ impl Seat {
         self.paused_until = Some(now() + time);
     }
 
-    fn go_on(&mut self) {
+    fn resume(&mut self) {
         self.paused_until = None;
         self.machine.resume();
     }
@@ -245,16 +245,16 @@ impl Seat {
     pub fn rot(&mut self, down: Duration, damage: Damage) {
         if self.machine.drive().is_some_and(|drive| !drive.is_cut()) {
             self.rots = Some(damage);
-            self.repair_at = damage.sleeps().then(|| now() + down * REPAIRED_AFTER);
-            self.strike(Strike { power: None, down }, 0);
+            self.repair_at = damage.is_latent().then(|| now() + down * REPAIRED_AFTER);
+            self.schedule_crash(PlannedCrash { power: None, down }, 0);
         }
     }
 
     /// Lets its disk fail for some time, see [`Machine::arm`]; then, or as soon as its node stops, strikes it.
-    pub fn try_disk(&mut self, trouble: Trouble, time: Duration, strike: Strike) {
-        if self.trial.is_none() && self.machine.drive().is_some_and(|drive| !drive.is_cut()) {
-            self.machine.arm(trouble);
-            self.trial = Some((now() + time, strike));
+    pub fn fail_disk(&mut self, fault: NodeFault, time: Duration, planned_crash: PlannedCrash) {
+        if self.disk_fault.is_none() && self.machine.drive().is_some_and(|drive| !drive.is_cut()) {
+            self.machine.arm(fault);
+            self.disk_fault = Some((now() + time, planned_crash));
         }
     }
 
@@ -280,56 +280,56 @@ impl Seat {
 
     /// After a failed fsync the page cache is not what the disk holds: whoever goes on lies to all others.
     fn check_stopped(&mut self) -> Result<(), Violation> {
-        if self.machine.drive().is_none_or(|drive| drive.is_cut() || drive.failed_promises() == 0) {
+        if self.machine.drive().is_none_or(|drive| drive.is_cut() || drive.failed_critical_syncs() == 0) {
             return Ok(());
         }
         let since = *self.sync_failed_at.get_or_insert(now());
-        let goes_on = matches!(&self.state, State::Up(door) if door.stopped().is_none());
+        let goes_on = matches!(&self.state, State::Up(handle) if handle.stopped().is_none());
         if goes_on && !self.machine.is_paused() && now() - since > STOP_TIME_MAX {
             let detail = format!("an fsync failed on {} {:?} ago, and it goes on", self.machine.name(), now() - since);
-            blind::pardon(Err(Violation::new("liveness", "went-on", detail)))?;
+            muted_checkers::unless_muted(Err(Violation::new("liveness", "went-on", detail)))?;
         }
         Ok(())
     }
 
     /// Ends a trial of its disk: it is struck when something failed, and else nothing was.
-    fn end_trial(&mut self, shared: &Shared) {
-        let Some((_, strike)) = self.trial.take() else { return };
+    fn end_disk_fault(&mut self, shared: &Shared) {
+        let Some((_, planned_crash)) = self.disk_fault.take() else { return };
         if let Some(drive) = self.machine.drive() {
-            drive.relieve();
+            drive.disarm();
         }
         if self.has_failed() {
-            self.strike = strike;
-            self.fall(shared);
+            self.planned_crash = planned_crash;
+            self.go_down(shared);
         }
     }
 
     /// Takes its machine down until somebody spares it.
-    pub fn shut_off(&mut self, shared: &Shared) {
+    pub fn kill_until_healed(&mut self, shared: &Shared) {
         if !matches!(self.state, State::Spare) {
-            self.strike = Strike { power: None, down: FOR_EVER };
-            self.fall(shared);
+            self.planned_crash = PlannedCrash { power: None, down: FOR_EVER };
+            self.go_down(shared);
         }
     }
 
     /// Asks its node to close in good order.
     pub fn close(&mut self, down: Duration, shared: &Shared) {
-        let State::Up(door) = &self.state else { return };
+        let State::Up(handle) = &self.state else { return };
         let (answer, closed) = oneshot::channel();
-        let door = door.clone();
+        let handle = handle.clone();
         madsim::task::spawn(async move {
-            let _ = answer.send(door.close().await);
+            let _ = answer.send(handle.close().await);
         });
-        shared.set_door(self.place(), None);
+        shared.set_handle(self.index(), None);
         self.state = State::Closing { closed, since: now(), down };
     }
 
     /// Takes troubles back that have not come about, and ends the time that it is down or stands still.
-    pub fn spare(&mut self, shared: &Shared) {
-        self.go_on();
-        self.end_trial(shared);
+    pub fn heal(&mut self, shared: &Shared) {
+        self.resume();
+        self.end_disk_fault(shared);
         if let Some(drive) = self.machine.drive() {
-            drive.spare();
+            drive.cancel_cut();
         }
         if let State::Down(until) = &mut self.state {
             *until = now();
@@ -337,7 +337,7 @@ impl Seat {
         if let State::Closing { down, .. } = &mut self.state {
             *down = Duration::ZERO;
         }
-        if self.is_held() {
+        if self.is_powered_off() {
             self.state = State::Down(now());
         }
         self.repair(shared);
@@ -347,73 +347,73 @@ impl Seat {
     ///
     /// # Errors
     /// When the node did what it may not do: stop by itself, refuse to open or to close.
-    pub fn tend(&mut self, shared: &Shared) -> Result<(), Violation> {
+    pub fn poll(&mut self, shared: &Shared) -> Result<(), Violation> {
         let name = self.machine.name();
         if self.machine.drive().is_some_and(|drive| drive.is_cut()) {
-            self.fall(shared);
+            self.go_down(shared);
         }
         if self.paused_until.is_some_and(|until| until <= now()) {
-            self.go_on();
+            self.resume();
         }
         let has_stopped = match &self.state {
-            State::Opening(_) => self.machine.standing().is_some_and(|standing| standing.stopped.is_some()),
-            State::Up(door) => door.stopped().is_some(),
-            State::Closing { .. } | State::Spare | State::Held | State::Down(_) => false,
+            State::Opening(_) => self.machine.status().is_some_and(|status| status.stopped.is_some()),
+            State::Up(handle) => handle.stopped().is_some(),
+            State::Closing { .. } | State::Spare | State::PoweredOff | State::Down(_) => false,
         };
         let is_due = self.repair_at.is_some_and(|until| until <= now());
         if is_due || (has_stopped && self.needs_operator()) {
             self.repair(shared);
         }
-        if self.trial.as_ref().is_some_and(|(until, _)| *until <= now() || (has_stopped && self.has_failed())) {
-            self.end_trial(shared);
+        if self.disk_fault.as_ref().is_some_and(|(until, _)| *until <= now() || (has_stopped && self.has_failed())) {
+            self.end_disk_fault(shared);
         }
         self.check_stopped()?;
-        if let State::Up(door) = &self.state
+        if let State::Up(handle) = &self.state
             && self.machine.is_drifting()
             && now() >= self.drifts_at
         {
-            door.skew(self.machine.skew_micros());
+            handle.skew(self.machine.skew_micros());
             self.drifts_at = now() + DRIFT_EVERY;
         }
         let has_failed = self.has_failed();
         match &mut self.state {
             State::Down(until) if *until <= now() => self.start_again()?,
-            State::Spare | State::Held | State::Down(_) => {}
-            State::Opening(opens) => match opens.look() {
-                Err(violation) if self.leaves && violation.detail.contains(REMOVED) => {
-                    return self.ends(", while it opened", &violation.detail, shared);
+            State::Spare | State::PoweredOff | State::Down(_) => {}
+            State::Opening(pending) => match pending.poll() {
+                Err(violation) if self.is_leaving && violation.detail.contains(REMOVED) => {
+                    return self.on_stopped(", while it opened", &violation.detail, shared);
                 }
                 Err(_) if self.needs_operator() => self.repair(shared),
                 Err(violation) => return Err(violation),
-                Ok(Opened::Open(door)) => {
-                    if door.rebuilt {
+                Ok(StartOutcome::Open(handle)) => {
+                    if handle.rebuilt {
                         let detail = format!("{name}: the store was damaged, set aside and built anew");
-                        blind::pardon(Err(Violation::new("recovery", "rebuilt", detail)))?;
+                        muted_checkers::unless_muted(Err(Violation::new("recovery", "rebuilt", detail)))?;
                     }
                     trace::event(&name, "serves", &[]);
-                    if !self.exiled {
-                        shared.set_door(self.place(), Some(door.clone()));
+                    if !self.is_stale {
+                        shared.set_handle(self.index(), Some(handle.clone()));
                     }
-                    self.state = State::Up(door);
+                    self.state = State::Up(handle);
                 }
-                Ok(Opened::Not) => {
-                    if let Some(reason) = self.machine.standing().and_then(|standing| standing.stopped) {
-                        return self.ends(", while it opened", &reason, shared);
+                Ok(StartOutcome::Pending) => {
+                    if let Some(reason) = self.machine.status().and_then(|status| status.stopped) {
+                        return self.on_stopped(", while it opened", &reason, shared);
                     }
                 }
-                Ok(Opened::Cut | Opened::Failed) => self.fall(shared),
+                Ok(StartOutcome::Cut | StartOutcome::Failed) => self.go_down(shared),
             },
-            State::Up(door) => {
-                if let Some(reason) = door.stopped() {
-                    return self.ends("", &reason, shared);
+            State::Up(handle) => {
+                if let Some(reason) = handle.stopped() {
+                    return self.on_stopped("", &reason, shared);
                 }
             }
             State::Closing { closed, since, down } => match closed.try_recv() {
                 Ok(Some(Ok(()))) => {
                     trace::event(&name, "closed", &[]);
-                    self.machine.met.closes += 1;
-                    self.strike = Strike { power: Some(Policy::ALL[0]), down: *down };
-                    self.fall(shared);
+                    self.machine.stats.closes += 1;
+                    self.planned_crash = PlannedCrash { power: Some(Policy::ALL[0]), down: *down };
+                    self.go_down(shared);
                 }
                 Ok(Some(Err(_)) | None) | Err(oneshot::error::TryRecvError::Closed)
                     if self.machine.has_rotten_tables() =>
@@ -422,9 +422,11 @@ impl Seat {
                 }
                 // It stops as well as it can.
                 Ok(Some(Err(_)) | None) | Err(oneshot::error::TryRecvError::Closed) if has_failed => {
-                    self.end_trial(shared);
+                    self.end_disk_fault(shared);
                 }
-                Ok(Some(Err(error))) if self.leaves && error.contains(REMOVED) => return self.ends("", &error, shared),
+                Ok(Some(Err(error))) if self.is_leaving && error.contains(REMOVED) => {
+                    return self.on_stopped("", &error, shared);
+                }
                 Ok(Some(Err(error))) => return Err(Violation::new("recovery", "does-not-close", error)),
                 Err(oneshot::error::TryRecvError::Empty) if now() - *since <= CLOSE_TIME_MAX => {}
                 Ok(None) | Err(_) => {
@@ -437,10 +439,12 @@ impl Seat {
 }
 
 /// What was on a disk at a moment, from the records of its machine's lives.
-pub fn disk_at(lives: &[Recording], moment: u64) -> Disk {
-    let Some(life) = lives.iter().rev().find(|life| life.began <= moment) else { return Disk::default() };
-    let mut disk = life.before.clone();
-    for (op, _) in life.ops.iter().zip(&life.stamps).filter(|(_, stamp)| **stamp <= moment) {
+pub fn disk_at(recordings: &[Recording], moment: u64) -> Disk {
+    let Some(generation) = recordings.iter().rev().find(|generation| generation.began <= moment) else {
+        return Disk::default();
+    };
+    let mut disk = generation.before.clone();
+    for (op, _) in generation.ops.iter().zip(&generation.stamps).filter(|(_, stamp)| **stamp <= moment) {
         disk.apply(op);
     }
     disk

@@ -8,31 +8,31 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 /// Happenings of one run that are kept: far more than a run has whose picture anybody could read.
-const HAPPENINGS_MAX: usize = 200_000;
+const EVENTS_MAX: usize = 200_000;
 
 /// All that was kept of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Record {
+pub struct Timeline {
     /// In the order of time.
-    pub happenings: Vec<Happening>,
+    pub events: Vec<TimelineEvent>,
     /// Through which node each call went, by its place in the history.
     pub nodes_of_calls: BTreeMap<usize, u64>,
 }
 
 /// Something that happened.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Happening {
+pub struct TimelineEvent {
     /// Virtual microseconds since the run began.
     pub micros: u64,
     /// What.
     #[serde(flatten)]
-    pub what: What,
+    pub what: EventKind,
 }
 
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", tag = "happening")]
-pub enum What {
+#[serde(rename_all = "kebab-case", tag = "event")]
+pub enum EventKind {
     /// The next stage of the run begins.
     Stage {
         /// Which.
@@ -48,7 +48,7 @@ pub enum What {
         why: String,
     },
     /// A node stands otherwise than before.
-    Standing {
+    Status {
         /// Its number.
         node: u64,
         /// Its role.
@@ -68,7 +68,7 @@ pub enum What {
         version: u32,
     },
     /// Something goes wrong.
-    Trouble {
+    Fault {
         /// As the plan says it.
         what: Value,
         /// Which node led then: whom it befalls may depend on that.
@@ -106,75 +106,75 @@ pub enum State {
 
 /// A record that is being made, and what is known of each node so that only changes are kept.
 #[derive(Default)]
-struct Making {
-    record: Record,
-    last: BTreeMap<(u64, &'static str), What>,
+struct Recorder {
+    timeline: Timeline,
+    last: BTreeMap<(u64, &'static str), EventKind>,
     /// What machines did before they were paused.
-    paused: BTreeMap<u64, What>,
+    paused: BTreeMap<u64, EventKind>,
 }
 
-static MAKING: Mutex<Option<Making>> = Mutex::new(None);
+static RECORDER: Mutex<Option<Recorder>> = Mutex::new(None);
 
 /// Begins a record.
 pub fn begin() {
-    *MAKING.lock().unwrap_or_else(PoisonError::into_inner) = Some(Making::default());
+    *RECORDER.lock().unwrap_or_else(PoisonError::into_inner) = Some(Recorder::default());
 }
 
 /// Ends the record, if one was begun.
-pub fn end() -> Option<Record> {
-    MAKING.lock().unwrap_or_else(PoisonError::into_inner).take().map(|making| making.record)
+pub fn end() -> Option<Timeline> {
+    RECORDER.lock().unwrap_or_else(PoisonError::into_inner).take().map(|recorder| recorder.timeline)
 }
 
-fn with(act: impl FnOnce(&mut Making)) {
-    if let Some(making) = MAKING.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
-        act(making);
+fn with(act: impl FnOnce(&mut Recorder)) {
+    if let Some(recorder) = RECORDER.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
+        act(recorder);
     }
 }
 
-fn add(what: What) {
+fn add(what: EventKind) {
     let micros = crate::trace::micros();
-    with(|making| making.add(Happening { micros, what }));
+    with(|recorder| recorder.add(TimelineEvent { micros, what }));
 }
 
-impl Making {
-    fn add(&mut self, happening: Happening) {
-        if self.record.happenings.len() < HAPPENINGS_MAX {
-            self.record.happenings.push(happening);
+impl Recorder {
+    fn add(&mut self, event: TimelineEvent) {
+        if self.timeline.events.len() < EVENTS_MAX {
+            self.timeline.events.push(event);
         }
     }
 
     /// Adds what is said of a node, unless the same was said last.
-    fn change(&mut self, (node, aspect): (u64, &'static str), happening: Happening) {
-        if self.last.get(&(node, aspect)) != Some(&happening.what) {
-            self.last.insert((node, aspect), happening.what.clone());
-            self.add(happening);
+    fn change(&mut self, (node, aspect): (u64, &'static str), event: TimelineEvent) {
+        if self.last.get(&(node, aspect)) != Some(&event.what) {
+            self.last.insert((node, aspect), event.what.clone());
+            self.add(event);
         }
     }
 }
 
-fn change(node: u64, aspect: &'static str, what: What) {
+fn change(node: u64, aspect: &'static str, what: EventKind) {
     let micros = crate::trace::micros();
     // Crash images are opened by machines without a number.
     if node > 0 {
-        with(|making| making.change((node, aspect), Happening { micros, what }));
+        with(|recorder| recorder.change((node, aspect), TimelineEvent { micros, what }));
     }
 }
 
 /// Notes that the next stage of the run begins.
 pub fn stage(name: &str) {
-    add(What::Stage { name: name.to_owned() });
+    add(EventKind::Stage { name: name.to_owned() });
 }
 
 /// Notes what a machine does from now on.
 pub fn machine(node: u64, state: State, why: &str) {
-    change(node, "machine", What::Machine { node, state, why: why.to_owned() });
+    change(node, "machine", EventKind::Machine { node, state, why: why.to_owned() });
 }
 
 /// Notes that a machine stands still.
 pub fn pause(node: u64) {
-    with(|making| {
-        if let Some(before) = making.last.get(&(node, "machine")).cloned() {
-            making.paused.insert(node, before);
+    with(|recorder| {
+        if let Some(before) = recorder.last.get(&(node, "machine")).cloned() {
+            recorder.paused.insert(node, before);
         }
     });
     machine(node, State::Paused, "");
@@ -183,46 +183,46 @@ pub fn pause(node: u64) {
 /// Notes that a machine goes on with what it did before.
 pub fn resume(node: u64) {
     let micros = crate::trace::micros();
-    with(|making| {
-        if let Some(what) = making.paused.remove(&node) {
-            making.change((node, "machine"), Happening { micros, what });
+    with(|recorder| {
+        if let Some(what) = recorder.paused.remove(&node) {
+            recorder.change((node, "machine"), TimelineEvent { micros, what });
         }
     });
 }
 
 /// Notes how a node stands.
-pub fn standing(node: u64, (role, term): (&str, u64), leader: Option<u64>, voters: &[u64]) {
-    let what = What::Standing { node, role: role.to_owned(), term, leader, voters: voters.to_vec() };
+pub fn status(node: u64, (role, term): (&str, u64), leader: Option<u64>, voters: &[u64]) {
+    let what = EventKind::Status { node, role: role.to_owned(), term, leader, voters: voters.to_vec() };
     change(node, "standing", what);
 }
 
 /// Notes which version of the schema a node serves.
 pub fn schema(node: u64, version: u32) {
-    change(node, "schema", What::Schema { node, version });
+    change(node, "schema", EventKind::Schema { node, version });
 }
 
 /// Notes that something goes wrong for so many virtual microseconds, while the machine at this place leads.
-pub fn trouble(what: &impl Serialize, leader: Option<usize>, lasts_micros: u64) {
+pub fn fault(what: &impl Serialize, leader: Option<usize>, lasts_micros: u64) {
     let until = crate::trace::micros().saturating_add(lasts_micros);
     let leader = leader.map(|place| place as u64 + 1);
-    add(What::Trouble { what: serde_json::to_value(what).unwrap_or(Value::Null), leader, until });
+    add(EventKind::Fault { what: serde_json::to_value(what).unwrap_or(Value::Null), leader, until });
 }
 
 /// Notes all links that are cut from now on, by the places of their machines from 0.
 pub fn links(cut: impl IntoIterator<Item = (usize, usize)>) {
     let cut = cut.into_iter().map(|(from, to)| (from as u64 + 1, to as u64 + 1)).collect();
-    add(What::Links { cut });
+    add(EventKind::Links { cut });
 }
 
 /// Notes that what the disks held at an earlier moment is opened next.
 pub fn image(stamp: u64) {
-    add(What::Image { stamp });
+    add(EventKind::Image { stamp });
 }
 
 /// Notes through which node a call goes.
-pub fn through(call: usize, node: u64) {
-    with(|making| {
-        making.record.nodes_of_calls.insert(call, node);
+pub fn call_routed(call: usize, node: u64) {
+    with(|recorder| {
+        recorder.timeline.nodes_of_calls.insert(call, node);
     });
 }
 
@@ -239,23 +239,23 @@ mod tests {
         machine(1, State::Up, "");
         machine(2, State::Up, "");
         machine(0, State::Up, "a crash image");
-        standing(1, ("leader", 3), Some(1), &[1, 2]);
-        standing(1, ("leader", 3), Some(1), &[1, 2]);
-        standing(1, ("follower", 4), None, &[1, 2]);
-        trouble(&serde_json::json!({ "crash": { "who": "leader" } }), Some(0), 500);
+        status(1, ("leader", 3), Some(1), &[1, 2]);
+        status(1, ("leader", 3), Some(1), &[1, 2]);
+        status(1, ("follower", 4), None, &[1, 2]);
+        fault(&serde_json::json!({ "crash": { "target": "leader" } }), Some(0), 500);
         links([(0, 1)]);
         pause(2);
         resume(2);
-        through(0, 2);
-        let record = end().unwrap();
-        assert_eq!(record.happenings.len(), 8);
-        assert_eq!(record.happenings[5].what, What::Links { cut: vec![(1, 2)] });
-        assert_eq!(record.nodes_of_calls[&0], 2);
-        let state = |what| What::Machine { node: 2, state: what, why: String::new() };
-        assert_eq!(record.happenings[6].what, state(State::Paused));
-        assert_eq!(record.happenings[7].what, state(State::Up));
-        let line = serde_json::to_string(&record.happenings[0]).unwrap();
-        assert_eq!(line, r#"{"micros":0,"happening":"machine","node":1,"state":"up","why":""}"#);
-        assert_eq!(serde_json::from_str::<Record>(&serde_json::to_string(&record).unwrap()).unwrap(), record);
+        call_routed(0, 2);
+        let timeline = end().unwrap();
+        assert_eq!(timeline.events.len(), 8);
+        assert_eq!(timeline.events[5].what, EventKind::Links { cut: vec![(1, 2)] });
+        assert_eq!(timeline.nodes_of_calls[&0], 2);
+        let state = |what| EventKind::Machine { node: 2, state: what, why: String::new() };
+        assert_eq!(timeline.events[6].what, state(State::Paused));
+        assert_eq!(timeline.events[7].what, state(State::Up));
+        let line = serde_json::to_string(&timeline.events[0]).unwrap();
+        assert_eq!(line, r#"{"micros":0,"event":"machine","node":1,"state":"up","why":""}"#);
+        assert_eq!(serde_json::from_str::<Timeline>(&serde_json::to_string(&timeline).unwrap()).unwrap(), timeline);
     }
 }

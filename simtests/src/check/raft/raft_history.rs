@@ -2,17 +2,17 @@
 //!
 //! Election safety, log matching, leader completeness, state-machine safety; a vote, and a word about a disk, are durable.
 
-use super::log_image::{Log, Vow};
 use crate::check::Violation;
+use crate::simfs::log_image::{HardState, Log};
 use std::collections::{BTreeMap, BTreeSet};
 
 type Checked = Result<(), Violation>;
 
 /// What happened so far.
 #[derive(Clone, Debug, Default)]
-pub struct Chronicle {
+pub struct RaftHistory {
     /// What the disk of each node said last of its vote.
-    vows: BTreeMap<u64, Vow>,
+    hard_states: BTreeMap<u64, HardState>,
     /// Whom each node gave its vote in each term.
     votes: BTreeMap<(u64, u64), u64>,
     /// Who led in each term, and what it knew to be committed when it began.
@@ -31,12 +31,12 @@ pub struct Chronicle {
 struct Entry {
     before: Option<u64>,
     hash: u64,
-    whose: u64,
+    node: u64,
 }
 
 /// A leader's count.
 #[derive(Clone, Copy, Debug)]
-pub struct Count<'a> {
+pub struct CommitClaim<'a> {
     /// Who counts.
     pub node: u64,
     /// The term in which it leads.
@@ -49,24 +49,24 @@ pub struct Count<'a> {
     pub voters: &'a [u64],
 }
 
-fn wrong(class: &str, detail: String) -> Checked {
+fn violation(class: &str, detail: String) -> Checked {
     Err(Violation::new("raft", class, detail))
 }
 
-impl Chronicle {
+impl RaftHistory {
     /// A node says whom it gave its vote, with this on its disk.
     ///
     /// # Errors
     /// When it said something else before, or its disk does not say so.
-    pub fn votes(&mut self, node: u64, term: u64, candidate: u64, durable: Vow) -> Checked {
+    pub fn on_vote(&mut self, node: u64, term: u64, candidate: u64, durable: HardState) -> Checked {
         let first = *self.votes.entry((node, term)).or_insert(candidate);
         if first != candidate {
-            return wrong("two-votes", format!("node {node} voted for {first} and for {candidate} in term {term}"));
+            return violation("two-votes", format!("node {node} voted for {first} and for {candidate} in term {term}"));
         }
         if durable.term < term || (durable.term == term && durable.vote != candidate) {
             let detail =
                 format!("node {node} gives {candidate} its vote in term {term}, and its disk says {durable:?}");
-            return wrong("vote-not-durable", detail);
+            return violation("vote-not-durable", detail);
         }
         Ok(())
     }
@@ -75,25 +75,28 @@ impl Chronicle {
     ///
     /// # Errors
     /// When that is not so.
-    pub fn holds(&self, node: u64, term: u64, index: u64, durable: &Log) -> Checked {
+    pub fn on_persisted(&self, node: u64, term: u64, index: u64, durable: &Log) -> Checked {
         // Said to somebody who leads no more: what it has now may be another leader's.
-        if durable.vow.term > term || index <= durable.last() {
+        if durable.hard_state.term > term || index <= durable.last() {
             return Ok(());
         }
         let last = durable.last();
-        wrong("append-not-durable", format!("node {node} says that it has entry {index}, and its disk ends at {last}"))
+        violation(
+            "append-not-durable",
+            format!("node {node} says that it has entry {index}, and its disk ends at {last}"),
+        )
     }
 
     /// A node's disk says this of its vote, wherever that disk is and whatever became of an earlier one.
     ///
     /// # Errors
     /// When it forgot a term, or gave a vote away twice.
-    pub fn vows(&mut self, node: u64, after: Vow) -> Checked {
-        let before = self.vows.insert(node, after).unwrap_or(after);
+    pub fn on_hard_state(&mut self, node: u64, after: HardState) -> Checked {
+        let before = self.hard_states.insert(node, after).unwrap_or(after);
         let forgot = after.term < before.term;
         let voted_twice = after.term == before.term && before.vote != 0 && after.vote != before.vote;
         if forgot || voted_twice {
-            return wrong("vow-broken", format!("the disk of node {node} said {before:?}, and now {after:?}"));
+            return violation("vow-broken", format!("the disk of node {node} said {before:?}, and now {after:?}"));
         }
         Ok(())
     }
@@ -102,10 +105,10 @@ impl Chronicle {
     ///
     /// # Errors
     /// When another one led in its term, or its log lacks what is committed.
-    pub fn leads(&mut self, node: u64, term: u64, committed: u64, term_of: &dyn Fn(u64) -> Option<u64>) -> Checked {
+    pub fn on_leader(&mut self, node: u64, term: u64, committed: u64, term_of: &dyn Fn(u64) -> Option<u64>) -> Checked {
         let (leader, _) = *self.leaders.entry(term).or_insert((node, committed));
         if leader != node {
-            return wrong("two-leaders", format!("nodes {leader} and {node} both led in term {term}"));
+            return violation("two-leaders", format!("nodes {leader} and {node} both led in term {term}"));
         }
         // A late vote may still make a leader of an older term: it need not have what newer ones committed.
         let Some((index, expected)) = self.committed.iter().rev().find(|(_, of)| **of < term) else { return Ok(()) };
@@ -118,21 +121,20 @@ impl Chronicle {
         let detail = format!(
             "node {node} leads in term {term} without entry {index} of term {expected}, which is committed; it has {found:?}"
         );
-        wrong("leader-incomplete", detail)
+        violation("leader-incomplete", detail)
     }
 
     /// An entry is written to a node's log, after one of term `before`.
     ///
     /// # Errors
     /// When an entry of the same index and term is another one, or follows another one.
-    pub fn logs(&mut self, node: u64, before: Option<u64>, (index, term): (u64, u64), hash: u64) -> Checked {
-        let known = self.entries.entry((index, term)).or_insert(Entry { before, hash, whose: node });
+    pub fn on_append(&mut self, node: u64, before: Option<u64>, (index, term): (u64, u64), hash: u64) -> Checked {
+        let known = self.entries.entry((index, term)).or_insert(Entry { before, hash, node });
         let differs = before.is_some() && known.before.is_some() && known.before != before;
         if known.hash != hash || differs {
-            let whose = known.whose;
-            let detail =
-                format!("entry {index} of term {term} is not the same in the logs of nodes {whose} and {node}");
-            return wrong("logs-differ", detail);
+            let node = known.node;
+            let detail = format!("entry {index} of term {term} is not the same in the logs of nodes {node} and {node}");
+            return violation("logs-differ", detail);
         }
         known.before = known.before.or(before);
         Ok(())
@@ -142,28 +144,28 @@ impl Chronicle {
     ///
     /// # Errors
     /// When no majority has them, or the last of them is of an earlier term.
-    pub fn commits(&mut self, count: Count<'_>, holds: &dyn Fn(u64, u64, u64) -> bool) -> Checked {
-        let Count { node, term, index, entry_term, voters } = count;
+    pub fn on_commit(&mut self, count: CommitClaim<'_>, holds: &dyn Fn(u64, u64, u64) -> bool) -> Checked {
+        let CommitClaim { node, term, index, entry_term, voters } = count;
         let inherited = self.leaders.get(&term).is_none_or(|(_, committed)| index <= *committed);
         let Some(entry_term) = entry_term else { return Ok(()) };
         if let Some(known) = self.committed.get(&index) {
             let detail =
                 format!("entry {index} of term {known} was committed, and node {node} has one of {entry_term}");
-            return if *known == entry_term { Ok(()) } else { wrong("committed-changed", detail) };
+            return if *known == entry_term { Ok(()) } else { violation("committed-changed", detail) };
         }
         if inherited {
             return Ok(());
         }
         if entry_term != term {
             let detail = format!("node {node} leads in term {term} and counts entry {index} of term {entry_term}");
-            return wrong("counted-an-older-term", detail);
+            return violation("counted-an-older-term", detail);
         }
         let holders: Vec<u64> = voters.iter().copied().filter(|voter| holds(*voter, index, entry_term)).collect();
         if holders.len() <= voters.len() / 2 {
             let detail = format!(
                 "node {node} counts entry {index} of term {entry_term} as committed: of {voters:?} only the disks of {holders:?} have it"
             );
-            return wrong("no-majority", detail);
+            return violation("no-majority", detail);
         }
         self.committed.insert(index, entry_term);
         Ok(())
@@ -173,40 +175,43 @@ impl Chronicle {
     ///
     /// # Errors
     /// When a majority before and a majority after may have nobody in common.
-    pub fn reconfigures(&self, node: u64, before: &[u64], after: &[u64]) -> Checked {
+    pub fn on_reconfigure(&self, node: u64, before: &[u64], after: &[u64]) -> Checked {
         let majority = |voters: &[u64]| voters.len() / 2 + 1;
         let all: BTreeSet<u64> = before.iter().chain(after).copied().collect();
         if majority(before) + majority(after) > all.len() {
             return Ok(());
         }
-        wrong("quorums-apart", format!("node {node} goes from voters {before:?} to {after:?} in one step"))
+        violation("quorums-apart", format!("node {node} goes from voters {before:?} to {after:?} in one step"))
     }
 
     /// A node hands an entry on to be applied.
     ///
     /// # Errors
     /// When another one was applied in its place, or nobody ever wrote it.
-    pub fn applies(&mut self, node: u64, (index, term): (u64, u64), hash: u64) -> Checked {
+    pub fn on_apply(&mut self, node: u64, (index, term): (u64, u64), hash: u64) -> Checked {
         let (known_term, known_hash, first) = *self.applied.entry(index).or_insert((term, hash, node));
         if (known_term, known_hash) != (term, hash) {
             let detail = format!(
                 "as entry {index} node {first} applied one of term {known_term}, and node {node} one of term {term}"
             );
-            return wrong("committed-changed", detail);
+            return violation("committed-changed", detail);
         }
         if let Some(counted) = self.committed.get(&index).filter(|counted| **counted != term) {
             let detail =
                 format!("entry {index} of term {counted} was committed, node {node} applies one of term {term}");
-            return wrong("committed-changed", detail);
+            return violation("committed-changed", detail);
         }
         match self.entries.get(&(index, term)) {
             Some(entry) if entry.hash == hash => Ok(()),
-            _ => wrong("never-written", format!("node {node} applies entry {index} of term {term} as nobody wrote it")),
+            _ => violation(
+                "never-written",
+                format!("node {node} applies entry {index} of term {term} as nobody wrote it"),
+            ),
         }
     }
 
     /// An entry that is applied takes the store to a version.
-    pub fn comes_to(&mut self, index: u64, version: Option<u64>) {
+    pub fn record_version(&mut self, index: u64, version: Option<u64>) {
         if let Some(version) = version {
             self.versions.insert(index, version);
         }
@@ -223,5 +228,5 @@ impl Chronicle {
 }
 
 #[cfg(test)]
-#[path = "chronicle_test.rs"]
+#[path = "raft_history_test.rs"]
 mod tests;

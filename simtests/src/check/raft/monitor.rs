@@ -1,10 +1,10 @@
 //! Listens to what nodes do while they run, looks at their disks at that very moment, and writes both into the chronicle.
 
-use super::chronicle::Count;
-use super::{Batch, Chronicle, Log, Record};
+use super::raft_history::CommitClaim;
+use super::{Batch, Log, RaftHistory, Record};
 use crate::check::Violation;
 use crate::simfs::Drive;
-use crate::simfs::model::{Content, Disk, Held, Ino, Op};
+use crate::simfs::model::{Content, Disk, FileState, Ino, Op};
 use madsim::task::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,19 +20,19 @@ const COMMAND: u8 = 1;
 
 /// The watch over all nodes of a run. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct Watch {
-    watched: Arc<Mutex<Watched>>,
+pub struct RaftMonitor {
+    state: Arc<Mutex<MonitorState>>,
 }
 
 #[derive(Debug, Default)]
-struct Watched {
-    chronicle: Chronicle,
+struct MonitorState {
+    history: RaftHistory,
     /// By the number of its machine in the simulation.
     machines: BTreeMap<NodeId, Machine>,
     /// Where each node was last heard.
     nodes: BTreeMap<u64, NodeId>,
     /// Machines that lost their log, until their node speaks again, as whom ever.
-    robbed: BTreeSet<NodeId>,
+    damaged: BTreeSet<NodeId>,
     /// What was durable of a log that is lost, by the node whose it was: until then it counted.
     lost: BTreeMap<u64, Log>,
     found: Option<Violation>,
@@ -54,69 +54,69 @@ struct Machine {
     pending: Vec<(Ino, Batch)>,
 }
 
-impl Watch {
+impl RaftMonitor {
     /// A watch that listens to all nodes of this process.
-    pub fn begin() -> Watch {
-        let watch = Watch::default();
-        let watched = Arc::clone(&watch.watched);
-        set_listener(move |node, event| locked(&watched).hear(madsim::plugin::node(), node, event));
-        watch
+    pub fn begin() -> RaftMonitor {
+        let monitor = RaftMonitor::default();
+        let state = Arc::clone(&monitor.state);
+        set_listener(move |node, event| locked(&state).on_event(madsim::plugin::node(), node, event));
+        monitor
     }
 
     /// A machine begins a life on this disk, whose changes go to `drive` from here on.
-    pub fn life_begins(&self, machine: NodeId, drive: Drive, disk: &Disk) {
-        locked(&self.watched).life_begins(machine, drive, disk);
+    pub fn on_start(&self, machine: NodeId, drive: Drive, disk: &Disk) {
+        locked(&self.state).on_start(machine, drive, disk);
     }
 
     /// A machine's life ends; its drive is still there to be looked at.
-    pub fn life_ends(&self, machine: NodeId) {
-        let watched = &mut *locked(&self.watched);
-        let checked = watched.look(machine);
-        watched.note(checked);
+    pub fn on_stop(&self, machine: NodeId) {
+        let state = &mut *locked(&self.state);
+        let checked = state.read_disk(machine);
+        state.note(checked);
     }
 
     /// Between two lives the log of a machine is damaged. What its node promised binds it all the same.
     pub fn log_is_lost(&self, machine: NodeId) {
-        let watched = &mut *locked(&self.watched);
-        watched.robbed.insert(machine);
-        let Some(robbed) = watched.machines.remove(&machine) else { return };
-        watched.nodes.remove(&robbed.node);
-        watched.lost.insert(robbed.node, robbed.durable);
+        let state = &mut *locked(&self.state);
+        state.damaged.insert(machine);
+        let Some(damaged) = state.machines.remove(&machine) else { return };
+        state.nodes.remove(&damaged.node);
+        state.lost.insert(damaged.node, damaged.durable);
     }
 
     /// What was found to be wrong first, if anything.
     pub fn violation(&self) -> Option<Violation> {
-        locked(&self.watched).found.clone()
+        locked(&self.state).found.clone()
     }
 
-    /// See [`Chronicle::shared_version`].
+    /// See [`RaftHistory::shared_version`].
     pub fn shared_version(&self, log: &Log) -> u64 {
-        locked(&self.watched).chronicle.shared_version(log)
+        locked(&self.state).history.shared_version(log)
     }
 
     /// Forgets everything: another time line begins.
     pub fn forget(&self) {
-        *locked(&self.watched) = Watched::default();
+        *locked(&self.state) = MonitorState::default();
     }
 }
 
-fn locked(watched: &Mutex<Watched>) -> MutexGuard<'_, Watched> {
-    watched.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(state: &Mutex<MonitorState>) -> MutexGuard<'_, MonitorState> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Watched {
+impl MonitorState {
     fn note(&mut self, checked: Result<(), Violation>) {
         if let Err(violation) = checked {
             self.found.get_or_insert(violation);
         }
     }
 
-    fn life_begins(&mut self, at: NodeId, drive: Drive, disk: &Disk) {
+    fn on_start(&mut self, at: NodeId, drive: Drive, disk: &Disk) {
         let files = disk.files_in(LOG_FOLDER);
-        let bytes = |of: fn(&Held) -> &Content| files.iter().map(|file| of(file).bytes()).collect::<Vec<_>>();
+        let bytes = |of: fn(&FileState) -> &Content| files.iter().map(|file| of(file).bytes()).collect::<Vec<_>>();
         let (durable, written) = (Log::of(&bytes(|file| &file.durable)), Log::of(&bytes(|file| &file.now)));
         let is_pending = |batch: &Batch| batch.stands_for > durable.through();
-        let batches = |file: &Held| -> Vec<(Ino, Batch)> {
+        let batches = |file: &FileState| -> Vec<(Ino, Batch)> {
             let all = Batch::all(&file.now.bytes()).into_iter();
             all.filter(is_pending).map(|batch| (file.ino, batch)).collect()
         };
@@ -124,15 +124,15 @@ impl Watched {
         let before = self.machines.remove(&at);
         let node = node_of(&disk.root_file(IDENTITY));
         // Of a damaged log nothing follows: either its node finds that too, or it is whole where it matters.
-        let is_robbed = self.robbed.contains(&at);
+        let is_damaged = self.damaged.contains(&at);
         let goes_on = before.is_some_and(|before| durable.through() >= before.durable.through());
-        if goes_on && node > 0 && !is_robbed {
-            let checked = self.chronicle.vows(node, durable.vow);
+        if goes_on && node > 0 && !is_damaged {
+            let checked = self.history.on_hard_state(node, durable.hard_state);
             self.note(checked);
         }
         let mut previous = None;
-        for (index, (term, hash)) in written.entries.iter().filter(|_| !is_robbed) {
-            let checked = self.chronicle.logs(node, previous, (*index, *term), *hash);
+        for (index, (term, hash)) in written.entries.iter().filter(|_| !is_damaged) {
+            let checked = self.history.on_append(node, previous, (*index, *term), *hash);
             self.note(checked);
             previous = Some(*term);
         }
@@ -140,7 +140,7 @@ impl Watched {
     }
 
     /// Takes in what happened on a machine's disk since the last look.
-    fn look(&mut self, at: NodeId) -> Result<(), Violation> {
+    fn read_disk(&mut self, at: NodeId) -> Result<(), Violation> {
         let Some(machine) = self.machines.get_mut(&at) else { return Ok(()) };
         let ops = machine.drive.ops_since(machine.seen);
         machine.seen += ops.len();
@@ -151,9 +151,9 @@ impl Watched {
                     if batch.number == 1 {
                         machine.node = node_of(&machine.drive.root_file(IDENTITY));
                     }
-                    machine.writes(ino, batch, &mut self.chronicle)?;
+                    machine.on_write(ino, batch, &mut self.history)?;
                 }
-                Op::Sync { ino } => machine.syncs(ino, &mut self.chronicle)?,
+                Op::Sync { ino } => machine.on_sync(ino, &mut self.history)?,
                 // Nobody knows whether it is durable: then it is not.
                 Op::SyncFailed { ino } => machine.pending.retain(|(file, _)| *file != ino),
                 _ => {}
@@ -162,7 +162,7 @@ impl Watched {
         Ok(())
     }
 
-    fn hear(&mut self, at: NodeId, node: u64, event: &RaftEvent<'_>) {
+    fn on_event(&mut self, at: NodeId, node: u64, event: &RaftEvent<'_>) {
         let Some(machine) = self.machines.get_mut(&at) else { return };
         // What it does after its end nobody hears.
         if machine.drive.is_cut() || self.found.is_some() {
@@ -172,34 +172,38 @@ impl Watched {
         self.nodes.retain(|other, place| *place != at || *other == node);
         self.nodes.insert(node, at);
         self.lost.remove(&node);
-        self.robbed.remove(&at);
-        let checked = self.look(at).and_then(|()| self.recall(at, node)).and_then(|()| self.weigh(at, node, event));
+        self.damaged.remove(&at);
+        let checked = self
+            .read_disk(at)
+            .and_then(|()| self.check_hard_state(at, node))
+            .and_then(|()| self.check_event(at, node, event));
         self.note(checked);
     }
 
     /// Who speaks knows what it vowed.
-    fn recall(&mut self, at: NodeId, node: u64) -> Result<(), Violation> {
-        let vow = self.machines.get(&at).map(|machine| machine.durable.vow);
-        vow.map_or(Ok(()), |vow| self.chronicle.vows(node, vow))
+    fn check_hard_state(&mut self, at: NodeId, node: u64) -> Result<(), Violation> {
+        let hard_state = self.machines.get(&at).map(|machine| machine.durable.hard_state);
+        hard_state.map_or(Ok(()), |hard_state| self.history.on_hard_state(node, hard_state))
     }
 
-    fn weigh(&mut self, at: NodeId, node: u64, event: &RaftEvent<'_>) -> Result<(), Violation> {
-        let durable = |watched: &Watched| watched.machines.get(&at).map(|machine| machine.durable.vow);
+    fn check_event(&mut self, at: NodeId, node: u64, event: &RaftEvent<'_>) -> Result<(), Violation> {
+        let durable = |state: &MonitorState| state.machines.get(&at).map(|machine| machine.durable.hard_state);
         match event {
             RaftEvent::Voted { term, candidate } => {
-                let vow = durable(self).unwrap_or_default();
-                self.chronicle.votes(node, *term, *candidate, vow)
+                let hard_state = durable(self).unwrap_or_default();
+                self.history.on_vote(node, *term, *candidate, hard_state)
             }
-            RaftEvent::Persisted { term, index } => {
-                self.machines.get(&at).map_or(Ok(()), |own| self.chronicle.holds(node, *term, *index, &own.durable))
-            }
+            RaftEvent::Persisted { term, index } => self
+                .machines
+                .get(&at)
+                .map_or(Ok(()), |own| self.history.on_persisted(node, *term, *index, &own.durable)),
             RaftEvent::BecameLeader { term, committed, term_of } => {
-                self.chronicle.leads(node, *term, *committed, term_of)
+                self.history.on_leader(node, *term, *committed, term_of)
             }
             RaftEvent::Committed { term, index, entry_term, voters } => {
                 let places: Vec<NodeId> = voters.iter().filter_map(|voter| self.nodes.get(voter).copied()).collect();
                 for place in places {
-                    self.look(place)?;
+                    self.read_disk(place)?;
                 }
                 let holds = |voter: u64, index: u64, term: u64| {
                     let machine = self.nodes.get(&voter).and_then(|place| self.machines.get(place));
@@ -208,13 +212,13 @@ impl Watched {
                         .or(self.lost.get(&voter))
                         .is_some_and(|log| log.holds(index, term))
                 };
-                let count = Count { node, term: *term, index: *index, entry_term: *entry_term, voters };
-                self.chronicle.commits(count, &holds)
+                let count = CommitClaim { node, term: *term, index: *index, entry_term: *entry_term, voters };
+                self.history.on_commit(count, &holds)
             }
-            RaftEvent::Reconfigured { before, after } => self.chronicle.reconfigures(node, before, after),
+            RaftEvent::Reconfigured { before, after } => self.history.on_reconfigure(node, before, after),
             RaftEvent::Applied { index, term, payload } => {
-                self.chronicle.comes_to(*index, version_of(payload));
-                self.chronicle.applies(node, (*index, *term), xxh3_64(payload))
+                self.history.record_version(*index, version_of(payload));
+                self.history.on_apply(node, (*index, *term), xxh3_64(payload))
             }
         }
     }
@@ -233,13 +237,13 @@ fn version_of(payload: &[u8]) -> Option<u64> {
 }
 
 impl Machine {
-    fn writes(&mut self, file: Ino, batch: Batch, chronicle: &mut Chronicle) -> Result<(), Violation> {
+    fn on_write(&mut self, file: Ino, batch: Batch, history: &mut RaftHistory) -> Result<(), Violation> {
         if self.written.begin(&batch) {
             for record in &batch.records {
                 // One after the other: each entry follows the one before it in the same batch too.
                 if let Record::Entry { index, term, hash } = record {
                     let before = index.checked_sub(1).and_then(|before| self.written.term_of(before));
-                    chronicle.logs(self.node, before, (*index, *term), *hash)?;
+                    history.on_append(self.node, before, (*index, *term), *hash)?;
                 }
                 self.written.take(*record);
             }
@@ -248,13 +252,13 @@ impl Machine {
         Ok(())
     }
 
-    fn syncs(&mut self, file: Ino, chronicle: &mut Chronicle) -> Result<(), Violation> {
+    fn on_sync(&mut self, file: Ino, history: &mut RaftHistory) -> Result<(), Violation> {
         let (synced, pending) = std::mem::take(&mut self.pending).into_iter().partition(|(ino, _)| *ino == file);
         self.pending = pending;
         for (_, batch) in synced {
             self.durable.add(&batch);
             if self.node > 0 {
-                chronicle.vows(self.node, self.durable.vow)?;
+                history.on_hard_state(self.node, self.durable.hard_state)?;
             }
         }
         Ok(())

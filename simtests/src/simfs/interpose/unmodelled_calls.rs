@@ -9,7 +9,7 @@ fn report(call: &str, path: Option<&str>, fd: Option<c_int>) {
     observe(|registry| {
         let below = path.and_then(|path| registry.place(libc::AT_FDCWD, path)).map(|(drive, _)| drive);
         let drive = below.or_else(|| registry.files.get(&fd?).map(|(drive, _)| *drive))?;
-        registry.worlds.get_mut(&drive).filter(|world| !world.cut).map(|world| world.escape(call))
+        registry.recorders.get_mut(&drive).filter(|recorder| !recorder.cut).map(|recorder| recorder.escape(call))
     });
 }
 

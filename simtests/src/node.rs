@@ -2,11 +2,10 @@
 //!
 //! Everything behind the door dies with the simulated machine; the door then answers nothing.
 
-use crate::check::audit::request;
 use crate::check::replica::Dump;
 use crate::plan::Knobs;
-use crate::record;
 use crate::simfs::Drive;
+use crate::timeline;
 use crate::trace;
 use crate::workload::revision::Revision;
 use crate::workload::schema_change::{self, Declaration};
@@ -23,7 +22,7 @@ use vivarium_schema::database::{ApplyOptions, Error, VerifyReport};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Request, Response, Session};
 use vivarium_storage::runtime::{Runtime, now};
-use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
+use vivarium_storage::{DatabaseId, StoreOptions, Version, WalOptions};
 
 /// The one database of a simulated node.
 const DATABASE: DatabaseId = DatabaseId(1);
@@ -33,20 +32,20 @@ const QUEUE_BYTES_MAX: usize = 8 << 20;
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// How often a node says how it stands.
-const STANDING_TIME: Duration = Duration::from_millis(10);
+const STATUS_INTERVAL: Duration = Duration::from_millis(10);
 /// Between two attempts to open the database of a node that cannot read yet, or to read from one that is opened again.
 const RETRY: Duration = Duration::from_millis(50);
 
 /// After this a newcomer asks somebody else.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
 /// And so long it waits before it does.
-const ASK_AGAIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// So long a change of who belongs to the cluster, or who leads it, is waited for.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// How a node is opened.
 #[derive(Clone, Debug)]
-pub struct Opening {
+pub struct StartOptions {
     /// The number of its machine; 0 when it opens a crash image.
     pub number: u64,
     /// Its data folder.
@@ -64,11 +63,11 @@ pub struct Opening {
     /// Its store may have been damaged: then it may be built anew, which no crash should come to.
     pub is_rotten: bool,
     /// Where the node says how it stands, while it lives.
-    pub standing: Standing,
+    pub status: SharedStatus,
 }
 
 /// How a node stands, looked up again and again; nothing while it does not run.
-pub type Standing = Arc<Mutex<Option<Status>>>;
+pub type SharedStatus = Arc<Mutex<Option<Status>>>;
 
 /// What a node is to become.
 #[derive(Clone, Debug)]
@@ -84,7 +83,7 @@ pub enum Start {
         address: String,
     },
     /// A new node of a cluster that is there.
-    Newcomer {
+    Joiner {
         /// Where it listens for others.
         address: String,
         /// What it shows.
@@ -103,13 +102,13 @@ impl Start {
     fn address(&self) -> Option<&String> {
         match self {
             Start::Alone { .. } => None,
-            Start::Founder { address } | Start::Newcomer { address, .. } | Start::Member { address } => Some(address),
+            Start::Founder { address } | Start::Joiner { address, .. } | Start::Member { address } => Some(address),
         }
     }
 }
 
 /// One request to a node.
-enum Ask {
+enum NodeRequest {
     Execute(Box<Request>, oneshot::Sender<Response>),
     Import(BulkBatch, oneshot::Sender<Reply>),
     Verify(oneshot::Sender<Result<VerifyReport, String>>),
@@ -121,38 +120,38 @@ enum Ask {
     QueueDepths(oneshot::Sender<Result<QueueDepths, String>>),
     Unready(oneshot::Sender<Result<usize, String>>),
     Close(oneshot::Sender<Result<(), String>>),
-    Remove(u64, oneshot::Sender<Told>),
-    Transfer(Option<u64>, oneshot::Sender<Told>),
+    Remove(u64, oneshot::Sender<AdminResult>),
+    Transfer(Option<u64>, oneshot::Sender<AdminResult>),
     Skew(i64),
 }
 
 /// What is answered to who asks for a change of who belongs to the cluster, or who leads it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum AdminResult {
     /// It is done.
     Done,
     /// Nothing was changed, and why.
     Refused(String),
     /// Nothing that says what became of it.
-    Nothing,
+    Unknown,
 }
 
-impl Told {
-    fn of(answer: vivarium_consensus::Result<()>) -> Told {
+impl AdminResult {
+    fn of(answer: vivarium_consensus::Result<()>) -> AdminResult {
         match answer {
-            Ok(()) => Told::Done,
-            Err(vivarium_consensus::Error::Refused(reason)) => Told::Refused(reason),
-            Err(_) => Told::Nothing,
+            Ok(()) => AdminResult::Done,
+            Err(vivarium_consensus::Error::Refused(reason)) => AdminResult::Refused(reason),
+            Err(_) => AdminResult::Unknown,
         }
     }
 }
 
 /// The way into a node. Cheap to clone.
 #[derive(Clone)]
-pub struct Door {
+pub struct NodeHandle {
     /// The number of the machine that it leads into.
     pub number: u64,
-    asks: mpsc::UnboundedSender<Ask>,
+    requests: mpsc::UnboundedSender<NodeRequest>,
     stopped: Arc<Mutex<Option<String>>>,
     drive: Option<Drive>,
     /// False when the database has no schema yet.
@@ -166,12 +165,12 @@ pub struct Door {
 }
 
 /// Opens a node and serves it for as long as the simulated machine lives.
-pub async fn live(opening: Opening, ready: oneshot::Sender<Result<Door, String>>) {
-    let runtime = Runtime::seeded(opening.seed);
-    runtime.skew(opening.skew_micros);
-    record::machine(opening.number, record::State::Opening, "");
-    match open(&opening, runtime).await {
-        Ok(opened) => serve(opened, &opening, ready).await,
+pub async fn run_node(start_options: StartOptions, ready: oneshot::Sender<Result<NodeHandle, String>>) {
+    let runtime = Runtime::seeded(start_options.seed);
+    runtime.skew(start_options.skew_micros);
+    timeline::machine(start_options.number, timeline::State::Opening, "");
+    match open(&start_options, runtime).await {
+        Ok(opened) => serve(opened, &start_options, ready).await,
         Err(reason) => {
             let _ = ready.send(Err(reason));
         }
@@ -180,23 +179,23 @@ pub async fn live(opening: Opening, ready: oneshot::Sender<Result<Door, String>>
 
 /// Makes the node in a folder the only voter of its cluster, as the operator's command does. To be told that there is
 /// nothing to recover is to be told that it was done before.
-pub async fn recover(opening: Opening, told: oneshot::Sender<Result<(), String>>) {
-    let runtime = Runtime::seeded(opening.seed);
-    runtime.skew(opening.skew_micros);
-    let options = opening.options(runtime);
+pub async fn recover(start_options: StartOptions, result: oneshot::Sender<Result<(), String>>) {
+    let runtime = Runtime::seeded(start_options.seed);
+    runtime.skew(start_options.skew_micros);
+    let options = start_options.options(runtime);
     let answer = match vivarium_consensus::recover(&options, true).await {
         Ok(report) => {
-            trace::event("house", &format!("recovered: {report:?}"), &[]);
+            trace::event("node", &format!("recovered: {report:?}"), &[]);
             Ok(())
         }
         Err(vivarium_consensus::Error::Refused(reason)) if reason.contains("nothing to recover") => Ok(()),
         Err(error) => Err(error.to_string()),
     };
     // Nobody listens any more when the power has gone meanwhile.
-    let _ = told.send(answer);
+    let _ = result.send(answer);
 }
 
-impl Opening {
+impl StartOptions {
     fn options(&self, runtime: Runtime) -> NodeOptions {
         let knobs = self.knobs;
         let bytes = |bytes: u64| usize::try_from(bytes).expect("knobs are small");
@@ -229,71 +228,71 @@ struct Opened {
     stopped: Arc<Mutex<Option<String>>>,
 }
 
-async fn serve(opened: Opened, opening: &Opening, ready: oneshot::Sender<Result<Door, String>>) {
+async fn serve(opened: Opened, start_options: &StartOptions, ready: oneshot::Sender<Result<NodeHandle, String>>) {
     let Opened { database, declared, token, stopped } = opened;
-    let (asks, mut inbox) = mpsc::unbounded_channel();
-    let rebuilt = !opening.is_rotten && is_rebuilt(&opening.dir);
-    let workload = opening.knobs.workload;
-    let drive = opening.drive;
-    let number = opening.number;
-    record::machine(number, record::State::Up, "");
-    record::schema(number, database.served());
-    let _ = ready.send(Ok(Door { number, asks, stopped, drive, declared, token, rebuilt, workload }));
+    let (requests, mut inbox) = mpsc::unbounded_channel();
+    let rebuilt = !start_options.is_rotten && is_rebuilt(&start_options.dir);
+    let workload = start_options.knobs.workload;
+    let drive = start_options.drive;
+    let number = start_options.number;
+    timeline::machine(number, timeline::State::Up, "");
+    timeline::schema(number, database.served());
+    let _ = ready.send(Ok(NodeHandle { number, requests, stopped, drive, declared, token, rebuilt, workload }));
     while let Some(ask) = inbox.recv().await {
         let database = database.clone();
         madsim::task::spawn(async move {
             match ask {
-                Ask::Execute(request, answer) => {
+                NodeRequest::Execute(request, answer) => {
                     let response = database.execute(*request, &Session::default()).await;
-                    record::schema(number, database.served());
+                    timeline::schema(number, database.served());
                     let _ = answer.send(response);
                 }
-                Ask::Import(batch, answer) => {
+                NodeRequest::Import(batch, answer) => {
                     let _ = answer.send(import(&database, &batch).await);
                 }
-                Ask::Verify(answer) => {
+                NodeRequest::Verify(answer) => {
                     let _ = answer.send(database.verify().await.map_err(|error| error.to_string()));
                 }
-                Ask::Declare(answer) => {
+                NodeRequest::Declare(answer) => {
                     let _ = answer.send(declare(&database, workload).await);
                 }
-                Ask::Schema(answer) => {
+                NodeRequest::Schema(answer) => {
                     let schema = database.schema().await;
                     let _ = answer.send(schema.map(|(sdl, _)| sdl).map_err(|error| error.to_string()));
                 }
-                Ask::Revise(declaration, answer) => {
-                    let _ = answer.send(schema_change::declared(revise(&database, declaration).await));
+                NodeRequest::Revise(declaration, answer) => {
+                    let _ = answer.send(schema_change::declared(change_schema(&database, declaration).await));
                 }
-                Ask::Dump(answer) => {
+                NodeRequest::Dump(answer) => {
                     let _ = answer.send(Dump::of(database.node()).await.map_err(|error| error.to_string()));
                 }
-                Ask::Snapshots(answer) => {
+                NodeRequest::Snapshots(answer) => {
                     let counted = database.node().begin(Consistency::Stale, now()).await;
                     let counted = counted.map(|transaction| transaction.snapshots_held());
                     let _ = answer.send(counted.map_err(|error| error.to_string()));
                 }
-                Ask::QueueDepths(answer) => {
+                NodeRequest::QueueDepths(answer) => {
                     let counted = database.node().queues(now() + ANSWER_TIME_MAX).await;
                     let _ = answer.send(counted.map_err(|error| error.to_string()));
                 }
-                Ask::Unready(answer) => {
+                NodeRequest::Unready(answer) => {
                     let indexes = database.indexes().await;
                     let unready = indexes.map(|all| all.iter().filter(|index| !index.ready).count());
                     let _ = answer.send(unready.map_err(|error| error.to_string()));
                 }
-                Ask::Close(answer) => {
-                    record::machine(number, record::State::Closing, "");
+                NodeRequest::Close(answer) => {
+                    timeline::machine(number, timeline::State::Closing, "");
                     let _ = answer.send(database.node().close().await.map_err(|error| error.to_string()));
                 }
-                Ask::Remove(number, answer) => {
+                NodeRequest::Remove(number, answer) => {
                     let removed = database.node().remove_member(number, now() + CHANGE_TIME_MAX).await;
-                    let _ = answer.send(Told::of(removed));
+                    let _ = answer.send(AdminResult::of(removed));
                 }
-                Ask::Transfer(to, answer) => {
+                NodeRequest::Transfer(to, answer) => {
                     let handed = database.node().transfer_leadership(to, now() + CHANGE_TIME_MAX).await;
-                    let _ = answer.send(Told::of(handed));
+                    let _ = answer.send(AdminResult::of(handed));
                 }
-                Ask::Skew(micros) => database.node().runtime().skew(micros),
+                NodeRequest::Skew(micros) => database.node().runtime().skew(micros),
             }
         });
     }
@@ -304,10 +303,10 @@ fn is_rebuilt(dir: &Path) -> bool {
     entries.into_iter().any(|entry| entry.file_name().to_string_lossy().contains(".damaged"))
 }
 
-async fn open(opening: &Opening, runtime: Runtime) -> Result<Opened, String> {
-    let knobs = opening.knobs;
-    let token = take_part(opening, &runtime).await?;
-    let options = opening.options(runtime);
+async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<Opened, String> {
+    let knobs = start_options.knobs;
+    let token = init_or_join(start_options, &runtime).await?;
+    let options = start_options.options(runtime);
     let node = Node::open(options).await.map_err(|error| format!("the node does not open: {error}"))?;
     let stopped = Arc::new(Mutex::new(None));
     let (watched, noted) = (node.clone(), Arc::clone(&stopped));
@@ -315,13 +314,13 @@ async fn open(opening: &Opening, runtime: Runtime) -> Result<Opened, String> {
         let reason = watched.stopped().await;
         *noted.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason);
     });
-    let Start::Alone { declares } = opening.start else {
-        madsim::task::spawn(stand(node.clone(), Arc::clone(&opening.standing)));
+    let Start::Alone { declares } = start_options.start else {
+        madsim::task::spawn(publish_status(node.clone(), Arc::clone(&start_options.status)));
         // Its database opens when the others let it read.
         let database = loop {
             match Database::open(node.clone(), DATABASE, Limits::default()).await {
                 Ok(database) => break database,
-                Err(error) => trace::event("house", &format!("the database does not open yet: {error}"), &[]),
+                Err(error) => trace::event("node", &format!("the database does not open yet: {error}"), &[]),
             }
             sleep(RETRY).await;
         };
@@ -339,21 +338,21 @@ async fn open(opening: &Opening, runtime: Runtime) -> Result<Opened, String> {
 }
 
 /// Makes the folder a node of a cluster, if it is to become one. The token of a new cluster.
-async fn take_part(opening: &Opening, runtime: &Runtime) -> Result<Option<Token>, String> {
-    match &opening.start {
+async fn init_or_join(start_options: &StartOptions, runtime: &Runtime) -> Result<Option<Token>, String> {
+    match &start_options.start {
         Start::Founder { .. } => {
-            let token = vivarium_consensus::initialise(&opening.dir, runtime);
+            let token = vivarium_consensus::initialise(&start_options.dir, runtime);
             token.map(Some).map_err(|error| format!("no cluster begins: {error}"))
         }
-        Start::Newcomer { address, token, members } => {
+        Start::Joiner { address, token, members } => {
             let options = ClusterOptions::new(address.clone());
             for member in members.iter().cycle() {
                 let deadline = now() + JOIN_TIME_MAX;
-                match vivarium_consensus::join(&opening.dir, &options, token, member, runtime, deadline).await {
+                match vivarium_consensus::join(&start_options.dir, &options, token, member, runtime, deadline).await {
                     Ok(_) => break,
-                    Err(error) => trace::event("house", &format!("{member} does not let it join yet: {error}"), &[]),
+                    Err(error) => trace::event("node", &format!("{member} does not let it join yet: {error}"), &[]),
                 }
-                sleep(ASK_AGAIN).await;
+                sleep(RETRY_DELAY).await;
             }
             Ok(None)
         }
@@ -362,7 +361,7 @@ async fn take_part(opening: &Opening, runtime: &Runtime) -> Result<Option<Token>
 }
 
 /// Says how the node stands, again and again.
-async fn stand(node: Node, standing: Standing) {
+async fn publish_status(node: Node, published: SharedStatus) {
     loop {
         let status = node.status();
         let role = match status.role {
@@ -370,9 +369,9 @@ async fn stand(node: Node, standing: Standing) {
             Role::Follower => "follower",
             Role::Candidate => "candidate",
         };
-        record::standing(status.node, (role, status.term), status.leader, &status.voters);
-        *standing.lock().unwrap_or_else(PoisonError::into_inner) = Some(status);
-        sleep(STANDING_TIME).await;
+        timeline::status(status.node, (role, status.term), status.leader, &status.voters);
+        *published.lock().unwrap_or_else(PoisonError::into_inner) = Some(status);
+        sleep(STATUS_INTERVAL).await;
     }
 }
 
@@ -390,7 +389,7 @@ async fn import(database: &Database, batch: &BulkBatch) -> Reply {
 }
 
 /// Makes a declaration, if it was not made before: the version since which it holds, or why it does not.
-async fn revise(database: &Database, declaration: Declaration) -> Result<u64, (&'static str, String)> {
+async fn change_schema(database: &Database, declaration: Declaration) -> Result<u64, (&'static str, String)> {
     let Declaration { number, toggles, accepted } = declaration;
     let unknown = |error: String| ("UNAVAILABLE", error);
     let (sdl, version) = database.schema().await.map_err(|error| unknown(error.to_string()))?;
@@ -413,7 +412,18 @@ async fn revise(database: &Database, declaration: Declaration) -> Result<u64, (&
     Ok(transaction.catalog_version(database.id()).0)
 }
 
-impl Door {
+/// The request for an action.
+fn request(action: &Action, key: Option<&str>, asked: Asked) -> Request {
+    Request {
+        query: asked.document(action).into_owned(),
+        variables: Some(action.variables().to_string()),
+        at_least: asked.at_least.map(Version),
+        idempotency_key: key.map(str::to_owned),
+        ..Request::default()
+    }
+}
+
+impl NodeHandle {
     /// Does what a client does, as strongly as can be. `None` when no answer came.
     pub async fn act(&self, action: &Action, key: Option<&str>) -> Option<Result<Reply, String>> {
         self.act_as_asked(action, key, Asked::default()).await
@@ -427,33 +437,33 @@ impl Door {
         asked: Asked,
     ) -> Option<Result<Reply, String>> {
         if let Some(declaration) = action.declares() {
-            return self.ask(|answer| Ask::Revise(declaration, answer)).await.map(Ok);
+            return self.ask(|answer| NodeRequest::Revise(declaration, answer)).await.map(Ok);
         }
         if let Some(body) = action.imports() {
             let batch = match serde_json::from_value(body) {
                 Ok(batch) => batch,
                 Err(error) => return Some(Err(format!("{action:?} is no batch: {error}"))),
             };
-            return self.ask(|answer| Ask::Import(batch, answer)).await.map(Ok);
+            return self.ask(|answer| NodeRequest::Import(batch, answer)).await.map(Ok);
         }
         self.execute(request(action, key, asked)).await
     }
 
     /// The schema that is declared. `None` when no answer came.
     pub async fn schema(&self) -> Option<Result<String, String>> {
-        self.ask(Ask::Schema).await
+        self.ask(NodeRequest::Schema).await
     }
 
-    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Ask) -> Option<T> {
+    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> NodeRequest) -> Option<T> {
         let (answer, answered) = oneshot::channel();
-        self.asks.send(ask(answer)).ok()?;
+        self.requests.send(ask(answer)).ok()?;
         timeout(ANSWER_TIME_MAX, answered).await.ok()?.ok()
     }
 
     /// Asks again while the node is opened again, as whoever reads is told to: it is, when what is read turns out damaged.
-    async fn ask_settled<T>(
+    async fn ask_after_reopen<T>(
         &self,
-        ask: impl Fn(oneshot::Sender<Result<T, String>>) -> Ask,
+        ask: impl Fn(oneshot::Sender<Result<T, String>>) -> NodeRequest,
     ) -> Option<Result<T, String>> {
         let reopened = vivarium_consensus::Error::Reopened.to_string();
         let since = Instant::now();
@@ -467,58 +477,58 @@ impl Door {
 
     /// Runs a request. `None` when no answer came.
     pub async fn execute(&self, request: Request) -> Option<Result<Reply, String>> {
-        let response = self.ask(|answer| Ask::Execute(Box::new(request), answer)).await?;
+        let response = self.ask(|answer| NodeRequest::Execute(Box::new(request), answer)).await?;
         Some(Reply::parse(&response.body, response.version.map(|version| version.0)))
     }
 
     /// Compares indexes and documents. `None` when no answer came.
     pub async fn verify(&self) -> Option<Result<VerifyReport, String>> {
-        self.ask_settled(Ask::Verify).await
+        self.ask_after_reopen(NodeRequest::Verify).await
     }
 
     /// Declares the schema. `None` when no answer came.
     pub async fn declare(&self) -> Option<Result<(), String>> {
-        self.ask(Ask::Declare).await
+        self.ask(NodeRequest::Declare).await
     }
 
     /// All cells of the store. `None` when no answer came.
     pub async fn dump(&self) -> Option<Result<Dump, String>> {
-        self.ask_settled(Ask::Dump).await
+        self.ask_after_reopen(NodeRequest::Dump).await
     }
 
     /// How many snapshots of the store somebody holds. `None` when no answer came.
     pub async fn snapshots(&self) -> Option<Result<usize, String>> {
-        self.ask(Ask::Snapshots).await
+        self.ask(NodeRequest::Snapshots).await
     }
 
     /// What waits in the node. `None` when no answer came.
     pub async fn queues(&self) -> Option<Result<QueueDepths, String>> {
-        self.ask(Ask::QueueDepths).await
+        self.ask(NodeRequest::QueueDepths).await
     }
 
     /// How many indexes are not built yet. `None` when no answer came.
     pub async fn unready(&self) -> Option<Result<usize, String>> {
-        self.ask(Ask::Unready).await
+        self.ask(NodeRequest::Unready).await
     }
 
     /// Closes the node in good order. `None` when no answer came.
     pub async fn close(&self) -> Option<Result<(), String>> {
-        self.ask(Ask::Close).await
+        self.ask(NodeRequest::Close).await
     }
 
     /// Asks that a node be removed from the cluster.
-    pub async fn remove(&self, number: u64) -> Told {
-        self.ask(|answer| Ask::Remove(number, answer)).await.unwrap_or(Told::Nothing)
+    pub async fn remove(&self, number: u64) -> AdminResult {
+        self.ask(|answer| NodeRequest::Remove(number, answer)).await.unwrap_or(AdminResult::Unknown)
     }
 
     /// Asks for another leader.
-    pub async fn transfer(&self, to: Option<u64>) -> Told {
-        self.ask(|answer| Ask::Transfer(to, answer)).await.unwrap_or(Told::Nothing)
+    pub async fn transfer(&self, to: Option<u64>) -> AdminResult {
+        self.ask(|answer| NodeRequest::Transfer(to, answer)).await.unwrap_or(AdminResult::Unknown)
     }
 
     /// Moves the node's wall clock.
     pub fn skew(&self, micros: i64) {
-        let _ = self.asks.send(Ask::Skew(micros));
+        let _ = self.requests.send(NodeRequest::Skew(micros));
     }
 
     /// Why the node stopped by itself, if it did.
@@ -537,7 +547,7 @@ impl Door {
     }
 
     /// True when its disk was given faults: errors are to be expected.
-    pub fn is_troubled(&self) -> bool {
-        self.drive.is_some_and(Drive::is_troubled)
+    pub fn expects_errors(&self) -> bool {
+        self.drive.is_some_and(Drive::expects_errors)
     }
 }

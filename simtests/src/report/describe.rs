@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// What goes wrong: its kind, and the rest in words. `leader` led then.
-pub fn trouble(what: &Value, leader: Option<u64>) -> (String, String) {
+pub fn fault(what: &Value, leader: Option<u64>) -> (String, String) {
     let (kind, inner) = match what {
         Value::Object(fields) if fields.len() == 1 => {
             let (kind, inner) = fields.iter().next().expect("it has one field");
@@ -58,7 +58,7 @@ fn field(name: &str, inner: &Value, leader: Option<u64>) -> String {
     }
     match (name, inner) {
         (_, Value::Null) => String::new(),
-        ("who" | "shape" | "fault", inner) => words(inner, leader),
+        ("target" | "shape" | "fault", inner) => words(inner, leader),
         ("nodes", Value::Array(numbers)) => {
             numbers.iter().map(|number| format!("n{number}")).collect::<Vec<_>>().join(" ")
         }

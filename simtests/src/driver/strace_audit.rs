@@ -13,7 +13,7 @@ const DISKS: &str = "/dev/shm/vivarium-sim-";
 
 /// What the gate saw.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Seen {
+pub struct AuditResult {
     /// Changes that the kernel did and that were recorded.
     pub matched: u64,
     /// Lives of machines.
@@ -30,30 +30,30 @@ struct Call<'t> {
 }
 
 /// Goes through what strace wrote.
-pub fn check(text: &str) -> Seen {
-    let mut gate = Gate::default();
+pub fn check(text: &str) -> AuditResult {
+    let mut auditor = Auditor::default();
     for line in joined(text) {
         if let Some(call) = parse(&line) {
-            gate.meet(&call);
+            auditor.on_call(&call);
         }
     }
-    gate.end();
-    gate.seen
+    auditor.end();
+    auditor.seen
 }
 
 #[derive(Default)]
-struct Gate {
-    seen: Seen,
+struct Auditor {
+    seen: AuditResult,
     /// Machines whose changes are recorded now, and the folder of their life: what an earlier life still does is not.
     on: BTreeMap<String, String>,
     /// A change of a recorded machine that waits for its event.
     waits: Option<(String, &'static str, String)>,
 }
 
-impl Gate {
-    fn meet(&mut self, call: &Call<'_>) {
+impl Auditor {
+    fn on_call(&mut self, call: &Call<'_>) {
         if call.name == "write" && call.arguments.starts_with("1<") {
-            return self.hear(quoted(call.arguments).unwrap_or_default());
+            return self.on_event(quoted(call.arguments).unwrap_or_default());
         }
         if call.failed {
             return;
@@ -90,7 +90,7 @@ impl Gate {
     }
 
     /// An event of the printed trace.
-    fn hear(&mut self, line: &str) {
+    fn on_event(&mut self, line: &str) {
         let mut words = line.split_whitespace().skip(1);
         let Some(subject) = words.next() else { return };
         let rest: Vec<&str> = words.collect();
@@ -126,8 +126,8 @@ impl Gate {
                 self.seen.matched += 1;
             }
             other => {
-                let met = other.map_or("nothing".to_owned(), |(at, _, what)| format!("{what} on {at}"));
-                self.seen.wrong.push(format!("a {kind} on {machine} was recorded, and the kernel did {met}"));
+                let stats = other.map_or("nothing".to_owned(), |(at, _, what)| format!("{what} on {at}"));
+                self.seen.wrong.push(format!("a {kind} on {machine} was recorded, and the kernel did {stats}"));
             }
         }
     }
@@ -229,7 +229,7 @@ mod tests {
     const HEAD: &str = r#"9 write(1<pipe:[1]>, "   0.000000 n2 starts, generation 0\n", 36) = 36
 "#;
 
-    fn run(lines: &str) -> Seen {
+    fn run(lines: &str) -> AuditResult {
         check(&format!("{HEAD}{lines}"))
     }
 
@@ -251,7 +251,7 @@ mod tests {
 9 fsync(3</dev/shm/vivarium-sim-8/n2/g0/lock>(deleted)) = 0
 "#,
         );
-        assert_eq!(seen, Seen { matched: 3, lives: 2, wrong: Vec::new() });
+        assert_eq!(seen, AuditResult { matched: 3, lives: 2, wrong: Vec::new() });
     }
 
     #[test]

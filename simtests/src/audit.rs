@@ -1,14 +1,13 @@
 //! The audit of an opened database: everything told is there, everything else all or nothing, indexes equal documents.
 
-use super::content::{self, Repeated};
-use super::{Violation, blind, dump, oracles};
 use crate::answer;
+use crate::check::content::{self, Repeated};
+use crate::check::{Violation, dump, muted_checkers, oracles};
 use crate::history::{History, Known};
-use crate::house::Door;
+use crate::node::NodeHandle;
 use crate::trace;
-use crate::workload::{Action, Asked, Reply};
+use crate::workload::{Action, Reply};
 use vivarium_schema::Request;
-use vivarium_storage::Version;
 
 /// What an audit asked, and was answered: mutations again that had no answer, under their keys, and reads.
 pub type Answered = Vec<(Option<String>, Action, Reply)>;
@@ -21,53 +20,42 @@ pub enum Audited {
     Interrupted,
 }
 
-/// The request for an action.
-pub fn request(action: &Action, key: Option<&str>, asked: Asked) -> Request {
-    Request {
-        query: asked.document(action).into_owned(),
-        variables: Some(action.variables().to_string()),
-        at_least: asked.at_least.map(Version),
-        idempotency_key: key.map(str::to_owned),
-        ..Request::default()
-    }
-}
-
 /// Audits a database that was just opened after a crash.
 ///
 /// # Errors
 /// The first violation.
-pub async fn audit(door: &Door, known: &Known, interrupted: impl Fn() -> bool) -> Result<Audited, Violation> {
-    if door.rebuilt {
+pub async fn audit(handle: &NodeHandle, known: &Known, interrupted: impl Fn() -> bool) -> Result<Audited, Violation> {
+    if handle.rebuilt {
         let detail = "the store was damaged, set aside and built anew from the log";
-        blind::pardon(Err(Violation::new("recovery", "rebuilt", detail)))?;
+        muted_checkers::unless_muted(Err(Violation::new("recovery", "rebuilt", detail)))?;
     }
-    if !door.declared {
+    if !handle.declared {
         if known.has_answers() {
-            let detail = format!("the schema is gone, and calls were answered, up to version {}", known.told);
-            blind::pardon(Err(Violation::new("durability", "lost", detail)))?;
+            let detail = format!("the schema is gone, and calls were answered, up to version {}", known.acknowledged);
+            muted_checkers::unless_muted(Err(Violation::new("durability", "lost", detail)))?;
         }
         return Ok(Audited::Sound(Vec::new()));
     }
-    let report = door.verify().await;
+    let report = handle.verify().await;
     if interrupted() {
         return Ok(Audited::Interrupted);
     }
     let report = report.ok_or_else(|| Violation::new("recovery", "hangs", "verification was not answered"))?;
     let report = report.map_err(|error| Violation::new("recovery", "unreadable", error))?;
     if let Some(problem) = report.problems.first() {
-        blind::pardon(Err(Violation::new("verify", "index-differs", problem.clone())))?;
+        muted_checkers::unless_muted(Err(Violation::new("verify", "index-differs", problem.clone())))?;
     }
     if let Some(past) = &known.past {
-        return look_over(door, known, past, interrupted).await;
+        return audit_black_box(handle, known, past, interrupted).await;
     }
-    let Some((version, found)) = read_all(door, &interrupted).await? else { return Ok(Audited::Interrupted) };
+    let Some((version, found)) = read_all(handle, &interrupted).await? else { return Ok(Audited::Interrupted) };
     trace::event(
         "audit",
         &format!("version {version}, {} items", found.as_ref().map_or(0, |found| found.items.len())),
         &[],
     );
-    blind::pardon(content::check_told(known, version))?;
-    let Some(repeated) = repeat(door, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
+    muted_checkers::unless_muted(content::check_told(known, version))?;
+    let Some(repeated) = repeat(handle, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
     if let Some(found) = found {
         content::check(known, version, &found, &repeated)?;
     }
@@ -76,16 +64,16 @@ pub async fn audit(door: &Door, known: &Known, interrupted: impl Fn() -> bool) -
 
 /// An audit without versions: what was open is sent again, everything is read as clients read it, and what they know is
 /// checked together with that.
-async fn look_over(
-    door: &Door,
+async fn audit_black_box(
+    handle: &NodeHandle,
     known: &Known,
     past: &History,
     interrupted: impl Fn() -> bool,
 ) -> Result<Audited, Violation> {
-    let Some(repeated) = repeat(door, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
+    let Some(repeated) = repeat(handle, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
     let mut answered: Answered = repeated.into_iter().map(|(key, action, reply)| (Some(key), action, reply)).collect();
-    for action in door.workload.overview(past) {
-        let reply = door.act(&action, None).await;
+    for action in handle.workload.overview(past) {
+        let reply = handle.act(&action, None).await;
         if interrupted() {
             return Ok(Audited::Interrupted);
         }
@@ -111,17 +99,17 @@ async fn look_over(
 
 /// All that there is, and at which version; no state when what was read contradicts itself.
 async fn read_all(
-    door: &Door,
+    handle: &NodeHandle,
     interrupted: &impl Fn() -> bool,
-) -> Result<Option<(u64, Option<super::model::State>)>, Violation> {
-    let schema = door.schema().await;
+) -> Result<Option<(u64, Option<crate::check::model::State>)>, Violation> {
+    let schema = handle.schema().await;
     if interrupted() {
         return Ok(None);
     }
     let schema = schema.ok_or_else(|| Violation::new("recovery", "hangs", "the schema was not read"))?;
     let schema = schema.map_err(|error| Violation::new("recovery", "unreadable", error))?;
-    let request = Request { query: dump::document_under(door.workload, &schema).into_owned(), ..Request::default() };
-    let reply = door.execute(request).await;
+    let request = Request { query: dump::document_under(handle.workload, &schema).into_owned(), ..Request::default() };
+    let reply = handle.execute(request).await;
     if interrupted() {
         return Ok(None);
     }
@@ -134,17 +122,21 @@ async fn read_all(
     match dump::state(&reply.data) {
         Ok(state) => Ok(Some((version, Some(state)))),
         Err(detail) => {
-            blind::pardon(Err(Violation::new("state", "inconsistent", detail)))?;
+            muted_checkers::unless_muted(Err(Violation::new("state", "inconsistent", detail)))?;
             Ok(Some((version, None)))
         }
     }
 }
 
 /// Sends mutations without an answer again, under their keys: what was done is answered with its first version.
-async fn repeat(door: &Door, known: &Known, interrupted: &impl Fn() -> bool) -> Result<Option<Repeated>, Violation> {
+async fn repeat(
+    handle: &NodeHandle,
+    known: &Known,
+    interrupted: &impl Fn() -> bool,
+) -> Result<Option<Repeated>, Violation> {
     let mut repeated = Vec::new();
     for (key, action) in &known.open {
-        let reply = door.act(action, Some(key)).await;
+        let reply = handle.act(action, Some(key)).await;
         if interrupted() {
             return Ok(None);
         }

@@ -1,10 +1,10 @@
 //! A schema change whose node dies in its middle, and that nobody asks for again: the others finish it, or take it back.
 
-use super::{Cluster, LOOK, now};
-use crate::check::{Violation, blind};
+use super::{Cluster, POLL_INTERVAL, now};
+use crate::check::{Violation, muted_checkers};
 use crate::client;
+use crate::machine_slot::PlannedCrash;
 use crate::rng::Rng;
-use crate::seat::Strike;
 use crate::trace;
 use crate::workload::revision::Feature;
 use crate::workload::schema_change::{Declaration, Task};
@@ -23,46 +23,47 @@ const FINISHED_TIME_MAX: Duration = Duration::from_secs(20);
 
 impl Cluster {
     /// Asks a node for a change of the schema, lets it die, and sees that what it began is not left half done.
-    pub(super) async fn orphan_a_change(&mut self) -> Result<(), Violation> {
+    pub(super) async fn abandon_schema_change(&mut self) -> Result<(), Violation> {
         if self.plan.knobs.workload != Workload::Schema || self.members.len() < 3 {
             return Ok(());
         }
         let mut rng = Rng::stream(self.plan.seed, "orphan");
         let members: Vec<usize> = self.members.iter().copied().collect();
-        let place = *rng.pick(&members);
-        let Some(door) = self.seats[place].door().cloned() else { return Ok(()) };
+        let index = *rng.pick(&members);
+        let Some(handle) = self.slots[index].handle().cloned() else { return Ok(()) };
         let toggles = vec![*rng.pick(&[Feature::Index, Feature::Unique])];
-        trace::event("nemesis", &format!("machine {} dies over {toggles:?}", place + 1), &[]);
-        self.seats[place].strike(Strike { power: None, down: FINISHED_TIME_MAX * 2 }, rng.between(1, CHANGES_MAX));
+        trace::event("nemesis", &format!("machine {} dies over {toggles:?}", index + 1), &[]);
+        self.slots[index]
+            .schedule_crash(PlannedCrash { power: None, down: FINISHED_TIME_MAX * 2 }, rng.between(1, CHANGES_MAX));
         let action = Action::Schema(Task::Declare(Declaration { number: NUMBER, toggles, accepted: false }));
         let step = Step::at_once(Some("orphan".into()), action);
         let shared = self.shared.clone();
-        let asked = madsim::task::spawn(async move { client::call(&shared, door, 0, &step, None).await });
+        let asked = madsim::task::spawn(async move { client::call(&shared, handle, 0, &step, None).await });
         let since = now();
-        while self.seats[place].door().is_some() && now() - since < DIES_TIME_MAX {
-            self.tend()?;
-            sleep(LOOK).await;
+        while self.slots[index].handle().is_some() && now() - since < DIES_TIME_MAX {
+            self.poll()?;
+            sleep(POLL_INTERVAL).await;
         }
-        if self.seats[place].door().is_some() {
-            self.seats[place].strike(Strike { power: None, down: FINISHED_TIME_MAX * 2 }, 0);
-            self.tend()?;
+        if self.slots[index].handle().is_some() {
+            self.slots[index].schedule_crash(PlannedCrash { power: None, down: FINISHED_TIME_MAX * 2 }, 0);
+            self.poll()?;
         }
         // A call ends with the node that it went to.
         let _ = asked.await;
-        self.until_finished(place).await?;
-        self.seats[place].spare(&self.shared);
+        self.until_finished(index).await?;
+        self.slots[index].heal(&self.shared);
         self.recover().await
     }
 
     async fn until_finished(&mut self, dead: usize) -> Result<(), Violation> {
         let since = now();
         loop {
-            self.tend()?;
-            let others = self.members.iter().filter(|place| **place != dead);
-            let doors: Vec<_> = others.filter_map(|place| self.seats[*place].door().cloned()).collect();
+            self.poll()?;
+            let others = self.members.iter().filter(|index| **index != dead);
+            let handles: Vec<_> = others.filter_map(|index| self.slots[*index].handle().cloned()).collect();
             let mut unready = None;
-            for door in &doors {
-                if let Some(Ok(count)) = door.unready().await {
+            for handle in &handles {
+                if let Some(Ok(count)) = handle.unready().await {
                     unready = Some(count);
                     break;
                 }
@@ -75,9 +76,10 @@ impl Cluster {
                     "{FINISHED_TIME_MAX:?} after the node died that began it a change of the schema is half done: \
                      indexes that cannot be read: {unready:?}"
                 );
-                return blind::pardon(Err(Violation::new("liveness", "schema-unfinished", detail))).map(|_| ());
+                return muted_checkers::unless_muted(Err(Violation::new("liveness", "schema-unfinished", detail)))
+                    .map(|_| ());
             }
-            sleep(LOOK * 10).await;
+            sleep(POLL_INTERVAL * 10).await;
         }
     }
 }

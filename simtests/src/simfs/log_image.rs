@@ -26,7 +26,7 @@ pub enum Record {
         hash: u64,
     },
     /// Term and vote.
-    HardState(Vow),
+    HardState(HardState),
     /// Entries from this one on are void.
     Truncate(u64),
     /// Entries up to this one, of this term, are in the store.
@@ -37,7 +37,7 @@ pub enum Record {
 
 /// The term that a node is in, and whom it gave its vote in it; 0 for nobody.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Vow {
+pub struct HardState {
     /// The term.
     pub term: u64,
     /// Who has the vote.
@@ -116,7 +116,7 @@ impl Record {
         match record[12] {
             1 => Some(Record::Entry { index, term, hash: xxh3_64(payload) }),
             2 if payload.len() == HARD_STATE_BYTES => {
-                Some(Record::HardState(Vow { term: u64_at(payload, 1), vote: u64_at(payload, 9) }))
+                Some(Record::HardState(HardState { term: u64_at(payload, 1), vote: u64_at(payload, 9) }))
             }
             3 => Some(Record::Truncate(index)),
             4 => Some(Record::Purge(index, term)),
@@ -134,7 +134,7 @@ pub struct Log {
     /// Term and hash of each entry.
     pub entries: BTreeMap<u64, (u64, u64)>,
     /// The last hard state.
-    pub vow: Vow,
+    pub hard_state: HardState,
     /// The last batch that counts here.
     through: u64,
 }
@@ -183,7 +183,7 @@ impl Log {
                 }
                 self.entries.insert(index, (term, hash));
             }
-            Record::HardState(vow) => self.vow = vow,
+            Record::HardState(hard_state) => self.hard_state = hard_state,
             Record::Truncate(index) => drop(self.entries.split_off(&index)),
             Record::Purge(index, term) | Record::Checkpoint(index, term) => {
                 let goes_on = matches!(record, Record::Purge(..)) || self.term_of(index) == Some(term);
@@ -285,7 +285,7 @@ mod tests {
         wal.close();
         let mut bytes = std::fs::read(dir.path().join("00000001.log")).unwrap();
         let log = Log::of(&[bytes.clone()]);
-        assert_eq!(log.vow, Vow { term: 3, vote: 2 });
+        assert_eq!(log.hard_state, HardState { term: 3, vote: 2 });
         assert_eq!(log.entries, BTreeMap::from([(1, (1, xxh3_64(b"a"))), (2, (3, xxh3_64(b"c")))]));
         bytes[BLOCK + BATCH_HEADER + 5] ^= 1;
         assert_ne!(Log::of(&[bytes]), log, "a batch that is damaged does not count");

@@ -1,7 +1,7 @@
 //! One recorded folder: its disk, every operation on it, its faults and its space.
 
 use super::registry;
-use crate::simfs::faults::{Faults, Files, Kind, Verdict};
+use crate::simfs::faults::{CallOutcome, Files, IoFaults, Kind};
 use crate::simfs::model::{Disk, Ino, Op, PAGE_BYTES, ROOT};
 use crate::trace;
 use libc::c_int;
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 /// A recorded folder.
-pub struct World {
+pub struct Recorder {
     /// The number of its drive.
     pub drive: u64,
     /// What its events in the trace are about.
@@ -33,7 +33,7 @@ pub struct World {
     /// What happens when the power goes.
     pub on_cut: Option<Box<dyn FnOnce() + Send>>,
     /// What fails.
-    pub faults: Faults,
+    pub faults: IoFaults,
     /// Files with an fsync that failed, and where they were.
     pub syncs_failed: BTreeMap<Ino, String>,
     /// The pages that each file takes.
@@ -43,17 +43,17 @@ pub struct World {
 }
 
 /// Where a path leads, if it is below the folder.
-pub enum Place {
+pub enum Location {
     /// To the folder itself.
     Root,
     /// To a name in a folder.
     In(Ino, String),
 }
 
-impl World {
+impl Recorder {
     /// Records a folder that holds exactly what `disk` says.
-    pub fn new(drive: u64, subject: &str, root: PathBuf, disk: Disk) -> World {
-        World {
+    pub fn new(drive: u64, subject: &str, root: PathBuf, disk: Disk) -> Recorder {
+        Recorder {
             drive,
             subject: subject.to_owned(),
             root,
@@ -65,7 +65,7 @@ impl World {
             cut_at: None,
             cut: false,
             on_cut: None,
-            faults: Faults::default(),
+            faults: IoFaults::default(),
             syncs_failed: BTreeMap::new(),
             space: BTreeMap::new(),
             escaped: Vec::new(),
@@ -111,37 +111,37 @@ impl World {
     }
 
     /// Where a path from one of its folders leads.
-    pub fn place(&self, mut folder: Ino, path: &str) -> Option<Place> {
+    pub fn place(&self, mut folder: Ino, path: &str) -> Option<Location> {
         let mut parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty() && *part != ".").collect();
         let Some(name) = parts.pop() else {
-            return (folder == ROOT).then_some(Place::Root);
+            return (folder == ROOT).then_some(Location::Root);
         };
         for part in parts {
             folder = self.disk.child(folder, part)?;
         }
-        Some(Place::In(folder, name.to_owned()))
+        Some(Location::In(folder, name.to_owned()))
     }
 
     /// The file or folder behind a place.
-    pub fn ino(&self, place: &Place) -> Option<Ino> {
+    pub fn ino(&self, place: &Location) -> Option<Ino> {
         match place {
-            Place::Root => Some(ROOT),
-            Place::In(folder, name) => self.disk.child(*folder, name),
+            Location::Root => Some(ROOT),
+            Location::In(folder, name) => self.disk.child(*folder, name),
         }
     }
 
     /// What a call on a file must do, if faults are armed.
-    pub fn meet(&mut self, kind: Kind, ino: Ino) -> Verdict {
+    pub fn intercept(&mut self, kind: Kind, ino: Ino) -> CallOutcome {
         // The path costs a walk: only when something may happen.
         if !self.faults.is_armed() {
-            return Verdict::Pass;
+            return CallOutcome::Pass;
         }
         let path = self.disk.path(ino);
-        let verdict = self.faults.meet(kind, &path);
-        if verdict != Verdict::Pass {
+        let verdict = self.faults.intercept(kind, &path);
+        if verdict != CallOutcome::Pass {
             let what = format!("fault on {kind:?} of {}: {verdict:?}", trace::masked(&path));
             trace::event(&self.subject, &what, &[]);
-            if kind == Kind::Sync && matches!(verdict, Verdict::Fail(_)) {
+            if kind == Kind::Sync && matches!(verdict, CallOutcome::Fail(_)) {
                 self.syncs_failed.insert(ino, path);
             }
         }
@@ -150,7 +150,7 @@ impl World {
 
     /// How many files there are on whose failed fsync the node builds: of its log, and of a store that it still has. A store
     /// that a checkpoint replaced is gone with all that was promised of it.
-    pub fn promises_failed(&self) -> usize {
+    pub fn failed_critical_syncs(&self) -> usize {
         let is_promise = |(ino, path): &(&Ino, &String)| {
             Files::Log.covers(path) || Files::Store.covers(path) && !self.disk.path(**ino).is_empty()
         };

@@ -1,0 +1,140 @@
+//! The safety phase: clients work, and whatever the plan says goes wrong beside them.
+
+use super::{Cluster, HealStep, POLL_INTERVAL, now};
+use crate::check::Violation;
+use crate::client_network::{ClientNetwork, ClientPartition};
+use crate::machine_slot::PlannedCrash;
+use crate::nemesis::{Fault, NodeFault, Target, Topology, partition, resolve};
+use crate::plan::ScheduledFault;
+use crate::simfs::image::Policy;
+use crate::simfs::rot::Damage;
+use crate::timeline;
+use crate::trace;
+use madsim::time::sleep;
+use std::time::Duration;
+
+/// Of a plan that says no time, disturbances and clients that go on for longer are cut short.
+const SAFETY_TIME_MAX: Duration = Duration::from_secs(120);
+
+impl Cluster {
+    /// Clients work, and whatever the plan says goes wrong.
+    pub(super) async fn inject_faults(&mut self) -> Result<(), Violation> {
+        let begun = now();
+        timeline::stage("disturbed");
+        self.network.set_messages(self.cluster.messages);
+        let (calls, seed) = (self.cluster.calls, self.plan.seed);
+        self.shared.with_network(|network| *network = ClientNetwork::new(calls, seed));
+        let mut next = begun;
+        let schedule = self.cluster.faults.clone().into_iter().map(|scheduled| {
+            next += Duration::from_millis(scheduled.wait_ms);
+            (next, scheduled)
+        });
+        let mut schedule = schedule.collect::<Vec<_>>().into_iter().peekable();
+        let time = Duration::from_secs(self.plan.time_s);
+        let time_max = if time.is_zero() { SAFETY_TIME_MAX } else { time };
+        let mut lost = self.cluster.lost_majority.clone();
+        while now() - begun < time_max || lost.is_some() {
+            self.poll()?;
+            if let Some(lost) = lost.take_if(|lost| now() - begun >= Duration::from_millis(lost.at_ms)) {
+                self.lose_majority(&lost).await?;
+            }
+            while let Some((_, scheduled)) = schedule.next_if(|(at, _)| *at <= now()) {
+                self.begin(&scheduled)?;
+            }
+            let quiet = schedule.peek().is_none() && self.heal_steps.is_empty() && lost.is_none();
+            if time.is_zero() && quiet && self.shared.finished() == self.plan.clients.len() {
+                break;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    fn begin(&mut self, scheduled: &ScheduledFault) -> Result<(), Violation> {
+        let lasts = Duration::from_millis(scheduled.lasts_ms);
+        let topology = self.topology();
+        let leader = topology.leader;
+        trace::event("nemesis", &format!("{:?}; leader {leader:?}", scheduled.fault), &[]);
+        timeline::fault(&scheduled.fault, leader, scheduled.lasts_ms * 1000);
+        match &scheduled.fault {
+            Fault::Partition { shape } => {
+                let partition = self.network.split(partition::links(shape, &topology));
+                self.heal_steps.push((now() + lasts, HealStep::Partition(partition)));
+            }
+            Fault::Crash { target, power, after_changes } => {
+                for index in resolve(target, &topology) {
+                    self.slots[index].schedule_crash(PlannedCrash { power: *power, down: lasts }, *after_changes);
+                }
+            }
+            Fault::Close { target } => {
+                for index in resolve(target, &topology) {
+                    self.slots[index].close(lasts, &self.shared);
+                }
+            }
+            Fault::Pause { target } => {
+                for index in resolve(target, &topology) {
+                    self.slots[index].pause(lasts);
+                }
+            }
+            Fault::ClientPartition { clients, target, requests } => {
+                let (clients, places) =
+                    (clients.iter().copied().collect(), resolve(target, &topology).into_iter().collect());
+                let partition = ClientPartition { clients, places, requests: *requests };
+                self.heal_steps.push((
+                    now() + lasts,
+                    HealStep::ClientPartition(self.shared.with_network(|network| network.open(partition))),
+                ));
+            }
+            Fault::Io { node, fault, power } => {
+                let fault = NodeFault::Io { fault: *fault, power_cut: *power };
+                self.fail_disk(*node, fault, (lasts, *power), &topology);
+            }
+            Fault::FullDisk { node, bytes_more } => {
+                self.fail_disk(*node, NodeFault::FullDisk { bytes_more: *bytes_more }, (lasts, None), &topology);
+            }
+            Fault::Rot { node, damage } => {
+                for index in resolve(&Target::Nodes(vec![*node]), &topology) {
+                    self.rot(index, *damage, lasts / 4);
+                }
+            }
+            Fault::Drift { target, drift_ppm } => {
+                for index in resolve(target, &topology) {
+                    self.slots[index].machine.drift(*drift_ppm);
+                }
+            }
+            Fault::Clock { target, skew_micros } => {
+                for index in resolve(target, &topology) {
+                    let slot = &mut self.slots[index];
+                    let handle = slot.handle().cloned();
+                    slot.machine.skew(*skew_micros, handle.as_ref());
+                }
+            }
+            change => self.change(change)?,
+        }
+        Ok(())
+    }
+
+    /// Damages the disk of a node that is up, if the others can bear it. While members come or go they may not.
+    fn rot(&mut self, index: usize, damage: Damage, down: Duration) {
+        let bearable = self.slots[index].handle().is_some() && self.is_membership_stable();
+        if bearable && self.atlas.admits(index, &self.members) {
+            if damage != Damage::ListOfTables {
+                self.membership.expect_another_disk();
+            }
+            self.slots[index].rot(down, damage);
+        }
+    }
+
+    fn fail_disk(
+        &mut self,
+        node: u64,
+        fault: NodeFault,
+        (lasts, power): (Duration, Option<Policy>),
+        topology: &Topology,
+    ) {
+        for index in resolve(&Target::Nodes(vec![node]), topology) {
+            let planned_crash = PlannedCrash { power, down: lasts / 4 };
+            self.slots[index].fail_disk(fault, lasts, planned_crash);
+        }
+    }
+}
