@@ -2,6 +2,7 @@
 //!
 //! Everything above takes a [`Runtime`] as an argument; clippy refuses the calls that would go round it.
 
+mod disk;
 mod network;
 mod offload;
 mod probes;
@@ -18,6 +19,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+#[cfg(madsim)]
+pub use disk::{DiskModel, set_disk_model};
+pub use disk::{DiskWriter, disk_latency, log_queue_is_narrow};
 #[cfg(madsim)]
 pub use network::set_network;
 pub use network::{MessageFault, message_fault, reset_due};
