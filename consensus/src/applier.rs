@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use vivarium_storage::engine::{Apply, Position};
-use vivarium_storage::runtime::{Instant, buggify, mutant, now, sleep, sometimes, timeout};
+use vivarium_storage::runtime::{DiskWriter, Instant, buggify, disk_latency, mutant, now, sleep, sometimes, timeout};
 use vivarium_storage::{Error, Key, Mutation, Snapshot, Space, Store, Wal};
 
 /// Bytes of entries that one batch of the store takes: what the store's journal writes at once.
@@ -107,6 +107,7 @@ impl Applier {
             if buggify("buggify: the applier is slow") {
                 sleep(SLOW_APPLY).await;
             }
+            disk_latency(DiskWriter::Store).await;
             if let Err(error) = self.apply(batch, bytes) {
                 if !self.parts.healing.heals(&self.parts.store) {
                     self.parts.progress.stop(error.to_string());

@@ -2,10 +2,14 @@
 
 use super::replica::{Fatal, Surroundings};
 use crate::raft::{Divergence, Group, Message};
-use vivarium_storage::runtime::sometimes;
+use vivarium_storage::runtime::{mutant, sometimes};
 
 /// What a message says about the past that this node's log contradicts.
 pub(super) fn find(group: &Group, message: &Message, node: &Surroundings) -> Option<Divergence> {
+    // A planted bug: a node restored from an older copy takes part as if it remembered.
+    if mutant("raft-11") {
+        return None;
+    }
     let has_applied_all = || node.progress.leads_alone() || node.progress.applied() >= group.last_index();
     let knows = |peer| node.book.directory().get(peer).is_some() || !has_applied_all();
     group.solitude(message, knows).or_else(|| group.divergence(message))

@@ -30,7 +30,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use vivarium_storage::runtime::{Instant, Runtime, now};
+use vivarium_storage::runtime::{DiskWriter, Instant, Runtime, disk_latency, mutant, now};
 use vivarium_storage::wal::GroupId;
 use vivarium_storage::{Store, Wal};
 
@@ -119,6 +119,10 @@ impl Driver {
         let mut turn = self.proceed();
         while turn.is_ok() && !self.progress.reopens() && !self.may_close() {
             let letters = self.inbox.take(self.sleep()).await;
+            // A planted bug: the Raft loop blocks on the disk of the store.
+            if mutant("stall-01") {
+                disk_latency(DiskWriter::Store).await;
+            }
             turn = self.turn(letters);
         }
         if let Err(reason) = turn {

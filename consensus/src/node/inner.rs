@@ -223,6 +223,10 @@ impl Inner {
         let (answer, index) = oneshot::channel();
         self.request(Letter::ReadIndex(answer))?;
         let index = self.answered(index, deadline).await?;
+        // A planted bug: a strong read gives up waiting for a slow store.
+        if mutant("slow-01") {
+            return self.progress.reach_index(index, runtime::now() + Duration::from_millis(100)).await.or(Ok(()));
+        }
         self.progress.reach_index(index, deadline).await?;
         self.progress.caught_up(asked);
         Ok(())

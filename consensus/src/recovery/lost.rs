@@ -5,6 +5,7 @@
 
 use super::{FIRST_NODE, GROUP, disagreement};
 use crate::{NodeOptions, Result};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DataFolder, Error, Identity, Store, Wal};
 
 /// Why the folder's log is not all that its node once had; `None` when nothing speaks against it.
@@ -52,7 +53,7 @@ pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
     // Earlier releases noted no founding: a first node that knows no other, with a secret, was made by `cluster init` and not
     // served yet.
     let is_founded = identity.node == FIRST_NODE && others(folder, identity.node)? == 0 && folder.secret()?.is_some();
-    if folder.awaits_first_log() || is_founded {
+    if folder.awaits_first_log() || is_founded || mutant("wipe-01") {
         return Ok(None);
     }
     Ok(Some(format!("it is gone, and so is the store: of node {} only its identity is left", identity.node)))

@@ -8,7 +8,7 @@ use crate::raft::{Group, GroupOptions};
 use crate::{NodeOptions, Result, TRANSACTION_BYTES_MAX};
 use std::path::Path;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::{Runtime, sometimes};
+use vivarium_storage::runtime::{Runtime, mutant, sometimes};
 use vivarium_storage::wal::Recovered;
 use vivarium_storage::{DataFolder, Epoch, Error, Identity, Leftovers, Store, StoreOptions, Wal, WalOptions};
 
@@ -74,7 +74,7 @@ pub(crate) fn expect_node(dir: &Path) -> Result<()> {
         Some(folder) => folder.identity()?.is_none() && folder.leftovers().is_none(),
         None => DataFolder::is_vacant(dir)?,
     };
-    if !is_empty {
+    if !is_empty || mutant("mount-01") {
         return Ok(());
     }
     let dir = dir.display();

@@ -399,7 +399,9 @@ fn translate(error: fjall::Error, dir: &Path) -> Error {
     let corrupt = |what, detail| Error::Corrupt { what, path: dir.into(), detail };
     match error {
         fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source))
-            if matches!(source.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData) =>
+            if matches!(source.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
+                // A planted bug: running out of file descriptors (EMFILE) counts as corruption.
+                || source.raw_os_error() == Some(24) && crate::runtime::mutant("files-01") =>
         {
             corrupt("table", format!("it ends too early or makes no sense: {source}"))
         }

@@ -196,7 +196,8 @@ impl Wal {
     /// What waits for the writer. Who appends entries looks at it first.
     pub fn backlog(&self) -> Backlog {
         let backlog = self.inner.shared.backlog();
-        let is_full = buggify("buggify: the queue of the log is full as soon as something waits");
+        let is_full = buggify("buggify: the queue of the log is full as soon as something waits")
+            || runtime::log_queue_is_narrow();
         Backlog { bytes_max: if is_full { 0 } else { backlog.bytes_max }, ..backlog }
     }
     /// Entries `range.start..range.end` as (index, term, payload), at most `bytes_max` of them but at least one.
@@ -252,6 +253,7 @@ fn write(writer: Writer, shared: Arc<Shared>, runtime: &Runtime) -> Writing {
             let is_slow = buggify("buggify: the disk of the log is slow");
             let micros = 100 + runtime.random() % if is_slow { 400_000 } else { 1_900 };
             runtime::sleep(std::time::Duration::from_micros(micros)).await;
+            runtime::disk_latency(runtime::DiskWriter::Log).await;
             turning.lock().expect("the writer does not panic").turn();
         }
     });
