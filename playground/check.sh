@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The playground: types, lints, unit tests; that dist/ is what the sources build; and every flow in a real browser against
-# the real server. Needs Node 20 and npm; without Chromium the browser tests are skipped, and it says so.
+# the real server. Needs Node 20, npm and Chromium (on PATH, or named by CHROMIUM).
 # While you work, `PLAYGROUND_DIST=dist npm run e2e` tries the page as it was built, without building the server.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -12,4 +12,6 @@ npm run --silent build
 git diff --exit-code --stat -- dist || { echo "dist/ is not what the sources build: run make playground" >&2; exit 1; }
 test -z "$(git status --porcelain -- dist)" || { echo "dist/ has files that are not committed: run make playground" >&2; exit 1; }
 cargo build --quiet --locked --package vivarium-server
+CHROMIUM=$(command -v "${CHROMIUM:-chromium}") || { echo "Chromium is missing: install it, or name it in CHROMIUM" >&2; exit 1; }
+export CHROMIUM
 VIVARIUM_BINARY="${CARGO_TARGET_DIR:-$PWD/../target}/debug/vivarium" npm run --silent e2e

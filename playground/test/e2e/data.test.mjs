@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows, skip } from './stage.mjs';
+import { browser, open, Server, SHOP, shot, shows } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 130 }, (_, at) => ({
   email: `c${at}@example.com`,
@@ -10,7 +10,7 @@ const CUSTOMERS = Array.from({ length: 130 }, (_, at) => ({
   loyaltyPoints: at,
 }));
 
-describe('data', { skip }, () => {
+describe('data', () => {
   let chrome;
   let server;
   before(async () => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, skip } from './stage.mjs';
+import { browser, open, Server, SHOP, shot } from './stage.mjs';
 
 const FILES = { 'page.css': 'text/css', 'page.js': 'text/javascript' };
 const read = name => readFileSync(new URL(`../../fallback/${name}`, import.meta.url), 'utf8');
@@ -27,7 +27,7 @@ async function openFallback(chrome, server, { scheme = 'dark', width = 1280, hei
   return open(chrome, server, { context });
 }
 
-describe('fallback', { skip }, () => {
+describe('fallback', () => {
   let chrome;
   let server;
   before(async () => {

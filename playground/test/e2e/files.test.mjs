@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { BINARY, browser, open, Server, shot, skip } from './stage.mjs';
+import { BINARY, browser, open, Server, shot } from './stage.mjs';
 
 const PEOPLE = `
 type Person @collection {
@@ -28,7 +28,7 @@ type Fee @collection { id: ID! amount: Int! note: String paid: Boolean @default(
 type Tag @collection { id: ID! slug: String! @unique people: [Person!]! @relation(inverse: "friends") }
 `;
 
-describe('files', { skip }, () => {
+describe('files', () => {
   let chrome;
   let server;
   before(async () => {

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows, skip, write } from './stage.mjs';
+import { browser, open, Server, SHOP, shot, shows, write } from './stage.mjs';
 
-describe('indexes', { skip }, () => {
+describe('indexes', () => {
   let chrome;
   let server;
   before(async () => {

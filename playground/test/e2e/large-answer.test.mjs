@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, skip, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
+import { browser, open, Server, shot, shows, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
 
 /** A build for tests on a machine that does other things sends 18 MB in ten seconds. */
 const SERVER_MS_MAX = 60_000;
 
-describe('an answer of 18 MB', { skip }, () => {
+describe('an answer of 18 MB', () => {
   const NOTES = 90;
   const TEXT = 'All that is written here is long and says little. '.repeat(4_000);
   let chrome;

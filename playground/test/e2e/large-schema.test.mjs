@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, skip, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
+import { browser, open, Server, shot, shows, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
 
 /** A build for tests on a machine that does other things takes long to print the API of 500 collections. */
 const SERVER_MS_MAX = 180_000;
@@ -65,7 +65,7 @@ async function pressed(page, text, key) {
   return page.evaluate(() => window.popup);
 }
 
-describe('a schema of 500 collections', { skip }, () => {
+describe('a schema of 500 collections', () => {
   let chrome;
   let server;
   before(async () => {

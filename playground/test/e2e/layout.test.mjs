@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shows, skip, write } from './stage.mjs';
+import { browser, open, Server, SHOP, shows, write } from './stage.mjs';
 
 const WIDTHS = Array.from({ length: 57 }, (_, at) => 320 + 40 * at);
 /** Around the widths where the page changes its shape. Zoom makes a window narrower: 1280 pixels at 125 % are 1024. */
@@ -22,7 +22,7 @@ const unreachable = () =>
     })
     .map(control => control.getAttribute('aria-label') ?? control.textContent);
 
-describe('layout', { skip }, () => {
+describe('layout', () => {
   let chrome;
   let server;
   before(async () => {

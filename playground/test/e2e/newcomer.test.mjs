@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows, skip } from './stage.mjs';
+import { browser, open, Server, SHOP, shot, shows } from './stage.mjs';
 
 const MUSIC = `
 type Album @collection {
@@ -34,7 +34,7 @@ const TRACKS = Array.from({ length: 150 }, (_, at) => ({
   milliseconds: 200_000 + at,
 }));
 
-describe('a newcomer', { skip }, () => {
+describe('a newcomer', () => {
   let chrome;
   let server;
   before(async () => {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows, skip, textOf, write } from './stage.mjs';
+import { browser, open, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 12 }, (_, at) => ({
   email: `c${at}@example.com`,
@@ -10,7 +10,7 @@ const CUSTOMERS = Array.from({ length: 12 }, (_, at) => ({
   loyaltyPoints: at * 10,
 }));
 
-describe('query', { skip }, () => {
+describe('query', () => {
   let chrome;
   let server;
   before(async () => {

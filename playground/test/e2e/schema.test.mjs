@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, skip, textOf, write } from './stage.mjs';
+import { browser, open, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const NOTE = 'type Note @collection {\n  id: ID!\n  text: String!\n}\n';
 
-describe('schema', { skip }, () => {
+describe('schema', () => {
   let chrome;
   let server;
   before(async () => {

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shows, skip } from './stage.mjs';
+import { browser, open, Server, SHOP, shows } from './stage.mjs';
 
-describe('shell', { skip }, () => {
+describe('shell', () => {
   let chrome;
   let server;
   before(async () => {

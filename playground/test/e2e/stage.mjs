@@ -15,9 +15,6 @@ const DIST = process.env.PLAYGROUND_DIST;
 const CHROMIUM = process.env.CHROMIUM ?? '/usr/bin/chromium';
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
-/** Why nothing can be tested here, or nothing. */
-export const skip = existsSync(CHROMIUM) ? false : `${CHROMIUM} is missing: install the package chromium`;
-
 export const SHOP = readFileSync(new URL('../../../examples/shop/schema.graphql', import.meta.url), 'utf8');
 
 /** A server of one node. `stop` and `start` restart it on the same port and data. */
