@@ -1,9 +1,9 @@
 # Every command that a contributor needs. `make help` lists them.
 .DEFAULT_GOAL := help
-.PHONY: help check format lint test sim reality worlds fuzz bench serve deny playground
+.PHONY: help check format lint test test-privileged sim reality upgrade worlds fuzz bench serve deny playground
 
 help: ## List the commands
-	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
+	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
 
 check: ## Everything that CI runs: format, lint, test, sim, deny
 	@./.ci/check
@@ -17,15 +17,27 @@ lint: ## Formatting and clippy, warnings denied, also of what only simulations c
 	RUSTFLAGS="--cfg madsim" CARGO_TARGET_DIR=$${SIM_TARGET_DIR:-target-sim} cargo clippy --locked --all-targets \
 		-p vivarium-simtests -p vivarium-schema -p vivarium-consensus -p vivarium-storage -- -D warnings
 
-test: ## All Rust tests
+test: ## The Rust tests that any user can run
 	cargo test --workspace --locked
+
+test-privileged: ## As root: the tests that fill real disks and cut real networks
+	cargo test --workspace --locked --test backup --test crash --test reality -- --ignored privileged_
 
 sim: ## The simulation quick set: determinism, crash points, planted bugs
 	./simtests/quick.sh
 
 REALITY_SECONDS ?= 600
-reality: ## Breaks real processes for REALITY_SECONDS=600: kill -9, SIGSTOP; as root full disks and cut cables too
-	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test --locked -p vivarium-server --test reality -- --ignored --nocapture
+reality: ## As root, for REALITY_SECONDS=600: real processes under kills, partitions, and slow, full, wiped and unmounted disks
+	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test --locked --workspace --test reality -- --ignored --nocapture rounds_
+
+LAST_RELEASE ?= d8eba8a
+LAST_BINARY = target/releases/$(LAST_RELEASE)/bin/vivarium
+upgrade: $(LAST_BINARY) ## The last release, built from history, beside this one in a cluster under load: up and back
+	VIVARIUM_LAST_RELEASE="$(CURDIR)/$<" cargo test --locked --workspace --test reality -- --ignored --nocapture --test-threads 1 upgrade::
+
+$(LAST_BINARY):
+	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target" cargo install --quiet --locked --git "file://$(CURDIR)" --rev $(LAST_RELEASE) \
+		--root target/releases/$(LAST_RELEASE) vivarium-server
 
 ROUNDS ?= 500
 worlds: ## ROUNDS=500: over 100,000 random operations, answered by the database and by plain loops

@@ -350,11 +350,12 @@ fn a_backup_that_fails_leaves_the_older_one() {
 }
 
 #[test]
-fn a_full_disk_is_named_and_keeps_what_was_there() {
+#[ignore = "needs root: make test-privileged"]
+fn privileged_a_full_disk_is_named_and_keeps_what_was_there() {
     let place = Place::new();
     let backup = backup(&place);
     // A log's first segment alone is larger.
-    let Some(disk) = SmallDisk::mount(&place.path("disk"), "16m") else { return };
+    let disk = SmallDisk::mount(&place.path("disk"), "16m");
     let words = fail(8, &["restore", backup.to_str().unwrap(), "--data", &place.text("disk/data")]);
     assert!(words.contains("No space left"), "{words}");
     assert!(!place.path("disk/data").exists(), "{words}");

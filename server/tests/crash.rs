@@ -95,9 +95,10 @@ fn sigkill_in_the_middle_of_writes_loses_nothing_acknowledged() {
 }
 
 #[test]
-fn a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
+#[ignore = "needs root: make test-privileged"]
+fn privileged_a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
     let place = Place::new();
-    let Some(disk) = SmallDisk::mount(&place.path("disk"), "48m") else { return };
+    let disk = SmallDisk::mount(&place.path("disk"), "48m");
     let schema = place.write("schema.graphql", NOTES);
     let config = place.write("vivarium.toml", "[storage]\nsegment_bytes = 4194304\nmemtable_bytes = 4194304\n");
     let arguments = ["--data", &place.text("disk/data"), "--schema", &schema, "--config", &config];

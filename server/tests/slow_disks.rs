@@ -6,7 +6,7 @@ mod harness;
 
 use harness::cluster::{Cluster, Load, Site, post, until};
 use harness::slow::{SlowDisks, Speed};
-use harness::{NOTES, pause, skip};
+use harness::{NOTES, pause};
 use serde_json::json;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -20,24 +20,14 @@ const BYTES_WRITTEN: usize = 80 << 20;
 const TEXT_BYTES: usize = 900 << 10;
 
 /// A cluster whose disks can be slowed down, and the node that leads. Its store flushes often.
-fn cluster() -> Option<(Cluster, usize)> {
-    let Some(slow_disks) = SlowDisks::new() else {
-        skip("no library can be made that slows a disk down");
-        return None;
-    };
+fn cluster() -> (Cluster, usize) {
     let mut site = Site::new(3, NOTES);
     let configuration = site.place.write("vivarium.toml", "[storage]\nmemtable_bytes = 262144\n");
     site.arguments = vec!["--config".to_owned(), configuration];
-    site.slow_disks = Some(slow_disks);
+    site.slow_disks = Some(SlowDisks::new());
     let cluster = Cluster::found(site);
     let leader = cluster.leader(&[1, 2, 3]);
-    Some((cluster, leader))
-}
-
-impl Cluster {
-    fn slow(&self, number: usize, speed: Speed) {
-        self.site.slow_disks.as_ref().unwrap().set(number, speed);
-    }
+    (cluster, leader)
 }
 
 /// Writes one note with a long text through the leader.
@@ -62,14 +52,14 @@ fn term(cluster: &Cluster, number: usize) -> String {
 #[test]
 fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some((cluster, leader)) = cluster() else { return };
+    let (cluster, leader) = cluster();
     let follower = if leader == 1 { 2 } else { 1 };
-    cluster.slow(follower, Speed { log_ms: 600_000, store_ms: 0 });
+    cluster.delay_fsync(follower, Speed { log_ms: 600_000, store_ms: 0 });
     for number in 0..BYTES_WRITTEN / TEXT_BYTES {
         write(&cluster, leader, number);
         assert!(!cluster.has_ended(follower), "a disk that is slow is no failure");
     }
-    cluster.slow(follower, Speed::default());
+    cluster.delay_fsync(follower, Speed::default());
     cluster.caught_up(follower, leader);
     assert_eq!(cluster.leader(&[1, 2, 3]), leader);
     cluster.ready(follower);
@@ -79,10 +69,10 @@ fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
 #[test]
 fn a_store_that_syncs_slowly_holds_up_neither_heartbeats_nor_the_sign_of_life() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some((cluster, leader)) = cluster() else { return };
+    let (cluster, leader) = cluster();
     let before = term(&cluster, leader);
     for number in [1, 2, 3] {
-        cluster.slow(number, Speed { log_ms: 0, store_ms: 400 });
+        cluster.delay_fsync(number, Speed { log_ms: 0, store_ms: 400 });
     }
     let load = Load::new(&cluster);
     let mut slowest = Duration::ZERO;
@@ -97,7 +87,7 @@ fn a_store_that_syncs_slowly_holds_up_neither_heartbeats_nor_the_sign_of_life() 
         }
     });
     for number in [1, 2, 3] {
-        cluster.slow(number, Speed::default());
+        cluster.delay_fsync(number, Speed::default());
     }
     println!("the slowest sign of life took {} ms", slowest.as_millis());
     assert!(slowest < Duration::from_millis(300), "less than one fsync: {slowest:?}");

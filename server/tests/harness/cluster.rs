@@ -3,8 +3,8 @@
 use super::certificates::Authority;
 use super::disk::SmallDisk;
 use super::network::{Network, Way};
-use super::slow::SlowDisks;
-use super::{NOTES, Place, Reply, Server, request, succeed, vivarium};
+use super::slow::{SlowDisks, Speed};
+use super::{BINARY, NOTES, Place, Reply, Server, request, succeed, vivarium, without_settings};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -55,6 +55,10 @@ pub struct Site {
     pub slow_disks: Option<SlowDisks>,
     /// Signs a certificate for each node; without it nodes have none.
     pub authority: Option<Authority>,
+    /// The limit of open files of each node, soft and hard.
+    pub files_max: Option<usize>,
+    /// The binary that nodes start with.
+    pub binary: String,
 }
 
 impl Site {
@@ -68,6 +72,8 @@ impl Site {
             network: None,
             slow_disks: None,
             authority: None,
+            files_max: None,
+            binary: BINARY.to_owned(),
         }
     }
 }
@@ -93,7 +99,7 @@ pub fn member(view: &Value, number: usize) -> Option<&Value> {
     view["members"].as_array()?.iter().find(|member| member["node"].as_str() == Some(&number))
 }
 
-/// Nodes by their numbers, which begin at 1 and have no gaps here.
+/// Nodes by the numbers of their machines, from 1. That is also a node's id, until it loses its log and gets a new one.
 pub struct Cluster {
     pub token: String,
     // Before the network that they are in.
@@ -102,6 +108,7 @@ pub struct Cluster {
 }
 
 struct Node {
+    binary: String,
     listen: String,
     certificate: Vec<String>,
     server: Option<Server>,
@@ -148,12 +155,40 @@ impl Cluster {
         let host = listen.rsplit_once(':').expect("an address has a port").0;
         let certificate = self.site.authority.as_ref().map(|authority| authority.sign(host, &folder));
         let certificate = certificate.unwrap_or_default();
-        self.nodes.write().unwrap().push(Node { listen, certificate, server: None, asleep: false });
+        self.nodes.write().unwrap().push(Node {
+            binary: self.site.binary.clone(),
+            listen,
+            certificate,
+            server: None,
+            asleep: false,
+        });
     }
 
     /// The binary, on a node's machine.
     fn command(&self, number: usize) -> Command {
-        self.site.network.as_ref().map_or_else(vivarium, |network| network.command(number))
+        let binary = self.nodes.read().unwrap()[number - 1].binary.clone();
+        let limit = self.site.files_max.map(|files| format!("ulimit -n {files}; exec \"$0\" \"$@\""));
+        let mut line = Vec::new();
+        if let Some(network) = &self.site.network {
+            line.extend(["ip", "netns", "exec", network.namespace(number)]);
+        }
+        if let Some(limit) = &limit {
+            line.extend(["sh", "-c", limit]);
+        }
+        line.push(&binary);
+        let mut command = without_settings(Command::new(line[0]));
+        command.args(&line[1..]);
+        command
+    }
+
+    /// Sets the binary of a node's next start.
+    pub fn install(&self, number: usize, binary: &str) {
+        binary.clone_into(&mut self.nodes.write().unwrap()[number - 1].binary);
+    }
+
+    /// Sets how much longer the fsyncs of a node take.
+    pub fn delay_fsync(&self, number: usize, delay: Speed) {
+        self.site.slow_disks.as_ref().expect("the cluster has slow disks").set(number, delay);
     }
 
     /// The way to a node whose process is there, awake or not.
@@ -276,10 +311,10 @@ impl Cluster {
     /// Who leads, when these nodes agree on one of them.
     pub fn leader(&self, among: &[usize]) -> usize {
         until("one leads", || {
-            let heard: BTreeSet<String> =
-                among.iter().filter_map(|number| self.view(*number)["leader"].as_str().map(str::to_owned)).collect();
-            let leader: usize = heard.first()?.parse().ok()?;
-            (heard.len() == 1 && among.contains(&leader)).then_some(leader)
+            let views: Vec<Value> = among.iter().map(|number| self.view(*number)).collect();
+            let leaders: BTreeSet<&str> = views.iter().filter_map(|view| view["leader"].as_str()).collect();
+            let leader = leaders.first().filter(|_| leaders.len() == 1)?;
+            Some(among[views.iter().position(|view| view["node"] == *leader)?])
         })
     }
 

@@ -1,6 +1,5 @@
 //! A small file system of its own below a folder, so that a test may fill it. Unmounted when it is dropped.
 
-use super::skip;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,16 +13,13 @@ pub struct SmallDisk {
 }
 
 impl SmallDisk {
-    /// Makes the folder and mounts on it; `None`, with a word why, where we may not.
-    pub fn mount(folder: &Path, size: &str) -> Option<SmallDisk> {
+    /// Makes the folder and mounts on it. Needs root.
+    pub fn mount(folder: &Path, size: &str) -> SmallDisk {
         std::fs::create_dir_all(folder).unwrap();
         let size = format!("size={size}");
         let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(folder).output();
-        if !mounted.is_ok_and(|output| output.status.success()) {
-            skip("a file system can only be mounted by root");
-            return None;
-        }
-        Some(SmallDisk { folder: folder.to_owned() })
+        assert!(mounted.as_ref().is_ok_and(|output| output.status.success()), "mounting needs root: {mounted:?}");
+        SmallDisk { folder: folder.to_owned() }
     }
 
     /// Gives it another size.

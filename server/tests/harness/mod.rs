@@ -24,7 +24,8 @@ use tempfile::TempDir;
 /// Nothing here takes this long unless it hangs.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-const BINARY: &str = env!("CARGO_BIN_EXE_vivarium");
+/// The path of the binary under test.
+pub const BINARY: &str = env!("CARGO_BIN_EXE_vivarium");
 
 /// The schema that most tests use.
 pub const NOTES: &str = r#"
@@ -333,11 +334,6 @@ impl Reply {
 #[expect(clippy::disallowed_methods, reason = "the time is what is wanted")]
 pub fn pause(duration: Duration) {
     std::thread::sleep(duration);
-}
-
-/// Says that a test proves nothing on this machine, also when it is not asked for its output.
-pub fn skip(reason: &str) {
-    std::io::stderr().write_all(format!("SKIPPED: {reason}\n").as_bytes()).unwrap();
 }
 
 /// All files below a folder.

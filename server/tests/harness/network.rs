@@ -1,13 +1,13 @@
 //! Machines of a network of our own: each a network namespace, each pair with a cable of its own that can be cut in one
 //! direction or both. All of it is gone when it is dropped.
 
-use super::{BINARY, skip, without_settings};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::fs::File;
 use std::net::TcpStream;
 use std::os::fd::AsFd;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 /// Namespaces of ours are named so, with the process and a number.
 const PREFIX: &str = "vivarium-test";
@@ -28,13 +28,18 @@ impl Way {
         Way { address: address.to_owned(), namespace: namespace.map(str::to_owned) }
     }
 
-    /// A connection. A socket stays in the namespace in which it was made; this thread does not.
     pub fn connect(&self) -> std::io::Result<TcpStream> {
-        let Some(namespace) = &self.namespace else { return TcpStream::connect(&self.address) };
+        self.connect_within(super::PATIENCE)
+    }
+
+    /// A connection. A socket stays in the namespace in which it was made; this thread does not.
+    pub fn connect_within(&self, timeout: Duration) -> std::io::Result<TcpStream> {
+        let address = self.address.parse().map_err(std::io::Error::other)?;
+        let Some(namespace) = &self.namespace else { return TcpStream::connect_timeout(&address, timeout) };
         let here = File::open("/proc/thread-self/ns/net")?;
         let there = File::open(format!("/run/netns/{namespace}"))?;
         move_into_link_name_space(there.as_fd(), Some(LinkNameSpaceType::Network))?;
-        let stream = TcpStream::connect(&self.address);
+        let stream = TcpStream::connect_timeout(&address, timeout);
         move_into_link_name_space(here.as_fd(), Some(LinkNameSpaceType::Network))?;
         stream
     }
@@ -46,20 +51,17 @@ pub struct Network {
 }
 
 impl Network {
-    /// So many machines, each with a cable to each other one; `None`, with a word why, where we may not.
-    pub fn lay(machines: usize) -> Option<Network> {
+    /// So many machines, each with a cable to each other one. Needs root.
+    pub fn lay(machines: usize) -> Network {
         static SERIAL: AtomicUsize = AtomicUsize::new(0);
         sweep();
         let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
         let name = |machine| format!("{PREFIX}-{}-{serial}-{machine}", std::process::id());
         let network = Network { namespaces: (1..=machines).map(name).collect() };
         for machine in 1..=machines {
-            if let Err(words) = network.set_up(machine) {
-                skip(&format!("no network namespaces here (they take root and iproute2): {words}"));
-                return None;
-            }
+            network.set_up(machine).expect("network namespaces need root and iproute2");
         }
-        Some(network)
+        network
     }
 
     /// One machine, and its cables to those before it.
@@ -89,13 +91,6 @@ impl Network {
     /// Where a machine's node listens for others.
     pub fn listen(&self, machine: usize) -> String {
         format!("{}:{PORT}", address(machine))
-    }
-
-    /// The binary under test, on a machine.
-    pub fn command(&self, machine: usize) -> Command {
-        let mut command = without_settings(Command::new("ip"));
-        command.args(["netns", "exec", self.namespace(machine), BINARY]);
-        command
     }
 
     /// What one machine sends to another one is lost from now on.

@@ -53,19 +53,16 @@ pub struct SlowDisks {
 }
 
 impl SlowDisks {
-    /// `None` where such a library cannot be made.
-    pub fn new() -> Option<SlowDisks> {
-        if !cfg!(target_os = "linux") {
-            return None;
-        }
+    /// Compiles the library. Needs Linux and a C compiler.
+    pub fn new() -> SlowDisks {
         let dir = tempfile::tempdir().unwrap();
         let source = dir.path().join("slow.c");
         std::fs::write(&source, LIBRARY).unwrap();
         let disks = SlowDisks { dir };
         let mut compiler = Command::new("cc");
         compiler.args(["-shared", "-fPIC", "-o"]).arg(disks.library()).arg(&source).arg("-ldl");
-        let made = compiler.status().is_ok_and(|status| status.success());
-        made.then_some(disks)
+        assert!(compiler.status().unwrap().success());
+        disks
     }
 
     /// Sets the disk of a node. One that was never set is as fast as it is.

@@ -6,15 +6,18 @@
 mod client;
 #[path = "../harness/mod.rs"]
 mod harness;
+mod lost_data;
 mod nemesis;
 mod record;
 mod run;
+mod upgrade;
 
 use harness::certificates::Authority;
 use harness::cluster::{Cluster, Site, until};
 use harness::disk::SmallDisk;
 use harness::network::Network;
 use harness::pause;
+use harness::slow::SlowDisks;
 use nemesis::Mischief;
 use record::{Caller, Keeper, Record};
 use run::{Load, MIXED, Run, TASKS};
@@ -28,9 +31,6 @@ use vivarium_simtests::workload::{Action, Reply, Step, Workload};
 
 const NODES: usize = 3;
 
-/// Over so long a client's steps are spread out: about as long as one round of troubles takes.
-const SPAN: Duration = Duration::from_secs(14);
-
 /// Small files: logs are shortened and memtables flushed within a run, so that who was away needs a checkpoint.
 const CONFIG: &str = "[storage]\nsegment_bytes = 8192\nlog_segments_kept = 0\nmemtable_bytes = 131072\n";
 
@@ -40,6 +40,9 @@ const UNHEARD_OF: u64 = 987_654;
 /// Room for much more than a run writes.
 const DISK_SIZE: &str = "128m";
 
+/// Open files of a constrained node: what some systems give a service.
+const FILES_MAX: usize = 256;
+
 fn site(load: Load) -> Site {
     let mut site = Site::new(NODES, load.schema());
     let config = site.place.write("vivarium.toml", CONFIG);
@@ -47,30 +50,39 @@ fn site(load: Load) -> Site {
     site
 }
 
-/// A small disk for each node, if we may.
-fn mount_disks(site: &mut Site) -> bool {
+/// Mounts a small disk for each node.
+fn mount_disks(site: &mut Site) {
     let mount = |node| SmallDisk::mount(&site.place.path(&format!("node-{node}")), DISK_SIZE);
-    site.disks = (1..=NODES).map_while(mount).collect();
-    site.disks.len() == NODES
+    site.disks = (1..=NODES).map(mount).collect();
 }
 
-/// A whole run: troubles of these kinds once each, quiet, an audit, a power failure of all, an audit, the checkers.
-/// Each list of troubles is gone through beside the others.
+/// Machines with few open files, whose fsyncs can be delayed.
+fn constrained_site(load: Load) -> Site {
+    Site { slow_disks: Some(SlowDisks::new()), files_max: Some(FILES_MAX), ..site(load) }
+}
+
+/// Injects each fault once; the lists run concurrently.
 fn break_and_check(site: Site, load: Load, seed: u64, lists: &[&[Mischief]]) {
+    run_and_check(site, load, seed, |cluster, record| {
+        std::thread::scope(|scope| {
+            for (number, list) in lists.iter().enumerate() {
+                let mut rng = Rng::stream(seed, &format!("nemesis/{number}"));
+                scope.spawn(move || nemesis::disturb(cluster, record, list, &mut rng));
+            }
+        });
+    });
+}
+
+/// A whole run: clients work during `scenario`; then an audit, SIGKILL of all nodes, another audit, and the checkers.
+fn run_and_check(site: Site, load: Load, seed: u64, scenario: impl FnOnce(&Cluster, &Record)) {
     let record = Record::new(&format!("{}-{seed}", load.name));
     let disk = if site.disks.is_empty() { Disk::Sound } else { Disk::Troubled };
     let cluster = Cluster::found(site);
     let _keeper = Keeper(&record);
     record.note(&format!("{} clients of each of {:?}, seed {seed}", load.clients, load.workloads));
-    let run = Run { cluster: &cluster, record: &record, load, seed, span: SPAN, disk };
+    let run = Run { cluster: &cluster, record: &record, load, seed, disk };
     run.during(|| {
-        std::thread::scope(|scope| {
-            for (number, list) in lists.iter().enumerate() {
-                let mut rng = Rng::stream(seed, &format!("nemesis/{number}"));
-                let (cluster, record) = (&cluster, &record);
-                scope.spawn(move || nemesis::disturb(cluster, record, list, &mut rng));
-            }
-        });
+        scenario(&cluster, &record);
         run.recover();
     });
     run.probe(0);
@@ -85,7 +97,7 @@ fn break_and_check(site: Site, load: Load, seed: u64, lists: &[&[Mischief]]) {
 fn power_cycle(cluster: &Cluster, record: &Record) {
     let servers: Vec<_> = (1..=NODES).map(|node| cluster.take(node)).collect();
     for (node, server) in (1..).zip(servers) {
-        record.hear(node, &server.kill());
+        record.kill(node, server);
     }
     for node in 1..=NODES {
         cluster.serve(node);
@@ -104,22 +116,32 @@ fn killed_paused_and_restarted_nodes_with_certificates_are_strictly_serializable
 }
 
 #[test]
-fn nodes_that_do_not_hear_each_other_are_strictly_serializable() {
-    let Some(network) = Network::lay(NODES) else { return };
+fn slow_disks_and_idle_connections_stop_no_node() {
+    break_and_check(constrained_site(TASKS), TASKS, 6, &[&nemesis::RESOURCES]);
+}
+
+#[test]
+fn wiped_restored_and_unmounted_folders_lose_nothing_acknowledged() {
+    break_and_check(site(TASKS), TASKS.stretched(2), 7, &[&nemesis::FOLDERS]);
+}
+
+#[test]
+#[ignore = "needs root: make test-privileged"]
+fn privileged_partitioned_nodes_are_strictly_serializable() {
+    let network = Network::lay(NODES);
     let site = Site { network: Some(network), ..site(TASKS) };
     break_and_check(site, Load { name: "partition", ..TASKS }, 3, &[&nemesis::NETWORKS]);
 }
 
 #[test]
-fn a_full_disk_ends_one_node_until_there_is_room_and_stops_nobody_else() {
+#[ignore = "needs root: make test-privileged"]
+fn privileged_a_full_disk_stops_only_its_node_until_there_is_space() {
     let mut site = site(MIXED);
-    if !mount_disks(&mut site) {
-        return;
-    }
+    mount_disks(&mut site);
     let record = Record::new("full-disk");
     let cluster = Cluster::found(site);
     let _keeper = Keeper(&record);
-    let run = Run { cluster: &cluster, record: &record, load: MIXED, seed: 4, span: SPAN, disk: Disk::Troubled };
+    let run = Run { cluster: &cluster, record: &record, load: MIXED, seed: 4, disk: Disk::Troubled };
     run.during(|| {
         let leader = cluster.leader(&[1, 2, 3]);
         fill_and_empty(&cluster, &record, if leader == 1 { 2 } else { 1 });
@@ -133,11 +155,10 @@ fn a_full_disk_ends_one_node_until_there_is_room_and_stops_nobody_else() {
 }
 
 #[test]
-fn a_disk_that_is_full_before_a_node_has_caught_up_ends_it_in_the_same_words() {
+#[ignore = "needs root: make test-privileged"]
+fn privileged_a_disk_that_fills_before_catch_up_stops_the_node_with_the_same_message() {
     let mut site = site(TASKS);
-    if !mount_disks(&mut site) {
-        return;
-    }
+    mount_disks(&mut site);
     let cluster = Cluster::found(site);
     for node in 1..=NODES {
         assert!(cluster.take(node).stop().0.success());
@@ -182,8 +203,9 @@ fn fill_and_empty(cluster: &Cluster, record: &Record, node: usize) {
 }
 
 #[test]
-fn a_leader_that_is_cut_off_answers_no_read_and_no_write_while_another_one_leads() {
-    let Some(network) = Network::lay(NODES) else { return };
+#[ignore = "needs root: make test-privileged"]
+fn privileged_an_isolated_leader_answers_no_read_and_no_write_while_another_one_leads() {
+    let network = Network::lay(NODES);
     let cluster = Cluster::found(Site { network: Some(network), ..site(TASKS) });
     let network = cluster.site.network.as_ref().unwrap();
     let old = cluster.leader(&[1, 2, 3]);
@@ -225,8 +247,9 @@ fn a_leader_that_is_cut_off_answers_no_read_and_no_write_while_another_one_leads
 }
 
 /// Rounds until the time is up, each with its own seed: everything that can go wrong, two things at a time.
+/// `VIVARIUM_BINARY` names another build for the nodes, such as a release.
 #[test]
-#[ignore = "as long as VIVARIUM_REALITY_SECONDS says, from seed VIVARIUM_REALITY_SEED: make reality"]
+#[ignore = "needs root, and runs as long as VIVARIUM_REALITY_SECONDS says, from seed VIVARIUM_REALITY_SEED: make reality"]
 fn rounds_for_as_long_as_is_asked() {
     let number = |name: &str, otherwise| std::env::var(name).map_or(otherwise, |text| text.parse().unwrap());
     let lasts = Duration::from_secs(number("VIVARIUM_REALITY_SECONDS", 60));
@@ -236,13 +259,18 @@ fn rounds_for_as_long_as_is_asked() {
             return;
         }
         let load = run::ALL[seed as usize % run::ALL.len()];
-        let network = Network::lay(NODES);
         let authority = (seed % 2 == 0).then(Authority::new);
-        let mut site = Site { network, authority, ..site(load) };
-        let processes: &[Mischief] =
-            if mount_disks(&mut site) { &nemesis::DISKS_AND_PROCESSES } else { &nemesis::PROCESSES };
-        let networks: &[Mischief] = if site.network.is_some() { &nemesis::NETWORKS } else { &[] };
-        break_and_check(site, load, seed, &[processes, networks]);
+        let mut site = Site { network: Some(Network::lay(NODES)), authority, ..constrained_site(load) };
+        mount_disks(&mut site);
+        if let Ok(binary) = std::env::var("VIVARIUM_BINARY") {
+            site.binary = binary;
+        }
+        let (lists, load): ([&[Mischief]; 2], _) = match seed % 3 {
+            0 => ([&nemesis::DISKS_AND_PROCESSES, &nemesis::NETWORKS], load),
+            1 => ([&nemesis::PROCESSES, &nemesis::RESOURCES], load),
+            _ => ([&nemesis::FOLDERS, &nemesis::RESOURCES], load.stretched(2)),
+        };
+        break_and_check(site, load, seed, &lists);
     }
 }
 
@@ -252,7 +280,7 @@ fn one_altered_answer_is_found() {
     let cluster = Cluster::found(Site::new(1, TASKS.schema()));
     let record = Record::new("altered");
     let span = Duration::from_secs(1);
-    let run = Run { cluster: &cluster, record: &record, load: TASKS, seed: 5, span, disk: Disk::Sound };
+    let run = Run { cluster: &cluster, record: &record, load: Load { span, ..TASKS }, seed: 5, disk: Disk::Sound };
     run.during(|| pause(span));
     run.audit();
     run.check();

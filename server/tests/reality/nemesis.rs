@@ -2,6 +2,8 @@
 
 use super::harness::cluster::{Cluster, post, until};
 use super::harness::pause;
+use super::harness::slow::Speed;
+use super::lost_data;
 use super::record::Record;
 use serde_json::json;
 use std::time::Duration;
@@ -9,6 +11,9 @@ use vivarium_simtests::rng::Rng;
 
 /// A node that is asked who leads answers in this time or is passed over: it may sleep.
 const WORD_TIME_MAX: Duration = Duration::from_millis(500);
+
+/// An fsync of the log that lasts until the fault ends.
+const STALL: Speed = Speed { log_ms: 600_000, store_ms: 0 };
 
 /// What goes wrong.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +44,23 @@ pub enum Mischief {
     OthersApart,
     /// The leader and one other do not hear each other; the third hears both.
     LeaderApart,
+    /// The fsyncs of one node's log do not return.
+    StallLeader,
+    StallFollower,
+    /// Every fsync of every node's log is slower than the network.
+    SlowLogs,
+    /// The store's fsyncs are slow, and the store holds its locks meanwhile.
+    SlowStore,
+    /// Clients open as many idle connections as the node may have files.
+    IdleConnections,
+    /// A node restarts without its store.
+    WipeStore,
+    /// A node restarts without its log, its store, and the file that says that it had them.
+    WipeLog,
+    /// A follower restarts from an older copy of its folder.
+    RestoreOlderCopy,
+    /// A node is started on an empty mount point.
+    Unmount,
 }
 
 /// What happens to processes.
@@ -66,6 +88,18 @@ pub const NETWORKS: [Mischief; 6] = [
     Mischief::LeaderApart,
 ];
 
+/// Faults of a machine's resources. None of them may stop a node.
+pub const RESOURCES: [Mischief; 5] = [
+    Mischief::StallLeader,
+    Mischief::StallFollower,
+    Mischief::SlowLogs,
+    Mischief::SlowStore,
+    Mischief::IdleConnections,
+];
+/// Faults of one data folder at a time.
+pub const FOLDERS: [Mischief; 4] =
+    [Mischief::WipeStore, Mischief::WipeLog, Mischief::RestoreOlderCopy, Mischief::Unmount];
+
 /// All of these once, in the order of the seed.
 pub fn disturb(cluster: &Cluster, record: &Record, mischiefs: &[Mischief], rng: &mut Rng) {
     let mut left = mischiefs.to_vec();
@@ -79,12 +113,15 @@ pub fn disturb(cluster: &Cluster, record: &Record, mischiefs: &[Mischief], rng: 
     }
 }
 
-/// Who leads, as the first says that says it.
+/// The first machine whose node takes itself for the leader.
 fn leader(cluster: &Cluster) -> Option<usize> {
     (1..=cluster.site.nodes).find_map(|node| {
-        let body = json!({ "query": "{ cluster { leader } }" });
+        let body = json!({ "query": "{ cluster { node leader } }" });
         let reply = post(&cluster.way(node)?, "/admin/graphql", &[], &body, WORD_TIME_MAX).ok()?;
-        reply.json()["data"]["cluster"]["leader"].as_str()?.parse().ok()
+        // A process that is killed may leave half a response.
+        let response: serde_json::Value = serde_json::from_slice(&reply.body).ok()?;
+        let view = &response["data"]["cluster"];
+        (view["leader"].as_str()? == view["node"]).then_some(node)
     })
 }
 
@@ -121,13 +158,42 @@ impl Scene<'_> {
             Mischief::LeaderDeaf => self.cut(&one_way(&others, &[self.leader]), lasts),
             Mischief::OthersApart => self.cut(&both_ways(&others[..1], &others[1..]), lasts),
             Mischief::LeaderApart => self.cut(&both_ways(&[self.leader], &[other]), lasts),
+            Mischief::StallLeader => self.slow_down(&[self.leader], STALL, lasts),
+            Mischief::StallFollower => self.slow_down(&[other], STALL, 2 * lasts),
+            Mischief::SlowLogs => self.slow_down(&all, Speed { log_ms: 100, store_ms: 0 }, 2 * lasts),
+            Mischief::SlowStore => self.slow_down(&[any], Speed { log_ms: 0, store_ms: 400 }, 2 * lasts),
+            Mischief::IdleConnections => self.hold_connections(any, lasts),
+            Mischief::WipeStore => lost_data::wipe_store(self.cluster, self.record, any),
+            Mischief::WipeLog => lost_data::wipe_log(self.cluster, self.record, any),
+            Mischief::RestoreOlderCopy => lost_data::restore_older_copy(self.cluster, self.record, other),
+            Mischief::Unmount => lost_data::unmount(self.cluster, self.record, any),
         }
+    }
+
+    fn slow_down(&self, nodes: &[usize], delay: Speed, lasts: Duration) {
+        for node in nodes {
+            self.cluster.delay_fsync(*node, delay);
+        }
+        pause(lasts);
+        for node in nodes {
+            self.cluster.delay_fsync(*node, Speed::default());
+        }
+        self.record.note(&format!("the disks of {nodes:?} are fast again"));
+    }
+
+    fn hold_connections(&self, node: usize, lasts: Duration) {
+        let way = until("the node runs", || self.cluster.way(node));
+        let files = self.cluster.site.files_max.expect("the nodes have a limit of open files");
+        // Connecting fails when the listener's backlog is full, or another fault has killed the node.
+        let idle: Vec<_> = (0..files).map_while(|_| way.connect_within(lasts).ok()).collect();
+        pause(lasts);
+        self.record.note(&format!("{} idle connections to {node} close", idle.len()));
     }
 
     fn kill(&self, nodes: &[usize], lasts: Duration) {
         let servers: Vec<_> = nodes.iter().map(|node| self.cluster.take(*node)).collect();
         for (node, server) in nodes.iter().zip(servers) {
-            self.record.hear(*node, &server.kill());
+            self.record.kill(*node, server);
         }
         pause(lasts);
         for node in nodes {

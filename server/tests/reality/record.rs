@@ -2,6 +2,7 @@
 //!
 //! A call begins before its first byte is sent and ends after its last one has come.
 
+use super::harness::Server;
 use super::harness::cluster::post;
 use super::harness::network::Way;
 use serde_json::json;
@@ -70,6 +71,14 @@ impl Record {
         if installed > 0 {
             self.note(&format!("node {node} had installed {installed} checkpoints"));
         }
+    }
+
+    /// Kills a node, which must not have stopped by itself, and checks its log.
+    pub fn kill(&self, node: usize, mut server: Server) {
+        let had_ended = server.has_ended();
+        let words = server.kill();
+        assert!(!had_ended, "node {node} had stopped by itself: {words}");
+        self.hear(node, &words);
     }
 
     /// How many calls were done until now.

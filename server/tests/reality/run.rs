@@ -21,6 +21,9 @@ const PROBES: usize = 3;
 /// Fewer calls that were done prove nothing.
 const DONE_MIN: u64 = 20;
 
+/// About as long as one round of faults takes.
+const SPAN: Duration = Duration::from_secs(14);
+
 /// Which workloads run at once, on one schema, and with how many clients each.
 #[derive(Clone, Copy)]
 pub struct Load {
@@ -29,16 +32,19 @@ pub struct Load {
     pub clients: u64,
     /// Of each client. The audit reads everything in one page of each collection, which they never fill.
     pub steps: u64,
+    /// The time over which a client spreads its steps.
+    pub span: Duration,
 }
 
 /// One of everything.
-pub const MIXED: Load = Load { name: "mixed", workloads: &[Workload::Mixed], clients: 4, steps: 220 };
+pub const MIXED: Load = Load { name: "mixed", workloads: &[Workload::Mixed], clients: 4, steps: 220, span: SPAN };
 /// The workloads with checkers of their own.
 pub const TASKS: Load = Load {
     name: "tasks",
     workloads: &[Workload::Append, Workload::Bank, Workload::Register, Workload::Set],
     clients: 2,
     steps: 220,
+    span: SPAN,
 };
 
 /// Every load of the long run, in turn. A schema that changes meanwhile is left to the simulation.
@@ -53,10 +59,15 @@ pub const ALL: [Load; 7] = [
 ];
 
 const fn of_rows(name: &'static str, workloads: &'static [Workload]) -> Load {
-    Load { name, workloads, clients: 4, steps: 100 }
+    Load { name, workloads, clients: 4, steps: 100, span: SPAN }
 }
 
 impl Load {
+    /// The same steps over a longer time, for a scenario that outlasts a round of faults.
+    pub fn stretched(self, factor: u32) -> Load {
+        Load { span: factor * self.span, ..self }
+    }
+
     pub fn schema(self) -> &'static str {
         self.workloads[0].schema()
     }
@@ -81,8 +92,6 @@ pub struct Run<'a> {
     pub record: &'a Record,
     pub load: Load,
     pub seed: u64,
-    /// Over so long the steps of the clients are spread out.
-    pub span: Duration,
     /// Whether nodes may say that they are in trouble of their own.
     pub disk: Disk,
 }
@@ -96,7 +105,7 @@ impl Run<'_> {
                 let client_policy = ClientPolicy::new(number, self.cluster.site.nodes as u64, self.seed);
                 let (cluster, record, disk) = (self.cluster, self.record, self.disk);
                 let client = Client { cluster, record, number, prefix, client_policy, disk };
-                scope.spawn(move || client.run(&steps, self.span));
+                scope.spawn(move || client.run(&steps, self.load.span));
             }
             // Also when it panics, or the clients would go on.
             let _end = Keeper(self.record);

@@ -1,0 +1,112 @@
+//! The last release and this one in one cluster. `VIVARIUM_LAST_RELEASE` names the older binary, which `make upgrade` builds.
+
+use super::harness::cluster::{Cluster, Site, until};
+use super::harness::{BINARY, NOTES, run, succeed};
+use super::record::Record;
+use super::run::{Load, TASKS};
+use super::{NODES, run_and_check, site};
+use serde_json::json;
+
+/// Calls that clients complete under each leader, in each mix of releases.
+const CALLS_PER_LEADER: u64 = 20;
+
+fn last_release() -> String {
+    std::env::var("VIVARIUM_LAST_RELEASE").expect("VIVARIUM_LAST_RELEASE names the binary of the last release")
+}
+
+fn url(cluster: &Cluster, node: usize) -> String {
+    cluster.with(node, |server| server.url.clone())
+}
+
+fn restart_with(cluster: &Cluster, node: usize, binary: &str) {
+    let (status, words) = cluster.take(node).stop();
+    assert!(status.success() && !words.contains("panicked"), "node {node}: {status}: {words}");
+    cluster.install(node, binary);
+    cluster.serve(node);
+    cluster.ready(node);
+}
+
+/// Lets each node lead for some calls, so that commits are forwarded from each release to the other.
+fn rotate_leader(cluster: &Cluster, record: &Record) {
+    for node in 1..=NODES {
+        until("the node leads", || {
+            run(&["cluster", "transfer-leader", &node.to_string(), "--url", &url(cluster, node)]);
+            (cluster.leader(&[1, 2, 3]) == node).then_some(())
+        });
+        let done = record.done();
+        until("clients complete calls", || (record.done() >= done + CALLS_PER_LEADER).then_some(()));
+    }
+}
+
+#[test]
+#[ignore = "needs the last release: make upgrade"]
+fn a_cluster_under_load_goes_up_and_back_node_by_node() {
+    let old = last_release();
+    let load = Load { name: "upgrade", ..TASKS.stretched(4) };
+    run_and_check(Site { binary: old.clone(), ..site(load) }, load, 8, |cluster, record| {
+        for binary in [BINARY, &old] {
+            for node in 1..=NODES {
+                restart_with(cluster, node, binary);
+                record.note(&format!("node {node} runs {binary}"));
+                rotate_leader(cluster, record);
+                if node == 1 {
+                    // Its store then comes from a node of the other release.
+                    super::lost_data::wipe_store(cluster, record, node);
+                }
+            }
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs the last release: make upgrade"]
+fn a_conversion_waits_for_the_last_node_of_the_older_release() {
+    let cluster = Cluster::found(Site { binary: last_release(), ..Site::new(NODES, NOTES) });
+    let create = r#"mutation { createNote(data: { number: 1, text: "", pair: 7 }) { note { id } } }"#;
+    cluster.with(1, |server| server.data(create, json!({})));
+    let apply = |sdl: &str| {
+        let file = cluster.site.place.write("next.graphql", sdl);
+        run(&["schema", "apply", &file, "--force", "--url", &url(&cluster, 1)])
+    };
+    let read = r#"{ notes(where: { text: { eq: "" } }) { nodes { pair } } }"#;
+    let pair = || cluster.with(3, |server| server.data(read, json!({}))["notes"]["nodes"][0]["pair"].take());
+    restart_with(&cluster, 1, BINARY);
+    restart_with(&cluster, 2, BINARY);
+
+    let indexed = NOTES.replace("text: String!", "text: String! @index");
+    assert!(apply(&indexed).status.success(), "the older release knows how to add an index");
+    let converted = indexed.replace("pair: Int", "pair: String");
+    let refused = apply(&converted);
+    let message = String::from_utf8_lossy(&refused.stderr);
+    assert!(
+        !refused.status.success() && message.to_lowercase().contains("upgrade") && message.contains('3'),
+        "{message}"
+    );
+    assert_eq!(pair(), 7);
+
+    restart_with(&cluster, 3, BINARY);
+    until("the conversion is accepted", || apply(&converted).status.success().then_some(()));
+    assert_eq!(pair(), "7");
+    cluster.stop_and_check(&[1, 2, 3]);
+}
+
+#[test]
+#[ignore = "needs the last release: make upgrade"]
+fn an_older_node_sees_none_of_many_links_that_a_newer_one_deleted() {
+    // More than a delete removes one by one when it may write a tombstone.
+    const LINKS: usize = 2_500;
+    let cluster = Cluster::found(Site { binary: last_release(), ..Site::new(NODES, NOTES) });
+    restart_with(&cluster, 2, BINARY);
+    let data = |node, document: &str| cluster.with(node, |server| server.data(document, json!({})));
+    data(2, r#"mutation { createTag(data: { slug: "all" }) { tag { id } } }"#);
+    let lines: Vec<_> = (0..LINKS)
+        .map(|number| json!({ "number": number, "text": "", "tags": [{ "slug": "all" }] }).to_string())
+        .collect();
+    succeed(&["import", &cluster.site.place.write("Note.jsonl", &lines.join("\n")), "--url", &url(&cluster, 2)]);
+    let tags =
+        || data(3, "{ note(by: { number: 2000 }) { tags { totalCount } } }")["note"]["tags"]["totalCount"].take();
+    assert_eq!(tags(), 1);
+    data(2, r#"mutation { deleteTag(by: { slug: "all" }) { __typename } }"#);
+    assert_eq!(tags(), 0);
+    cluster.stop_and_check(&[1, 2, 3]);
+}
