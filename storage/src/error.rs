@@ -10,7 +10,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The operating system refused a call. After a failed write or fsync the process must stop: see [`Error::is_fatal`].
-    #[error("{action} {}: {source}", path.display())]
+    #[error("{action} {}: {source}{}", path.display(), hint(source))]
     Io {
         /// What was being done, as a verb: "write", "fsync", "open".
         action: &'static str,
@@ -108,6 +108,15 @@ impl Error {
     }
 }
 
+/// The operating system reports a lack of inodes as a lack of space.
+fn hint(error: &std::io::Error) -> &'static str {
+    if error.kind() == std::io::ErrorKind::StorageFull {
+        "; the disk is out of bytes (df -h) or inodes (df -i)"
+    } else {
+        ""
+    }
+}
+
 /// " in PATH", or nothing when there is none.
 struct Place<'a>(&'a Path);
 
@@ -117,5 +126,19 @@ impl fmt::Display for Place<'_> {
             return Ok(());
         }
         write!(f, " in {}", self.0.display())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::ErrorKind;
+
+    #[test]
+    fn a_full_disk_error_mentions_inodes() {
+        let message =
+            |kind: ErrorKind| Error::Io { action: "create", path: "log".into(), source: kind.into() }.to_string();
+        assert!(message(ErrorKind::StorageFull).contains("inodes"));
+        assert!(!message(ErrorKind::PermissionDenied).contains("inodes"));
     }
 }

@@ -4,7 +4,7 @@
 
 use super::damage::Damage;
 use super::{doctor, keyspaces};
-use crate::runtime::{buggify, mutant, sometimes};
+use crate::runtime::{StallGuard, buggify, mutant, sometimes};
 use crate::{Error, Result};
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use fjall::config::HashRatioPolicy;
@@ -132,6 +132,8 @@ pub(super) struct Tables {
     /// History rows that ended at or before this version may be dropped by a compaction.
     droppable: Arc<AtomicU64>,
     sweeps: Mutex<Vec<Sweep>>,
+    /// Every read takes a keyspace's version lock, which a flush or compaction holds across several fsyncs.
+    stalls: StallGuard,
 }
 
 /// The last time that all of a history table was rewritten without what may be dropped.
@@ -189,6 +191,7 @@ impl Tables {
             rotations: AtomicU64::new(0),
             droppable,
             sweeps: Mutex::new(sweeps.into()),
+            stalls: StallGuard::new(),
         };
         let flushed = tables.keyspaces.iter().filter_map(|keyspace| keyspace.tree.get_highest_persisted_seqno()).max();
         if let (Some(flushed), Some(kept)) = (flushed, journal.last_sequence)
@@ -206,7 +209,7 @@ impl Tables {
         View(self.database.snapshot())
     }
     pub fn get(&self, view: &View, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
-        let found = view.0.get(self.keyspace(table), key);
+        let found = self.stalls.run(|| view.0.get(self.keyspace(table), key));
         // A planted bug: a row that cannot be read is taken for absent.
         if found.is_err() && mutant("disk-09") {
             return Ok(None);
@@ -217,10 +220,10 @@ impl Tables {
     pub fn range(&self, view: &View, table: Table, start: &[u8], end: &[u8]) -> Rows {
         // A range that ends before it begins would panic.
         let end = end.max(start);
-        self.rows(view.0.range(self.keyspace(table), start..end))
+        self.rows(self.stalls.run(|| view.0.range(self.keyspace(table), start..end)))
     }
     pub fn all(&self, view: &View, table: Table) -> Rows {
-        self.rows(view.0.iter(self.keyspace(table)))
+        self.rows(self.stalls.run(|| view.0.iter(self.keyspace(table))))
     }
     fn rows(&self, rows: fjall::Iter) -> Rows {
         Rows { rows, damage: self.damage.clone(), dir: self.dir.clone() }
@@ -317,8 +320,11 @@ impl Tables {
     pub fn disk_bytes(&self) -> u64 {
         self.database.disk_space().unwrap_or(0)
     }
+    pub fn journal_bytes(&self) -> u64 {
+        self.database.journal_disk_space().unwrap_or(0)
+    }
     pub fn approximate_rows(&self, table: Table) -> u64 {
-        self.keyspace(table).approximate_len() as u64
+        self.stalls.run(|| self.keyspace(table).approximate_len()) as u64
     }
 }
 
@@ -408,7 +414,9 @@ fn translate(error: fjall::Error, dir: &Path) -> Error {
         fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source)) => {
             Error::Io { action: "use", path: dir.into(), source }
         }
-        fjall::Error::Poisoned => Error::Stopped("an earlier write of the store failed".into()),
+        fjall::Error::Poisoned => {
+            Error::Stopped("an earlier write of the store failed; the log has its cause further up".into())
+        }
         fjall::Error::Locked => Error::Locked { path: dir.into() },
         fjall::Error::InvalidVersion(_) => {
             Error::Foreign { path: dir.into(), detail: "its tables are of another version".into() }

@@ -122,6 +122,8 @@ impl Default for StoreOptions {
 pub struct Usage {
     /// Bytes on disk.
     pub disk_bytes: u64,
+    /// The part of `disk_bytes` in fjall's journals, which opening the store replays.
+    pub journal_bytes: u64,
     /// Documents kept, approximately.
     pub documents: u64,
     /// Reads answered from the document cache since opening.

@@ -43,6 +43,7 @@ struct Inner {
 #[derive(Clone, Copy)]
 struct Size {
     disk_bytes: u64,
+    journal_bytes: u64,
     documents: u64,
 }
 
@@ -263,8 +264,14 @@ impl Store {
     /// Bytes on disk and entries as they were measured last, for status and metrics. Never waits for the disk.
     pub fn usage(&self) -> Usage {
         let engine = &self.inner.engine;
-        let Size { disk_bytes, documents } = *self.size();
-        Usage { disk_bytes, documents, cache_hits: engine.documents.hits(), cache_misses: engine.documents.misses() }
+        let Size { disk_bytes, journal_bytes, documents } = *self.size();
+        Usage {
+            disk_bytes,
+            journal_bytes,
+            documents,
+            cache_hits: engine.documents.hits(),
+            cache_misses: engine.documents.misses(),
+        }
     }
     /// Resolves when the last handle and the last snapshot are dropped, and nothing uses the store's files any
     /// more. Does not keep the store open itself.
@@ -283,13 +290,17 @@ impl Store {
         self.inner.published.lock().expect("nothing panics while it publishes")
     }
     fn size(&self) -> MutexGuard<'_, Size> {
-        self.inner.size.lock().expect("two numbers are copied under it")
+        self.inner.size.lock().expect("only numbers are copied under it")
     }
 }
 
 impl Size {
     fn of(tables: &Tables) -> Size {
-        Size { disk_bytes: tables.disk_bytes(), documents: tables.approximate_rows(Table::Document) }
+        Size {
+            disk_bytes: tables.disk_bytes(),
+            journal_bytes: tables.journal_bytes(),
+            documents: tables.approximate_rows(Table::Document),
+        }
     }
 }
 

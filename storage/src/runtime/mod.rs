@@ -3,9 +3,12 @@
 //! Everything above takes a [`Runtime`] as an argument; clippy refuses the calls that would go round it.
 
 mod disk;
+#[cfg(not(madsim))]
+mod meter;
 mod network;
 mod offload;
 mod probes;
+mod stall;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -22,6 +25,8 @@ use std::time::Duration;
 #[cfg(madsim)]
 pub use disk::{DiskModel, set_disk_model};
 pub use disk::{DiskWriter, disk_latency, log_queue_is_narrow};
+#[cfg(not(madsim))]
+pub use meter::WorkMeter;
 #[cfg(madsim)]
 pub use network::set_network;
 pub use network::{MessageFault, message_fault, reset_due};
@@ -29,6 +34,7 @@ pub use offload::offload;
 pub use probes::{buggify, mutant, sometimes};
 #[cfg(madsim)]
 pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};
+pub(crate) use stall::StallGuard;
 #[cfg(not(madsim))]
 pub use task::thread;
 pub use task::{Task, Threads, spawn, spawn_dedicated};

@@ -17,6 +17,7 @@ pub async fn offload<T: Send + 'static>(_: Duration, request: impl Future<Output
 #[cfg(not(madsim))]
 mod threads {
     use super::{Duration, Future};
+    use crate::runtime::meter::metered;
     use crate::runtime::now;
     use std::panic::resume_unwind;
     use std::pin::Pin;
@@ -37,7 +38,7 @@ mod threads {
     pub async fn offload<T: Send + 'static>(first: Duration, request: impl Future<Output = T> + Send + 'static) -> T {
         let mut request = Box::pin(request);
         if first >= SHORT {
-            return Offloaded(threads().spawn(request)).await;
+            return Offloaded(threads().spawn(metered(request))).await;
         }
         let mut worked = Duration::ZERO;
         let short = std::future::poll_fn(|context| {
@@ -52,7 +53,7 @@ mod threads {
         });
         match short.await {
             Some(answer) => answer,
-            None => Offloaded(threads().spawn(request)).await,
+            None => Offloaded(threads().spawn(metered(request))).await,
         }
     }
 
