@@ -161,6 +161,8 @@ pub struct HttpSettings {
     pub requests_max: usize,
     /// Requests that may wait; more are told to come back.
     pub requests_waiting_max: usize,
+    /// Long queries executed at once; more wait. Absent: as many as fit in half of the memory.
+    pub long_queries_max: Option<usize>,
     /// How long a connection may be silent, in milliseconds.
     pub idle_ms_max: u64,
     /// How long a request may take to arrive in full, in milliseconds.
@@ -182,6 +184,7 @@ impl Default for HttpSettings {
             connections_max: 4096,
             requests_max: 512,
             requests_waiting_max: 4096,
+            long_queries_max: None,
             idle_ms_max: 75_000,
             arrival_ms_max: 30_000,
             drain_ms_max: 10_000,
@@ -388,6 +391,7 @@ impl Settings {
             ("http.body_bytes_max", self.http.body_bytes_max),
             ("http.connections_max", self.http.connections_max),
             ("http.requests_max", self.http.requests_max),
+            ("http.long_queries_max", self.http.long_queries_max.unwrap_or(1)),
             ("limits.depth_max", self.limits.depth_max),
             ("limits.page_max", self.limits.page_max),
             ("limits.page_default", self.limits.page_default),
@@ -649,7 +653,9 @@ mod tests {
 
     #[test]
     fn numbers_that_make_no_sense_are_refused() {
-        for text in ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "dev = true"] {
+        for text in
+            ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "[http]\nlong_queries_max = 0", "dev = true"]
+        {
             assert_eq!(with_file(text, Flags::default()).unwrap_err().exit, Exit::Usage, "{text}");
         }
     }

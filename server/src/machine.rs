@@ -10,6 +10,10 @@ const FILES_KEPT: u64 = 64;
 const STORE_FILES_MAX: u64 = 1024;
 /// Where the machine does not say how much memory there is.
 const MEMORY_BYTES_DEFAULT: u64 = 4 << 30;
+/// Long queries at once by default, however little memory there is: a single one must not block all others.
+const LONG_QUERIES_MIN: u64 = 2;
+/// Long queries at once by default, however much memory there is: more would only compete for the cores.
+const LONG_QUERIES_MAX: u64 = 64;
 
 /// What there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +33,8 @@ struct Shares {
     connections: usize,
     /// Bytes of answers that clients have not taken yet.
     answers_bytes: u64,
+    /// Long queries executed at once.
+    long_queries: usize,
 }
 
 impl Machine {
@@ -46,9 +52,18 @@ impl Machine {
         settings.storage.files_max = shares.store_files;
         settings.http.connections_max = shares.connections;
         settings.http.answers_bytes_max = Some(shares.answers_bytes);
+        settings.http.long_queries_max = Some(shares.long_queries);
         let Machine { files, memory_bytes } = self;
-        let Shares { store_files, connections, answers_bytes } = shares;
-        tracing::info!(files, store_files, connections, memory_bytes, answers_bytes, "taken of the machine");
+        let Shares { store_files, connections, answers_bytes, long_queries } = shares;
+        tracing::info!(
+            files,
+            store_files,
+            connections,
+            memory_bytes,
+            answers_bytes,
+            long_queries,
+            "taken of the machine"
+        );
         if connections < wanted {
             tracing::warn!(
                 connections,
@@ -64,10 +79,13 @@ impl Machine {
         let free = self.files.saturating_sub(FILES_KEPT + self.files / 8);
         let store = (free * 2 / 5).min(STORE_FILES_MAX);
         let connections = usize::try_from(free - store).unwrap_or(usize::MAX);
+        let fitting = self.memory_bytes / 2 / settings.limits.memory_bytes_max.max(1) as u64;
+        let long_queries = fitting.clamp(LONG_QUERIES_MIN, LONG_QUERIES_MAX) as usize;
         Shares {
             store_files: usize::try_from(store).expect("it is bounded above"),
             connections: connections.clamp(1, settings.http.connections_max),
             answers_bytes: settings.http.answers_bytes_max.unwrap_or(self.memory_bytes / 4),
+            long_queries: settings.http.long_queries_max.unwrap_or(long_queries),
         }
     }
 }
@@ -145,6 +163,8 @@ mod tests {
         assert_eq!(shares(20), (0, 1));
         let machine = Machine { files: 0, memory_bytes: 1 << 30 };
         assert_eq!(machine.divide(&settings).answers_bytes, 256 << 20);
+        let long_queries = |memory_bytes| Machine { files: 0, memory_bytes }.divide(&settings).long_queries;
+        assert_eq!([1 << 28, 16 << 30, 1 << 40].map(long_queries), [2, 16, 64]);
     }
 
     #[test]

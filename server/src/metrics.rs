@@ -10,6 +10,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use vivarium_consensus::{Node, Role};
 use vivarium_schema::Code;
@@ -68,10 +69,17 @@ struct NodeGauges {
     version_ahead_seconds: Gauge,
     log_bytes: Gauge,
     store_bytes: Gauge,
+    journal_bytes: Gauge,
     documents: Gauge,
     cache_hits: Gauge,
     cache_misses: Gauge,
+    cache_reads: Family<CacheLabels, Counter>,
     stopped: Gauge,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct CacheLabels {
+    result: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -206,6 +214,7 @@ impl RaftGauges {
 
 impl NodeGauges {
     fn register(&self, registry: &mut Registry) {
+        registry.register("cache_reads", "Lookups in the document cache, by result", self.cache_reads.clone());
         let gauges = [
             ("leader", "1 when this node orders commits", &self.leader),
             ("term", "The Raft term", &self.term),
@@ -220,6 +229,7 @@ impl NodeGauges {
             ),
             ("log_bytes", "Bytes of log on disk", &self.log_bytes),
             ("store_bytes", "Bytes of store on disk", &self.store_bytes),
+            ("journal_bytes", "Bytes of the store's journals, which a start replays", &self.journal_bytes),
             ("documents", "Documents kept, approximately", &self.documents),
             ("cache_hits", "Reads answered from memory since the start", &self.cache_hits),
             ("cache_misses", "Reads that went to tables since the start", &self.cache_misses),
@@ -247,6 +257,10 @@ impl NodeGauges {
         self.documents.set(number(usage.documents));
         self.cache_hits.set(number(usage.cache_hits));
         self.cache_misses.set(number(usage.cache_misses));
+        self.journal_bytes.set(number(usage.journal_bytes));
+        for (result, count) in [("hit", usage.cache_hits), ("miss", usage.cache_misses)] {
+            self.cache_reads.get_or_create(&CacheLabels { result }).inner().store(count, Ordering::Relaxed);
+        }
         self.stopped.set(i64::from(status.stopped.is_some()));
     }
 }

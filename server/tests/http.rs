@@ -326,10 +326,13 @@ fn those_who_watch_get_health_metrics_and_the_schema() {
         "vivarium_request_duration_seconds_count{operation=\"query\"} 2",
         "vivarium_request_errors_total{code=\"GRAPHQL_VALIDATION_FAILED\"} 1",
         "vivarium_node_leader 1",
+        "vivarium_node_cache_reads_total{result=\"hit\"} 0",
     ] {
         assert!(metrics.text().contains(line), "{line}: {}", metrics.text());
     }
 
+    let journal = metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_node_journal_bytes "));
+    assert!(journal.unwrap().parse::<u64>().unwrap() > 0);
     assert_eq!(metrics.header("content-type"), Some("text/plain; version=0.0.4; charset=utf-8"));
     let modern = ("accept", "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.3");
     let metrics = server.request("GET", "/metrics", &[modern], b"");
@@ -525,7 +528,11 @@ fn one_connection_serves_many_requests_and_survives_a_wrong_one() {
 #[test]
 fn long_reads_hold_up_neither_a_short_one_nor_health() {
     let place = Place::new();
-    let server = place.serve();
+    // There are more long readers than slots of any kind.
+    let config =
+        place.write("v.toml", "[http]\nrequests_max = 4\nlong_queries_max = 4\n[limits]\ntimeout_ms = 110000\n");
+    let schema = place.write("schema.graphql", harness::NOTES);
+    let server = Server::start(&["--data", &place.text("data"), "--schema", &schema, "--config", &config]);
     let create = "mutation($notes: [NoteCreate!]!) { createNotes(data: $notes) { affectedCount } }";
     for first in (0..10_000).step_by(1_000) {
         let notes: Vec<_> = (first..first + 1_000).map(|number| json!({ "number": number, "text": "long" })).collect();
@@ -571,4 +578,19 @@ fn long_reads_hold_up_neither_a_short_one_nor_health() {
             assert!(reader.join().unwrap() > 0);
         }
     });
+}
+
+#[test]
+fn http2_connections_announce_a_stream_limit() {
+    let place = Place::new();
+    let server = place.serve();
+    let mut stream = server.connect();
+    // The preface and an empty SETTINGS frame; the server's first frame is its own SETTINGS.
+    stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").unwrap();
+    let mut header = [0; 9];
+    stream.read_exact(&mut header).unwrap();
+    let mut settings = vec![0; usize::from(header[2])];
+    stream.read_exact(&mut settings).unwrap();
+    let max_concurrent_streams = [0, 3, 0, 0, 0, 100];
+    assert!(settings.chunks(6).any(|setting| setting == max_concurrent_streams), "{settings:?}");
 }

@@ -6,7 +6,7 @@ use super::accept::Media;
 use super::body;
 use super::front::Front;
 use super::graphql::{body_refusal, require_json};
-use super::outcome::{self, Refusal, respond, retry_after};
+use super::outcome::{self, Refusal, respond};
 use crate::import::{preview, upload};
 use bytes::Bytes;
 use futures_util::stream;
@@ -17,13 +17,14 @@ use std::time::Duration;
 use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions};
 use vivarium_schema::{Code, Failure};
 use vivarium_storage::Version;
+use vivarium_storage::runtime::offload;
 
 /// The largest record that the server stores has 16 MB; JSON may write it in twice as many.
 const BATCH_BYTES_MAX: usize = 40 << 20;
 /// What the page reads: whoever has more uses the command line.
 const FILE_BYTES_MAX: usize = 64 << 20;
-/// What a client is told that finds too many others at work.
-const BUSY_RETRY: Duration = Duration::from_secs(1);
+/// Estimated time to parse one byte of a body.
+const PARSE_TIME_PER_BYTE: Duration = Duration::from_nanos(50);
 
 const LINES: &str = "application/x-ndjson";
 
@@ -72,13 +73,17 @@ pub async fn import(front: &Front, mut request: Request, request_id: &str) -> Re
     let written = async {
         only_post(&request)?;
         require_json(request.headers())?;
-        let Some(_turn) = front.turn().await else { return Err(busy()) };
+        let _slot = front.admission().admit().await?;
         let body = body::read(&mut request, BATCH_BYTES_MAX, front.options().http.arrival_max()).await;
         let body = body.map_err(|error| body_refusal(error, BATCH_BYTES_MAX))?;
-        let batch: BulkBatch =
-            serde_json::from_slice(&body).map_err(|error| bad(format!("The body is no batch of records: {error}.")))?;
-        drop(body);
-        front.database()?.bulk_write(&batch).await.map_err(refusal)
+        let database = front.database()?.clone();
+        offload(parse_time(&body), async move {
+            let batch: BulkBatch = serde_json::from_slice(&body)
+                .map_err(|error| bad(format!("The body is no batch of records: {error}.")))?;
+            drop(body);
+            database.bulk_write(&batch).await.map_err(refusal)
+        })
+        .await
     };
     answered(written.await, request_id)
 }
@@ -87,9 +92,9 @@ pub async fn import(front: &Front, mut request: Request, request_id: &str) -> Re
 pub async fn read(front: &Front, request: Request, request_id: &str) -> Response {
     let read = async {
         let (file, asked) = file(front, request).await?;
-        let Some(_turn) = front.turn().await else { return Err(busy()) };
+        let _slot = front.admission().admit().await?;
         let catalog = front.database()?.catalog().await.map_err(refusal)?;
-        preview::read(file, &catalog, &asked).map_err(bad)
+        offload(parse_time(&file), async move { preview::read(file, &catalog, &asked) }).await.map_err(bad)
     };
     answered(read.await, request_id)
 }
@@ -98,7 +103,7 @@ pub async fn read(front: &Front, request: Request, request_id: &str) -> Response
 pub async fn upload(front: &Front, request: Request, request_id: &str) -> Response {
     let written = async {
         let (file, asked) = file(front, request).await?;
-        let Some(_turn) = front.turn().await else { return Err(busy()) };
+        let _slot = front.admission().admit().await?;
         let database = front.database()?.clone();
         let catalog = database.catalog().await.map_err(refusal)?;
         upload::upload(file, database, catalog, asked).await.map_err(bad)
@@ -141,10 +146,8 @@ fn bad(message: String) -> Refusal {
     Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
 }
 
-fn busy() -> Refusal {
-    let message = "The server has more requests than it can take. Try again later.";
-    Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
-        .with_header(header::RETRY_AFTER, retry_after(BUSY_RETRY))
+fn parse_time(body: &[u8]) -> Duration {
+    PARSE_TIME_PER_BYTE * u32::try_from(body.len()).unwrap_or(u32::MAX)
 }
 
 /// What the database says, with a status: nothing of the request was done.

@@ -1,5 +1,6 @@
 //! The one endpoint: which path, is the host ours, who answers. No middleware lies between a socket and this.
 
+use super::admission::Admission;
 use super::answers::{self, Answers};
 use super::connection::Lengthy;
 use super::encoding::{Encoding, encoded};
@@ -14,9 +15,8 @@ use crate::operations::Operations;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Endpoint, Request, Response};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::{Semaphore, SemaphorePermit};
 use vivarium_schema::{Code, Database};
 
 /// What a client is told that finds a node still starting: about the time of an election.
@@ -45,8 +45,7 @@ struct Inner {
     metrics: Arc<Metrics>,
     options: FrontOptions,
     request_ids: RequestIds,
-    turns: Semaphore,
-    waiting: AtomicUsize,
+    admission: Admission,
     answers: Answers,
     lengthy: Arc<Lengthy>,
     stopping: AtomicBool,
@@ -60,8 +59,7 @@ impl Front {
             admin,
             metrics,
             request_ids: RequestIds::new(options.process),
-            turns: Semaphore::new(options.http.requests_max),
-            waiting: AtomicUsize::new(0),
+            admission: Admission::new(&options.http),
             answers: Answers::new(options.http.answers_bytes_max.unwrap_or(u64::MAX)),
             lengthy: Arc::default(),
             stopping: AtomicBool::new(false),
@@ -105,6 +103,9 @@ impl Front {
     pub(super) fn lengthy(&self) -> Arc<Lengthy> {
         Arc::clone(&self.inner.lengthy)
     }
+    pub(super) fn admission(&self) -> &Admission {
+        &self.inner.admission
+    }
     pub(super) fn answers(&self) -> &Answers {
         &self.inner.answers
     }
@@ -119,17 +120,6 @@ impl Front {
     pub(super) fn nonce(&self) -> u128 {
         let runtime = self.inner.hosted.node().runtime();
         (u128::from(runtime.random()) << 64) | u128::from(runtime.random())
-    }
-
-    /// A place among those that run at once; `None` when too many wait for one already.
-    pub(super) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
-        if let Ok(permit) = self.inner.turns.try_acquire() {
-            return Some(permit);
-        }
-        let waiting = Waiting::join(&self.inner.waiting, self.inner.options.http.requests_waiting_max)?;
-        let permit = self.inner.turns.acquire().await.expect("the semaphore is never closed");
-        drop(waiting);
-        Some(permit)
     }
 
     async fn answer(&self, request: Request) -> Response {
@@ -187,22 +177,6 @@ impl Endpoint for Front {
             rest.forget(self.inner.options.http.arrival_max()).await;
         }
         Ok(response)
-    }
-}
-
-/// One that waits for a turn; it leaves the queue when it is dropped, also by a client that went away.
-struct Waiting<'a>(&'a AtomicUsize);
-
-impl<'a> Waiting<'a> {
-    fn join(count: &'a AtomicUsize, limit: usize) -> Option<Waiting<'a>> {
-        let waiting = Waiting(count);
-        (count.fetch_add(1, Ordering::Relaxed) < limit).then_some(waiting)
-    }
-}
-
-impl Drop for Waiting<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -3,16 +3,15 @@
 //! Invariant: every answer names its request, and the version that it read or made.
 
 use super::accept::{self, Media};
+use super::admission::may_mutate;
 use super::body::{self, BodyError};
 use super::front::Front;
 use super::operation::Operation;
 use super::outcome::{self, Refusal, TIMING, VERSION};
 use crate::operations::Call;
-use futures_util::FutureExt;
 use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use std::borrow::Cow;
-use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::Instrument;
@@ -21,9 +20,6 @@ use vivarium_storage::Version;
 
 /// An `Idempotency-Key` is kept with the outcome for a day, so it has a bound.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
-
-/// What a client is told when it finds the queue full: about the time that a full queue takes.
-const BUSY_RETRY: Duration = Duration::from_secs(1);
 
 /// Answers a request to `/graphql`.
 pub async fn answer(front: &Front, mut request: Request, request_id: String) -> Response {
@@ -34,8 +30,9 @@ pub async fn answer(front: &Front, mut request: Request, request_id: String) -> 
         return super::page::home(front.nonce());
     }
     let media = if media == Media::Html { Media::Json } else { media };
-    match decode(front, &mut request).await {
-        Ok(decoded) => execute(front, decoded, media, request_id).await,
+    let executed = async { execute(front, decode(front, &mut request).await?, media, &request_id).await };
+    match executed.await {
+        Ok(response) => response,
         Err(refusal) => {
             front.counters().refused(refusal.code);
             tracing::debug!(request_id, code = ?refusal.code, message = %refusal.message, "request refused");
@@ -195,45 +192,33 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
     }
 }
 
-async fn execute(front: &Front, mut request: vivarium_schema::Request, media: Media, request_id: String) -> Response {
-    let database = match front.database() {
-        Ok(database) => database,
-        Err(refusal) => {
-            front.counters().refused(refusal.code);
-            return refusal.into_response(media, &request_id);
-        }
-    };
-    let Some(_turn) = front.turn().await else {
-        front.counters().refused(Code::Unavailable);
-        let refusal = Refusal::new(
-            StatusCode::SERVICE_UNAVAILABLE,
-            Code::Unavailable,
-            "The server has more requests than it can take. Try again later.",
-        );
-        return refusal
-            .with_header(header::RETRY_AFTER, outcome::retry_after(BUSY_RETRY))
-            .into_response(media, &request_id);
-    };
-    request.request_id.clone_from(&request_id);
+async fn execute(
+    front: &Front,
+    mut request: vivarium_schema::Request,
+    media: Media,
+    request_id: &str,
+) -> Result<Response, Refusal> {
+    let database = front.database()?;
+    let slot = front.admission().admit().await?;
+    request_id.clone_into(&mut request.request_id);
     let by_get = request.read_only;
     // A plan on its own is no execution, and one that is measured is slower.
     let text = request.explain.is_none().then(|| (request.query.clone(), request.operation_name.clone()));
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
     let session = Session::default();
-    let running = database.execute(request, &session);
-    let caught = AssertUnwindSafe(running.instrument(span.clone())).catch_unwind().await;
-    let elapsed = began.elapsed();
-    let Ok(answer) = caught else {
-        tracing::error!(request_id, "request ended in a panic");
-        front.counters().answered(false, elapsed, &[Code::InternalServerError]);
-        let refusal = Refusal::new(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            Code::InternalServerError,
-            "An error inside the server ended this request. Nothing of it was kept. The log has it under the request id.",
-        );
-        return refusal.into_response(media, &request_id);
+    let answer = if by_get || !may_mutate(&request.query) {
+        let deadline = began + front.options().operation_max;
+        let start = || {
+            let timeout = Some(deadline.saturating_duration_since(Instant::now()));
+            database.execute(vivarium_schema::Request { timeout, ..request.clone() }, &session)
+        };
+        front.admission().run_query(slot, deadline, start).instrument(span.clone()).await?
+    } else {
+        // A mutation keeps its slot: cancelling it could leave its outcome unknown.
+        database.execute(request, &session).instrument(span.clone()).await
     };
+    let elapsed = began.elapsed();
     front.counters().answered(answer.mutation, elapsed, &answer.errors);
     if let Some((document, name)) = text.filter(|_| is_operation(&answer)) {
         let (mutation, failed) = (answer.mutation, !answer.errors.is_empty());
@@ -248,18 +233,12 @@ async fn execute(front: &Front, mut request: vivarium_schema::Request, media: Me
         });
     }
     span.in_scope(|| report(front, &answer, elapsed));
-    let held = match front.answers().hold(answer.body.len(), answer.mutation) {
-        Ok(held) => held,
-        Err(refusal) => {
-            front.counters().refused(refusal.code);
-            return refusal.into_response(media, &request_id);
-        }
-    };
-    let mut response = into_response(answer, by_get, media, &request_id);
+    let held = front.answers().hold(answer.body.len(), answer.mutation)?;
+    let mut response = into_response(answer, by_get, media, request_id);
     if let Some(held) = held {
         response.extensions_mut().insert(held);
     }
-    response
+    Ok(response)
 }
 
 /// Whether there was an operation to execute: of what is no GraphQL, or fits no schema, there is no end.

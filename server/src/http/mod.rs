@@ -2,6 +2,7 @@
 
 mod accept;
 mod admin;
+mod admission;
 mod answers;
 mod backup;
 mod body;

@@ -1,0 +1,202 @@
+//! Admission control: a multi-level feedback queue that keeps long queries from taking the slots of short requests.
+//!
+//! Every request starts in the first lane. A query that exceeds its lane's work budget moves to the next lane; if that is full,
+//! the query is cancelled and restarts when a slot frees up. Invariant: a waiting query holds no slot, snapshot or records.
+
+use super::outcome::{Refusal, retry_after};
+use crate::config::HttpSettings;
+use poem::http::{StatusCode, header};
+use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout_at};
+use vivarium_schema::Code;
+use vivarium_storage::runtime::WorkMeter;
+
+/// Offloaded work after which a query leaves the first and the second lane. The third lane has no budget; the second exists so
+/// that a query of a few milliseconds never waits for one of many seconds.
+const BUDGETS: [Duration; 2] = [Duration::from_millis(2), Duration::from_millis(100)];
+/// The second lane has one slot for this many of the first.
+const MEDIUM_SHARE: usize = 8;
+/// `Retry-After` when a queue is full: about the time that a full queue of short requests takes.
+const BUSY_RETRY: Duration = Duration::from_secs(1);
+
+/// The lanes of one server: short requests, medium queries, long queries.
+pub struct Admission {
+    lanes: [Lane; 3],
+}
+
+/// A number of slots with a bounded first-in, first-out queue.
+struct Lane {
+    slots: Semaphore,
+    waiting: AtomicUsize,
+    waiting_max: usize,
+}
+
+/// Counts a request as waiting until it is dropped, which a disconnect also does.
+struct QueueEntry<'a>(&'a AtomicUsize);
+
+impl Admission {
+    /// Lanes of the configured sizes.
+    pub fn new(settings: &HttpSettings) -> Admission {
+        let medium = settings.requests_max.div_ceil(MEDIUM_SHARE);
+        let lanes = [settings.requests_max, medium, settings.long_queries_max.unwrap_or(medium)].map(|slots| Lane {
+            slots: Semaphore::new(slots.min(Semaphore::MAX_PERMITS)),
+            waiting: AtomicUsize::new(0),
+            waiting_max: settings.requests_waiting_max,
+        });
+        Admission { lanes }
+    }
+
+    /// Waits for a slot in the first lane.
+    ///
+    /// # Errors
+    /// 503 when the queue is full.
+    pub async fn admit(&self) -> Result<SemaphorePermit<'_>, Refusal> {
+        self.lanes[0].enter().await
+    }
+
+    /// Runs an admitted query. `start` is called again after each cancellation, so the query must have no side effects.
+    ///
+    /// # Errors
+    /// 503 when the next lane's queue is full, or `deadline` passes in it.
+    pub async fn run_query<'a, F: Future>(
+        &'a self,
+        mut slot: SemaphorePermit<'a>,
+        deadline: Instant,
+        start: impl Fn() -> F,
+    ) -> Result<F::Output, Refusal> {
+        let mut level = 0;
+        loop {
+            {
+                let meter = WorkMeter::default();
+                let mut query = pin!(meter.measure(start()));
+                loop {
+                    let Some(&budget) = BUDGETS.get(level) else { return Ok(query.await) };
+                    tokio::select! {
+                        biased;
+                        output = &mut query => return Ok(output),
+                        () = meter.exceeds(budget) => level += 1,
+                    }
+                    let Ok(next) = self.lanes[level].slots.try_acquire() else { break };
+                    slot = next;
+                }
+            }
+            drop(slot);
+            slot = timeout_at(deadline, self.lanes[level].enter()).await.map_err(|_| busy())??;
+        }
+    }
+}
+
+impl Lane {
+    async fn enter(&self) -> Result<SemaphorePermit<'_>, Refusal> {
+        if let Ok(slot) = self.slots.try_acquire() {
+            return Ok(slot);
+        }
+        let _entry = QueueEntry(&self.waiting);
+        if self.waiting.fetch_add(1, Ordering::Relaxed) >= self.waiting_max {
+            return Err(busy());
+        }
+        Ok(self.slots.acquire().await.expect("the semaphore is never closed"))
+    }
+}
+
+impl Drop for QueueEntry<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Whether a document can contain a mutation, judged without parsing it: a mutation needs its keyword.
+pub fn may_mutate(document: &str) -> bool {
+    let in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    document
+        .match_indices("mutation")
+        .any(|(at, word)| !document[..at].ends_with(in_name) && !document[at + word.len()..].starts_with(in_name))
+}
+
+fn busy() -> Refusal {
+    let message = "The server has more requests than it can take. Try again later.";
+    Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
+        .with_header(header::RETRY_AFTER, retry_after(BUSY_RETRY))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+    use tokio::sync::watch;
+    use tokio::task::{JoinHandle, yield_now};
+    use vivarium_storage::runtime::offload;
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    /// One slot and one waiting request in each lane.
+    fn narrow() -> Arc<Admission> {
+        Arc::new(Admission::new(&HttpSettings { requests_max: 1, requests_waiting_max: 1, ..HttpSettings::default() }))
+    }
+
+    /// Starts a query that exceeds all budgets and then holds a receiver of `finish` until that is true.
+    fn long_query(
+        admission: &Arc<Admission>,
+        finish: &watch::Sender<bool>,
+        timeout: Duration,
+    ) -> JoinHandle<Result<(), Refusal>> {
+        let (admission, finish) = (Arc::clone(admission), finish.clone());
+        let start = move || {
+            let mut finish = finish.subscribe();
+            offload(TIMEOUT, async move {
+                #[expect(clippy::disallowed_methods, reason = "stands for work that occupies a thread")]
+                std::thread::sleep(BUDGETS[0] + BUDGETS[1]);
+                finish.wait_for(|finish| *finish).await.unwrap();
+            })
+        };
+        tokio::spawn(
+            async move { admission.run_query(admission.admit().await?, Instant::now() + timeout, start).await },
+        )
+    }
+
+    async fn until(condition: impl Fn() -> bool) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !condition() {
+            assert!(Instant::now() < deadline);
+            yield_now().await;
+        }
+    }
+
+    #[tokio::test]
+    async fn long_queries_queue_without_holding_slots_or_memory() {
+        let (admission, finish) = (narrow(), watch::Sender::new(false));
+        let free = || admission.lanes.each_ref().map(|lane| lane.slots.available_permits());
+        let running = long_query(&admission, &finish, TIMEOUT);
+        until(|| free() == [1, 1, 0]).await;
+        let queued = long_query(&admission, &finish, TIMEOUT);
+        until(|| admission.lanes[2].waiting.load(Ordering::Relaxed) == 1 && finish.receiver_count() == 1).await;
+        assert_eq!(free(), [1, 1, 0]);
+        let beyond_the_queue = long_query(&admission, &finish, TIMEOUT);
+        assert_eq!(beyond_the_queue.await.unwrap().unwrap_err().status, 503);
+        finish.send_replace(true);
+        running.await.unwrap().unwrap();
+        queued.await.unwrap().unwrap();
+        assert_eq!(free(), [1, 1, 1]);
+    }
+
+    #[tokio::test]
+    async fn a_query_leaves_the_queue_at_its_deadline() {
+        let (admission, finish) = (narrow(), watch::Sender::new(false));
+        let _taken = admission.lanes[2].enter().await.unwrap();
+        assert_eq!(long_query(&admission, &finish, Duration::ZERO).await.unwrap().unwrap_err().status, 503);
+        assert_eq!(admission.lanes[2].waiting.load(Ordering::Relaxed), 0);
+    }
+
+    #[test]
+    fn no_mutation_is_taken_for_a_query() {
+        for document in
+            ["mutation{a}", "\u{feff}mutation M{a}", "#x\rmutation($a:Int){a}", "query Q{mutations}mutation@b{a}"]
+        {
+            assert!(may_mutate(document), "{document}");
+        }
+        assert!(!may_mutate("{ permutation __schema { mutationType { name } } }"));
+    }
+}
