@@ -1,29 +1,29 @@
-//! Room on the disk of the data folder: a metric, and warnings before it is full, for a node that cannot write stops.
+//! Monitors free disk space, with a metric and early warnings: a node that cannot write stops.
 
 use crate::metrics::Metrics;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Between two looks: time for some hundred megabytes.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// Less than this is little on a disk of any size.
-const LITTLE_BYTES: u64 = 10 << 30;
+/// The polling interval: a few hundred megabytes of writes.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// The cap of the warning threshold on large disks.
+const WARNING_BYTES_MAX: u64 = 10 << 30;
 
-/// What a disk has.
+/// Free and total bytes of a file system.
 #[derive(Clone, Copy, Debug)]
 struct Space {
     free: u64,
     total: u64,
 }
 
-/// Looks again and again, until it is dropped.
+/// Polls until it is dropped.
 pub async fn watch(folder: PathBuf, metrics: Arc<Metrics>) {
     let mut warned = None;
     loop {
-        let looked = folder.clone();
-        // A disk in trouble may hold the call up.
-        let space = tokio::task::spawn_blocking(move || space(&looked)).await.expect("to look does not panic");
+        let path = folder.clone();
+        // The call may block on a failing disk.
+        let space = tokio::task::spawn_blocking(move || space(&path)).await.expect("to look does not panic");
         if let Some(space) = space {
             metrics.disk_free_bytes.set(i64::try_from(space.free).unwrap_or(i64::MAX));
             if space.wants_warning(&mut warned) {
@@ -31,21 +31,21 @@ pub async fn watch(folder: PathBuf, metrics: Arc<Metrics>) {
                 tracing::warn!(free, total, folder = %folder.display(), "the disk is nearly full: a full one stops the node");
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Nothing where the system does not say.
+/// `None` when `statvfs` fails.
 fn space(folder: &Path) -> Option<Space> {
     let disk = rustix::fs::statvfs(folder).ok()?;
     Some(Space { free: disk.f_bavail * disk.f_frsize, total: disk.f_blocks * disk.f_frsize })
 }
 
 impl Space {
-    /// At a tenth of the disk, and at every further half of what was left. `warned` is what was left at the last warning.
+    /// True at 10 % free, then whenever free space halves. `warned` is the free space at the last warning.
     fn wants_warning(self, warned: &mut Option<u64>) -> bool {
-        let little = (self.total / 10).min(LITTLE_BYTES);
-        if self.free > little {
+        let threshold = (self.total / 10).min(WARNING_BYTES_MAX);
+        if self.free > threshold {
             *warned = None;
             return false;
         }

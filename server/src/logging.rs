@@ -1,7 +1,7 @@
-//! Where tracing goes: to standard error, as text for a person or as JSON for a collector.
+//! Sets up tracing to standard error, as text or JSON.
 
-use crate::cli::{Exit, Failure};
 use crate::config::{LogFormat, LogSettings};
+use crate::terminal::{Exit, Failure};
 use std::io::{self, IsTerminal};
 use tracing_subscriber::EnvFilter;
 
@@ -19,7 +19,7 @@ pub fn install(settings: &LogSettings) -> Result<(), Failure> {
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
-        // Told on standard error, too: when nobody reads that any more, telling it would be a panic.
+        // These would go to standard error too, and panic if it is closed.
         .log_internal_errors(false);
     match settings.format {
         LogFormat::Json => subscriber.json().flatten_event(true).init(),
@@ -28,7 +28,7 @@ pub fn install(settings: &LogSettings) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads a filter. A word that is neither a level nor a source would let nothing pass.
+/// Parses a filter. A word that is neither a level nor a known target is refused: it would silence the log.
 fn filter(text: &str) -> Result<EnvFilter, String> {
     let is_level =
         |word: &str| word.parse::<u8>().is_ok() || LEVELS.iter().any(|level| word.eq_ignore_ascii_case(level));
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_that_lets_nothing_pass_is_refused() {
+    fn an_unknown_log_filter_is_refused() {
         for good in [
             "info",
             "WARN",

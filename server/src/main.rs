@@ -1,21 +1,24 @@
 //! The `vivarium` binary: reads the command line, runs one command, exits with that command's code.
 
 mod admin;
+mod atomic_file;
 mod backup;
 mod cli;
+mod client;
 mod config;
+mod decompress;
 mod disk_space;
-mod ends;
-mod hosted;
 mod http;
 mod import;
 mod logging;
-mod machine;
 mod metrics;
-mod operations;
-mod packed;
+mod query_stats;
+mod resources;
 mod schema_file;
 mod serve;
+mod shutdown;
+mod state;
+mod terminal;
 
 /// Requests allocate many small buffers on many threads, which is what mimalloc is made for.
 #[global_allocator]

@@ -1,7 +1,7 @@
-//! What the server counts, in Prometheus's form, and beside it what each operation took. Counting a request for Prometheus
-//! takes no lock that another kind of request holds.
+//! Prometheus metrics, plus the per-operation statistics. Recording a request for Prometheus takes no lock shared
+//! between queries and mutations.
 
-use crate::operations::Operations;
+use crate::query_stats::QueryStats;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -28,8 +28,8 @@ pub struct Metrics {
     pub connections: Gauge,
     /// What the disk of the data folder has left.
     pub disk_free_bytes: Gauge,
-    /// What each operation of the data plane took; has no place among Prometheus's labels, which are to be few.
-    pub operations: Arc<Operations>,
+    /// Per-operation statistics; too high in cardinality for Prometheus labels.
+    pub operations: Arc<QueryStats>,
     node: NodeGauges,
     raft: RaftGauges,
 }
@@ -57,7 +57,7 @@ struct BuildLabels {
     version: &'static str,
 }
 
-/// Copied from the node's status whenever somebody asks.
+/// Copied from the node's status at each scrape.
 #[derive(Default)]
 struct NodeGauges {
     leader: Gauge,
@@ -87,7 +87,7 @@ struct RoleLabels {
     role: &'static str,
 }
 
-/// How it stands between the node and its cluster, taken whenever somebody asks.
+/// Replication state, sampled at each scrape.
 #[derive(Default)]
 struct RaftGauges {
     role: Family<RoleLabels, Gauge>,
@@ -134,10 +134,10 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// The text of all metrics, the node's taken now.
+    /// Samples the node and encodes all metrics.
     pub fn encode(&self, node: &Node) -> String {
-        self.node.take(node);
-        self.raft.take(node);
+        self.node.sample(node);
+        self.raft.sample(node);
         let mut text = String::new();
         encode(&mut text, &self.registry).expect("a string takes everything");
         text
@@ -173,7 +173,7 @@ impl RaftGauges {
         registry.register("role", "1 for the role that this node has", self.role.clone());
         let gauges = [
             ("term", "The Raft term", &self.term),
-            ("leader_known", "1 when this node knows who leads", &self.leader_known),
+            ("leader_known", "1 when this node knows the leader", &self.leader_known),
             ("lag_entries", "Entries known to be committed that are not applied here", &self.lag_entries),
             (
                 "follower_lag_entries_max",
@@ -189,7 +189,7 @@ impl RaftGauges {
         }
     }
 
-    fn take(&self, node: &Node) {
+    fn sample(&self, node: &Node) {
         let status = node.status();
         // None while the node is opened again.
         let members = node.members().unwrap_or_default();
@@ -240,7 +240,7 @@ impl NodeGauges {
         }
     }
 
-    fn take(&self, node: &Node) {
+    fn sample(&self, node: &Node) {
         let status = node.status();
         let usage = node.store().map(|store| store.usage()).unwrap_or_default();
         let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);

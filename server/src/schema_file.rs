@@ -1,14 +1,14 @@
 //! A schema that is applied when the server starts, and again when its file changes.
 
-use crate::cli::{Exit, Failure, caret, changes, output};
+use crate::terminal::{Exit, Failure, changes, diagnostic, output};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_consensus::Error as NodeError;
 use vivarium_schema::Database;
 use vivarium_schema::database::{self, ApplyOptions, Change, Safety};
 
-/// How often `--dev` looks at its schema file: two looks are as fast as a person expects.
-const WATCH_EVERY: Duration = Duration::from_millis(200);
+/// The polling interval of `--dev`. A change takes two polls to apply.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A schema to apply before serving: a file's or one that is built in.
 pub struct SchemaFile {
@@ -22,17 +22,17 @@ pub struct SchemaFile {
     pub accept: Vec<String>,
 }
 
-/// Why a start does not go on.
-pub enum Hold {
-    /// The cluster cannot do it now: it is tried again.
-    Wait(NodeError),
-    /// It will not do it.
-    Fail(Failure),
+/// Why startup cannot continue.
+pub enum StartError {
+    /// A transient cluster error: retry.
+    Transient(NodeError),
+    /// A permanent failure.
+    Fatal(Failure),
 }
 
-impl Hold {
-    /// What waiting may mend, and what it does not.
-    pub fn of(error: database::Error, fail: impl FnOnce(&database::Error) -> Failure) -> Hold {
+impl StartError {
+    /// Classifies an error as transient or permanent.
+    pub fn of(error: database::Error, fail: impl FnOnce(&database::Error) -> Failure) -> StartError {
         match error {
             database::Error::Consensus(
                 below @ (NodeError::Unavailable { .. }
@@ -40,8 +40,8 @@ impl Hold {
                 | NodeError::DeadlineExceeded
                 | NodeError::Conflict
                 | NodeError::UnknownOutcome),
-            ) => Hold::Wait(below),
-            error => Hold::Fail(fail(&error)),
+            ) => StartError::Transient(below),
+            error => StartError::Fatal(fail(&error)),
         }
     }
 }
@@ -50,21 +50,21 @@ impl SchemaFile {
     /// Reads a file.
     ///
     /// # Errors
-    /// What the operating system says.
+    /// When the file is unreadable.
     pub fn read(path: &Path, accept: &[String]) -> Result<SchemaFile, Failure> {
         let sdl = std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))?;
         Ok(SchemaFile { name: path.display().to_string(), sdl, only_first: false, accept: accept.to_vec() })
     }
 
-    /// Makes it the schema when a server starts. Not if it was that before and another command has changed the schema since: a server
-    /// that starts again with the file of last week must not undo that. What is accepted by name is meant.
+    /// Applies the schema at startup, unless it is a superseded earlier version: restarting with an old file must not
+    /// undo newer changes. `--accept` overrides that.
     ///
     /// # Errors
-    /// [`Hold`].
-    pub async fn apply_at_start(&self, database: &Database) -> Result<(), Hold> {
+    /// [`StartError`].
+    pub async fn apply_at_start(&self, database: &Database) -> Result<(), StartError> {
         if self.only_first {
             let schema = database.schema().await;
-            let (_, version) = schema.map_err(|error| Hold::of(error, |error| self.refused(error)))?;
+            let (_, version) = schema.map_err(|error| StartError::of(error, |error| self.refused(error)))?;
             if version > 0 {
                 return Ok(());
             }
@@ -79,25 +79,25 @@ impl SchemaFile {
                 );
                 Ok(())
             }
-            applied => applied.map_err(|error| Hold::of(error, |error| self.refused(error))),
+            applied => applied.map_err(|error| StartError::of(error, |error| self.refused(error))),
         }
     }
 
-    /// Makes it the schema. One that is there already changes nothing, so that it may be applied again.
+    /// Applies the schema. Idempotent.
     ///
     /// # Errors
-    /// [`Hold`].
-    pub async fn apply(&self, database: &Database) -> Result<(), Hold> {
-        self.try_apply(database, false).await.map_err(|error| Hold::of(error, |error| self.refused(error)))
+    /// [`StartError`].
+    pub async fn apply(&self, database: &Database) -> Result<(), StartError> {
+        self.try_apply(database, false).await.map_err(|error| StartError::of(error, |error| self.refused(error)))
     }
 
     async fn try_apply(&self, database: &Database, only_newer: bool) -> Result<(), database::Error> {
         let options = ApplyOptions { accept: self.accept.clone(), only_newer, ..ApplyOptions::default() };
         let applied = database.apply_schema(&self.sdl, options).await?;
-        // Of the first schema all is new.
-        let told =
+        // The first schema's changes are not listed: everything is new.
+        let listed =
             |change: &&Change| applied.version > 1 || change.safety != Safety::Safe || change.coordinate == "schema";
-        for change in applied.changes.iter().filter(told) {
+        for change in applied.changes.iter().filter(listed) {
             tracing::info!(at = change.coordinate, what = change.description, "schema change");
         }
         let breaks = |at: &&String| applied.changes.iter().any(|change| change.coordinate == **at);
@@ -113,8 +113,8 @@ impl SchemaFile {
     fn refused(&self, error: &database::Error) -> Failure {
         let message = match error {
             database::Error::Schema(errors) => {
-                let places: Vec<_> = errors.iter().map(caret::Place::from).collect();
-                caret::render(&self.name, &self.sdl, &places)
+                let diagnostics: Vec<_> = errors.iter().map(diagnostic::Diagnostic::from).collect();
+                diagnostic::render(&self.name, &self.sdl, &diagnostics)
             }
             database::Error::Breaking(breaking) => {
                 let breaking: Vec<_> = breaking.iter().map(changes::Change::from).collect();
@@ -130,38 +130,38 @@ impl SchemaFile {
     }
 }
 
-/// Applies the schema file again whenever it says something else than `seen`, what was applied last. A wrong file is told
-/// and the old schema stays.
+/// Reapplies the file whenever it differs from `seen`, the last applied text. Errors are reported and the old schema
+/// stays.
 pub async fn watch(path: PathBuf, accept: Vec<String>, mut seen: String, database: Database) {
-    // What the last look found: a file that is just being written is looked at once more.
+    // The previous poll's text: a file must be stable for two polls, in case it is still being written.
     let mut found = None;
-    let mut told = None;
+    let mut listed = None;
     loop {
-        tokio::time::sleep(WATCH_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let schema = match SchemaFile::read(&path, &accept) {
             Ok(schema) => schema,
-            // Some editors take a file away before they put the new one there.
+            // Some editors delete the file before they write the new one.
             Err(_) if !path.exists() => continue,
             Err(failure) => {
-                if told.as_ref() != Some(&failure.message) {
-                    output::say(&failure.message);
-                    told = Some(failure.message);
+                if listed.as_ref() != Some(&failure.message) {
+                    output::print_info(&failure.message);
+                    listed = Some(failure.message);
                 }
                 continue;
             }
         };
-        told = None;
+        listed = None;
         if schema.sdl == seen || found.as_ref() != Some(&schema.sdl) {
             found = Some(schema.sdl);
             continue;
         }
         match schema.apply(&database).await {
-            // Not seen yet: the next look tries again.
-            Err(Hold::Wait(error)) => {
+            // `seen` is unchanged, so the next poll retries.
+            Err(StartError::Transient(error)) => {
                 tracing::warn!(%error, "the schema cannot be applied now");
                 continue;
             }
-            Err(Hold::Fail(failure)) => output::say(&failure.message),
+            Err(StartError::Fatal(failure)) => output::print_info(&failure.message),
             Ok(()) => {}
         }
         seen = schema.sdl;

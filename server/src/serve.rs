@@ -1,16 +1,16 @@
-//! The life of a server: take the address, open the folder, serve, drain, close.
+//! The server's lifecycle: bind, open the folder, serve, drain, close.
 //!
 //! Invariant: whatever ends it, nothing acknowledged is lost; the exit code says why it ended.
 
 use crate::admin;
-use crate::cli::{Exit, Failure, output};
 use crate::config::Settings;
 use crate::disk_space;
-use crate::ends::Ends;
-use crate::hosted::Hosted;
-use crate::http::{self, BindError, Front, FrontOptions, Gate};
-use crate::machine::Machine;
-use crate::schema_file::{self, Hold, SchemaFile};
+use crate::http::{self, BindError, HttpService, Listener, ServiceOptions};
+use crate::resources::Resources;
+use crate::schema_file::{self, SchemaFile, StartError};
+use crate::shutdown::ShutdownSignal;
+use crate::state::AppState;
+use crate::terminal::{Exit, Failure, output};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,33 +24,33 @@ use vivarium_schema::database;
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::Threads;
 
-/// Stage 1 serves one database.
+/// A server hosts a single database.
 pub const DATABASE: DatabaseId = DatabaseId(1);
 
-/// Between two tries to open the database while its cluster has no leader: a part of an election's time.
-const TRY_EVERY: Duration = Duration::from_millis(100);
-/// How long clients wait at the start for the schema to change.
-const SCHEMA_ALONE_MAX: Duration = Duration::from_secs(2);
-/// How often a person is told that it still waits.
-const TELL_EVERY: Duration = Duration::from_secs(10);
+/// The retry interval for opening the database while there is no leader: a fraction of an election.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// How long startup waits for a schema change before it serves the old schema.
+const SCHEMA_WAIT_MAX: Duration = Duration::from_secs(2);
+/// The interval of "still waiting" log messages.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Threads for Raft, for connections between nodes and for whoever asks whether the process lives. They never wait for the disk, and
-/// while one of them reads the log for a node that is behind, another one is there.
-const PROMPT_THREADS: usize = 2;
+/// Threads for Raft, peer connections and liveness probes. They never wait for an fsync; the second keeps running while
+/// the first reads the log for a lagging node.
+const PRIORITY_THREADS: usize = 2;
 
-/// A second signal means now: the shell's code for an interrupted program.
+/// The exit code after a second signal: the shell's code for an interrupted program.
 pub const EXIT_AT_ONCE: i32 = 130;
 
-/// Something to do once the server answers, before it is announced: `demo` fills its shop.
-pub type Prelude = Box<dyn FnOnce(SocketAddr) -> Result<(), Failure> + Send>;
+/// A hook that runs once the server answers, before its address is printed. `demo` loads its data here.
+pub type AfterStart = Box<dyn FnOnce(SocketAddr) -> Result<(), Failure> + Send>;
 
 /// Serves until a signal comes or the node stops.
 ///
 /// # Errors
 /// The address, the folder or the schema file; or why the node stopped.
-pub fn run(mut settings: Settings, schema: Option<SchemaFile>, prelude: Option<Prelude>) -> Result<(), Failure> {
+pub fn run(mut settings: Settings, schema: Option<SchemaFile>, after_start: Option<AfterStart>) -> Result<(), Failure> {
     crate::logging::install(&settings.log)?;
-    Machine::take(&settings).bound(&mut settings);
+    Resources::detect(&settings).apply_limits(&mut settings);
     let build = |builder: &mut tokio::runtime::Builder| {
         builder
             .enable_all()
@@ -58,20 +58,20 @@ pub fn run(mut settings: Settings, schema: Option<SchemaFile>, prelude: Option<P
             .map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))
     };
     let runtime = build(&mut tokio::runtime::Builder::new_multi_thread())?;
-    let prompt =
-        build(tokio::runtime::Builder::new_multi_thread().worker_threads(PROMPT_THREADS).thread_name("prompt"))?;
+    let priority =
+        build(tokio::runtime::Builder::new_multi_thread().worker_threads(PRIORITY_THREADS).thread_name("priority"))?;
     let mut options = settings.node();
-    options.runtime = options.runtime.with_priority_threads(Threads::of(&prompt));
-    let ended = runtime.block_on(serve(settings, options, schema, prelude));
-    // What is left are detached reads; nobody waits for them.
+    options.runtime = options.runtime.with_priority_threads(Threads::of(&priority));
+    let ended = runtime.block_on(serve(settings, options, schema, after_start));
+    // Only detached reads remain; they need not finish.
     runtime.shutdown_background();
-    prompt.shutdown_background();
+    priority.shutdown_background();
     ended
 }
 
 /// Why serving ends.
 #[derive(Clone, Debug)]
-enum Stop {
+enum StopReason {
     Signal(&'static str),
     Node(String),
 }
@@ -80,15 +80,15 @@ async fn serve(
     settings: Settings,
     options: NodeOptions,
     schema: Option<SchemaFile>,
-    prelude: Option<Prelude>,
+    after_start: Option<AfterStart>,
 ) -> Result<(), Failure> {
-    let listener = listen(settings.listen).await?;
-    // A folder may take long to open: meanwhile the process says that it lives.
-    let gate = Gate::open(listener, &settings.http, &options.runtime.priority_threads())
+    let socket = listen(settings.listen).await?;
+    // Opening a folder can be slow, and liveness probes must succeed meanwhile.
+    let listener = Listener::open(socket, &settings.http, &options.runtime.priority_threads())
         .map_err(|error| Failure::new(Exit::Address, error.to_string()))?;
     let node = open(&settings, options).await?;
-    let ended = serve_node(&settings, schema, prelude, gate, Hosted::new(node.clone())).await;
-    // Also after a failure: what is closed in order opens without replaying.
+    let ended = serve_node(&settings, schema, after_start, listener, AppState::new(node.clone())).await;
+    // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;
     ended?;
     closed.map_err(|error| Failure::new(Exit::Stopped, format!("The node did not close in order: {error}.")))
@@ -97,45 +97,45 @@ async fn serve(
 async fn serve_node(
     settings: &Settings,
     schema: Option<SchemaFile>,
-    prelude: Option<Prelude>,
-    gate: Gate,
-    hosted: Hosted,
+    after_start: Option<AfterStart>,
+    listener: Listener,
+    state: AppState,
 ) -> Result<(), Failure> {
-    let address = gate.address();
-    let options = FrontOptions {
+    let address = listener.address();
+    let options = ServiceOptions {
         http: settings.http.clone(),
         operation_max: Duration::from_millis(settings.limits.timeout_ms),
-        process: (hosted.node().runtime().random() >> 32) as u32,
+        process: (state.node().runtime().random() >> 32) as u32,
     };
-    let metrics = gate.metrics();
-    let admin = admin::schema(hosted.clone(), Arc::clone(&metrics.operations));
-    let front = Front::new(hosted.clone(), admin, metrics, options);
+    let metrics = listener.metrics();
+    let admin = admin::schema(state.clone(), Arc::clone(&metrics.operations));
+    let service = HttpService::new(state.clone(), admin, metrics, options);
     let (stop, stopping) = watch::channel(None);
     let mut tasks = tokio::task::JoinSet::new();
-    tasks.spawn(disk_space::watch(settings.data.clone(), front.metrics()));
-    tasks.spawn(supervise(hosted.node().clone(), Ends::install(settings.until_input_ends)?, stop.clone()));
-    let until = until(stopping.clone(), front.clone());
-    let server = tokio::spawn(http::serve(gate, front, until, settings.http.drain_max()));
+    tasks.spawn(disk_space::watch(settings.data.clone(), service.metrics()));
+    tasks.spawn(supervise(state.node().clone(), ShutdownSignal::install(settings.until_input_ends)?, stop.clone()));
+    let shutdown_requested = shutdown_requested(stopping.clone(), service.clone());
+    let server = tokio::spawn(http::serve(listener, service, shutdown_requested, settings.http.drain_max()));
 
-    // A node of a cluster answers from here on, be it that it waits for the others. One alone first does what it can
-    // fail with.
+    // A cluster node announces itself now, even if it still waits for peers. A standalone node first completes the
+    // steps that can fail.
     if settings.cluster.is_some() {
         announce(address, settings)?;
     }
     let mut stopped = stopping.clone();
     let text = schema.as_ref().map(|schema| schema.sdl.clone());
     let started = tokio::select! {
-        started = start(settings, schema, prelude, address, &hosted) => started,
+        started = start(settings, schema, after_start, address, &state) => started,
         _ = stopped.wait_for(Option::is_some) => Ok(()),
     };
-    // What could not be done because the node stopped is not what failed.
-    if started.is_err() && hosted.node().status().stopped.is_some() {
-        // Its supervisor hears of it too, and never goes before it has said so.
+    // If the node stopped, report that rather than the resulting startup error.
+    if started.is_err() && state.node().status().stopped.is_some() {
+        // `supervise` sees the stop too, and always publishes it before exiting.
         let _ = stopped.wait_for(Option::is_some).await;
     }
-    // Whoever was filling the shop when the signal came was cut off by it.
+    // A signal interrupts the start hook; that is not a failure.
     let started = if stopping.borrow().is_some() { Ok(()) } else { started };
-    match (&started, hosted.database()) {
+    match (&started, state.database()) {
         (Ok(()), Some(database)) => {
             if let (true, Some(path), Some(text)) = (settings.dev, settings.schema.clone(), text) {
                 tasks.spawn(schema_file::watch(path, settings.accept.clone(), text, database.clone()));
@@ -150,7 +150,7 @@ async fn serve_node(
         }
         (Ok(()), None) => {}
         (Err(_), _) => {
-            stop.send_replace(Some(Stop::Signal("a failed start")));
+            stop.send_replace(Some(StopReason::Signal("a failed start")));
         }
     }
     let served = server.await.expect("the server does not panic");
@@ -158,7 +158,7 @@ async fn serve_node(
     started?;
     let ended = stopping.borrow().clone();
     match ended {
-        Some(Stop::Node(reason)) => Err(Failure::new(
+        Some(StopReason::Node(reason)) => Err(Failure::new(
             Exit::Stopped,
             format!("The node stopped by itself, and nothing acknowledged is lost: {reason}"),
         )),
@@ -166,68 +166,74 @@ async fn serve_node(
     }
 }
 
-/// Opens the database, applies the schema and runs the prelude: what has to be done before the server is of use.
+/// Opens the database, applies the schema and runs the start hook.
 async fn start(
     settings: &Settings,
     schema: Option<SchemaFile>,
-    prelude: Option<Prelude>,
+    after_start: Option<AfterStart>,
     address: SocketAddr,
-    hosted: &Hosted,
+    state: &AppState,
 ) -> Result<(), Failure> {
     let began = Instant::now();
-    let mut told = None::<Instant>;
+    let mut logged_at = None::<Instant>;
     loop {
-        match open_database(settings, schema.as_ref(), hosted).await {
+        match open_database(settings, schema.as_ref(), state).await {
             Ok(()) => break,
-            Err(Hold::Fail(failure)) => return Err(failure),
-            Err(Hold::Wait(error)) => {
-                if told.is_none_or(|told| told.elapsed() >= TELL_EVERY) {
-                    told = Some(Instant::now());
-                    let reason = hosted.hindrance().unwrap_or_else(|| error.to_string());
+            Err(StartError::Fatal(failure)) => return Err(failure),
+            Err(StartError::Transient(error)) => {
+                if logged_at.is_none_or(|logged_at| logged_at.elapsed() >= LOG_INTERVAL) {
+                    logged_at = Some(Instant::now());
+                    let reason = state.not_ready_reason().unwrap_or_else(|| error.to_string());
                     tracing::warn!(reason, waited_s = began.elapsed().as_secs(), "waiting for the cluster");
                 }
-                tokio::time::sleep(TRY_EVERY).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
     }
-    if told.is_some() || settings.cluster.is_some() {
-        let status = hosted.node().status();
+    if logged_at.is_some() || settings.cluster.is_some() {
+        let status = state.node().status();
         tracing::info!(node = status.node, leader = status.leader, "caught up with the cluster");
     }
-    match prelude {
-        Some(prelude) => tokio::task::spawn_blocking(move || prelude(address)).await.expect("a prelude does not panic"),
+    match after_start {
+        Some(after_start) => {
+            tokio::task::spawn_blocking(move || after_start(address)).await.expect("the start hook does not panic")
+        }
         None => Ok(()),
     }
 }
 
-async fn open_database(settings: &Settings, schema: Option<&SchemaFile>, hosted: &Hosted) -> Result<(), Hold> {
-    let opened = Database::open(hosted.node().clone(), DATABASE, settings.limits.clone()).await;
-    let database = opened.map_err(|error| Hold::of(error, |error| database_failure(&settings.data, error)))?;
+async fn open_database(settings: &Settings, schema: Option<&SchemaFile>, state: &AppState) -> Result<(), StartError> {
+    let opened = Database::open(state.node().clone(), DATABASE, settings.limits.clone()).await;
+    let database = opened.map_err(|error| StartError::of(error, |error| database_failure(&settings.data, error)))?;
     // In a cluster the other nodes answer while the schema changes, and so does this one.
     if settings.cluster.is_some() && database.served() > 0 {
-        hosted.open(database.clone());
+        state.open(database.clone());
     }
     if let Some(schema) = schema {
-        apply(settings, schema, (hosted, &database)).await?;
+        apply(settings, schema, (state, &database)).await?;
     }
-    hosted.open(database);
+    state.open(database);
     Ok(())
 }
 
-/// Applies the schema that a server starts with. Most are applied in a moment, and clients meet the new API only. While records are
-/// made over for longer, they are answered under the old one.
-async fn apply(settings: &Settings, schema: &SchemaFile, (hosted, database): (&Hosted, &Database)) -> Result<(), Hold> {
+/// Applies the startup schema. Most changes are quick, and clients see only the new API; during a long backfill they
+/// are served the old one.
+async fn apply(
+    settings: &Settings,
+    schema: &SchemaFile,
+    (state, database): (&AppState, &Database),
+) -> Result<(), StartError> {
     let applying = async {
-        // Who edits the file means what it says, also what it said before.
+        // In development, reverting the file to an earlier version is intentional.
         if settings.dev { schema.apply(database).await } else { schema.apply_at_start(database).await }
     };
     let mut applying = std::pin::pin!(applying);
-    if let Ok(applied) = tokio::time::timeout(SCHEMA_ALONE_MAX, &mut applying).await {
+    if let Ok(applied) = tokio::time::timeout(SCHEMA_WAIT_MAX, &mut applying).await {
         return applied;
     }
-    if database.served() > 0 && hosted.database().is_none() {
+    if database.served() > 0 && state.database().is_none() {
         tracing::info!("the schema is being changed: requests are answered under the old one until that is done");
-        hosted.open(database.clone());
+        state.open(database.clone());
     }
     applying.await
 }
@@ -253,7 +259,7 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, Failure
     let node = Node::open(options).await.map_err(|error| folder_failure(&settings.data, &error))?;
     let status = node.status();
     if settings.cluster.is_none() && status.voters != [status.node] {
-        // The failure that matters is this one.
+        // A close error must not mask the usage error.
         let _ = node.close().await;
         let message = format!(
             "The data folder {} holds node {} of a cluster of several nodes. Say with --cluster-listen HOST:PORT where \
@@ -270,7 +276,7 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, Failure
     Ok(node)
 }
 
-/// What a person should do about a folder whose database does not open.
+/// Converts an error of opening the database to a failure with advice.
 pub fn database_failure(dir: &Path, error: &database::Error) -> Failure {
     match error {
         database::Error::Consensus(below) => folder_failure(dir, below),
@@ -278,7 +284,7 @@ pub fn database_failure(dir: &Path, error: &database::Error) -> Failure {
     }
 }
 
-/// What a person should do about a folder that does not open.
+/// Converts an error of opening the data folder to a failure with advice.
 pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> Failure {
     use vivarium_storage::Error as Storage;
     let dir = dir.display();
@@ -310,17 +316,17 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> Failure 
     Failure::new(Exit::Folder, message)
 }
 
-/// Says where the server is, on standard output for scripts.
+/// Prints the server's URL on standard output, for scripts.
 fn announce(address: SocketAddr, settings: &Settings) -> Result<(), Failure> {
     output::data(&format!("Vivarium {} listening on http://{address}", env!("CARGO_PKG_VERSION")))?;
     tracing::info!(%address, data = %settings.data.display(), dev = settings.dev, "serving");
     Ok(())
 }
 
-/// Says what to do with an empty database.
+/// Prints first steps if the database is empty.
 async fn explain_empty(address: SocketAddr, database: &Database) {
     if let Ok((_, 0)) = database.schema().await {
-        output::say(&format!(
+        output::print_info(&format!(
             "This database is empty. Declare its first collection in a file, schema.graphql:\n\n    \
              type Artist @collection {{\n      id: ID!\n      name: String! @unique\n    }}\n\nand apply it:\n\n    \
              vivarium schema apply --url http://{address} schema.graphql\n\nor open http://{address} in a browser."
@@ -329,23 +335,23 @@ async fn explain_empty(address: SocketAddr, database: &Database) {
 }
 
 /// Waits for a reason to stop, and after it for a second signal, which ends the process at once.
-async fn supervise(node: Node, mut ends: Ends, stop: watch::Sender<Option<Stop>>) {
+async fn supervise(node: Node, mut signals: ShutdownSignal, stop: watch::Sender<Option<StopReason>>) {
     let reason = tokio::select! {
-        name = ends.next() => Stop::Signal(name),
-        reason = node.stopped() => Stop::Node(reason),
+        name = signals.next() => StopReason::Signal(name),
+        reason = node.stopped() => StopReason::Node(reason),
     };
     match &reason {
-        Stop::Signal(name) => tracing::info!(signal = name, "stopping: finishing requests under way"),
-        Stop::Node(reason) => tracing::error!(reason, "the node stopped by itself"),
+        StopReason::Signal(name) => tracing::info!(signal = name, "stopping: finishing requests under way"),
+        StopReason::Node(reason) => tracing::error!(reason, "the node stopped by itself"),
     }
     stop.send_replace(Some(reason));
-    let name = ends.next().await;
+    let name = signals.next().await;
     tracing::warn!(signal = name, "stopping at once");
     std::process::exit(EXIT_AT_ONCE);
 }
 
-async fn until(mut stopping: watch::Receiver<Option<Stop>>, front: Front) {
-    // A sender that is gone also means that nobody can ask for more.
+async fn shutdown_requested(mut stopping: watch::Receiver<Option<StopReason>>, service: HttpService) {
+    // A dropped sender also means shutdown.
     let _ = stopping.wait_for(Option::is_some).await;
-    front.stop();
+    service.stop();
 }

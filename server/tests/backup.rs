@@ -1,4 +1,4 @@
-//! A backup, restored, answers as the database did that it was made of, whatever was going on meanwhile.
+//! A restored backup answers like its source database, regardless of concurrent activity.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -127,7 +127,7 @@ fn a_restored_database_answers_byte_for_byte_and_goes_on() {
         // What is hidden came too: it still is unique, and shows when the schema lets it.
         let taken = server.ask(CREATE, json!({ "data": { "name": "a", "secret": "s7" } }));
         assert_eq!(taken["errors"][0]["extensions"]["code"], "UNIQUE_VIOLATION", "{taken}");
-        // A repetition is one, also of what the copied database was asked.
+        // Idempotency keys survive the restore.
         assert_eq!(server.request("POST", "/graphql", &key, body.as_bytes()).text(), first);
         // Numbers go on behind those that are taken.
         let new =
@@ -200,7 +200,7 @@ fn a_backup_is_of_one_moment_while_others_write() {
 }
 
 #[test]
-fn a_cluster_is_copied_at_any_node_and_begun_anew() {
+fn a_backup_from_any_node_seeds_a_new_cluster() {
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     for number in 1_000_000..1_000_020 {
@@ -224,7 +224,7 @@ fn a_cluster_is_copied_at_any_node_and_begun_anew() {
     for (nth, (backup, before)) in copies.into_iter().enumerate() {
         let folder = place.text(&format!("first-{nth}"));
         succeed(&["restore", &backup, "--data", &folder]);
-        // A new cluster, of which others are unknown, and whom others can join.
+        // A new cluster without the old members, which new nodes can join.
         let (listen, other) = (free_address(), free_address());
         let token = succeed(&["cluster", "init", "--data", &folder]);
         let first = Server::start(&["--data", &folder, "--cluster-listen", &listen]);
@@ -429,7 +429,7 @@ fn a_packed_backup_is_read_and_a_wrapped_one_is_named() {
 }
 
 #[test]
-fn a_nightly_backup_says_nothing_and_one_to_a_device_promises_nothing() {
+fn quiet_backups_print_nothing_and_devices_are_written_directly() {
     let place = Place::new();
     let backup = backup(&place);
     let backup = backup.to_str().unwrap();

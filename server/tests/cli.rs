@@ -81,7 +81,7 @@ fn losses_are_accepted_one_by_one() {
 }
 
 #[test]
-fn variables_that_are_set_to_nothing_are_as_if_absent() {
+fn empty_environment_variables_are_ignored() {
     let place = Place::new();
     let mut program = vivarium();
     let empty = ["SCHEMA", "CONFIG", "LOG", "DEV", "CLUSTER_LISTEN", "CHECKPOINT_BYTES_PER_SECOND_MAX"];
@@ -121,7 +121,7 @@ fn a_wrong_schema_is_shown_with_carets() {
 }
 
 #[test]
-fn an_operation_is_explained_and_a_node_tells_its_status() {
+fn explain_and_status_print_their_reports() {
     let place = Place::new();
     let server = place.serve();
     let query = "query Q($n: Int!) { note(by: { number: $n }) { text } }";
@@ -163,7 +163,7 @@ fn an_operation_is_run_and_the_command_line_describes_itself() {
 }
 
 #[test]
-fn codes_tell_scripts_what_went_wrong() {
+fn failures_have_their_documented_exit_codes() {
     let place = Place::new();
     for arguments in
         [&["nonsense"][..], &["serve", "--nonsense"], &["export"], &["import"], &["serve", "--listen", "nowhere"]]
@@ -171,7 +171,7 @@ fn codes_tell_scripts_what_went_wrong() {
         assert_eq!(run(arguments).status.code(), Some(2), "{arguments:?}");
     }
     fail(2, &["status", "--url", "https://127.0.0.1:1"]);
-    // Nobody listens on port 1 of this machine.
+    // Nothing listens on local port 1.
     let words = fail(3, &["status", "--url", "http://127.0.0.1:1"]);
     assert!(words.contains("Is the server running?"), "{words}");
     fail(8, &["schema", "apply", &place.text("missing.graphql")]);
@@ -280,7 +280,7 @@ fn a_start_with_an_earlier_schema_keeps_the_newer_one() {
     succeed(&["schema", "apply", "--url", &server.url, &new]);
     server.stop();
 
-    // What never was the schema is meant as it is, and the log says what goes.
+    // A text that was never the schema is applied as is, and the log lists the removals.
     let server = start(&place.write("next.graphql", &note("").replace("text:", "title: String text:")));
     server.hear("Removes the index");
     assert_eq!(indexes(&server), "");

@@ -25,7 +25,7 @@ fn create(server: &Server, number: i64) {
 }
 
 #[test]
-fn a_port_in_use_is_told_before_the_folder_is_touched() {
+fn a_port_in_use_is_reported_before_the_folder_is_touched() {
     let place = Place::new();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
@@ -68,7 +68,7 @@ fn a_foreign_folder_is_left_as_it_is() {
     fail(5, &["check", "--data", &file]);
 }
 
-/// Turns over one byte of a file.
+/// Flips one byte of a file.
 fn damage(path: &Path, at: u64) {
     let mut file = std::fs::OpenOptions::new().read(true).write(true).open(path).unwrap();
     let mut byte = [0];
@@ -90,7 +90,7 @@ fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     files(dir).into_iter().map(|path| (path.clone(), std::fs::read(path).unwrap())).collect()
 }
 
-/// `check` finds damage, says this about the way out, and leaves the folder as it is.
+/// Asserts that `check` reports corruption with this advice and leaves the folder unchanged.
 fn assert_found(place: &Place, way_out: &str) {
     let before = contents(&place.path("data"));
     let words = fail(1, &["check", "--data", &place.text("data")]);
@@ -99,7 +99,7 @@ fn assert_found(place: &Place, way_out: &str) {
 }
 
 #[test]
-fn a_corrupt_byte_in_the_log_is_found_and_costs_a_node_that_is_alone_nothing() {
+fn a_standalone_node_survives_a_corrupt_log() {
     let place = Place::new();
     let server = place.serve();
     let query = "mutation ($n: Int!, $t: String!) { createNote(data: { number: $n, text: $t }) { note { id } } }";
@@ -135,7 +135,7 @@ fn a_corrupt_byte_in_the_log_is_found_and_costs_a_node_that_is_alone_nothing() {
 }
 
 #[test]
-fn a_corrupt_byte_in_a_table_is_found_and_the_log_makes_up_for_it() {
+fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
     let place = Place::new();
     // Tables are written soon.
     let settings = place.write("settings.toml", "[storage]\nmemtable_bytes = 65536\n");
@@ -201,7 +201,7 @@ fn an_empty_folder_is_no_database_where_one_is_expected() {
 }
 
 #[test]
-fn a_folder_of_a_newer_release_is_left_to_that() {
+fn a_folder_of_a_newer_release_is_refused() {
     let place = Place::new();
     assert!(place.serve().stop().0.success());
     place.write("data/FORMAT", "vivarium data folder\nformat 2\n");

@@ -137,7 +137,7 @@ fn a_get_reads_and_never_writes() {
 }
 
 #[test]
-fn a_page_of_another_address_is_told_why_it_may_not_call() {
+fn a_cors_preflight_is_refused_with_an_explanation() {
     let place = Place::new();
     let server = place.serve();
     let origin = ("origin", "http://localhost:5173");
@@ -210,7 +210,7 @@ fn large_and_deep_bodies_are_refused_and_the_server_lives() {
 }
 
 #[test]
-fn a_client_that_sends_what_is_refused_is_heard_out_and_reads_why() {
+fn a_refused_body_is_drained_so_the_client_sees_the_error() {
     let place = Place::new();
     let server = place.serve();
     let body = format!("{{\"query\":\"{}\"}}", "x".repeat(12 << 20));
@@ -218,20 +218,20 @@ fn a_client_that_sends_what_is_refused_is_heard_out_and_reads_why() {
     for (headers, status) in [(&[JSON][..], 413), (&[("content-type", "text/plain")], 415), (&[JSON, evil], 421)] {
         for path in ["/graphql", "/admin/graphql"] {
             let mut stream = server.connect();
-            // All of it is taken: a connection that breaks would fail this write, or the read that follows.
+            // The server drains the body: a reset would fail this write or the following read.
             stream.write_all(&request("POST", path, headers, body.as_bytes())).unwrap();
             let mut answer = String::new();
             stream.read_to_string(&mut answer).unwrap();
             assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{path}: {answer}");
         }
     }
-    // Who asks before it sends is answered at once, and need not send.
+    // A client that sends `Expect: 100-continue` is refused before it sends the body.
     let asks = [JSON, ("expect", "100-continue"), ("content-length", "12000000")];
     assert_eq!(server.request("POST", "/graphql", &asks, b"").status, 413);
 }
 
 #[test]
-fn requests_are_read_as_http_means_them() {
+fn headers_and_methods_follow_the_http_specification() {
     let place = Place::new();
     let server = place.serve();
     let body = br#"{"query":"{ __typename }"}"#;
@@ -254,7 +254,7 @@ fn requests_are_read_as_http_means_them() {
 }
 
 #[test]
-fn answers_are_compressed_for_those_who_take_it() {
+fn responses_are_compressed_when_accepted() {
     let place = Place::new();
     let server = place.serve();
     let introspect = br#"{"query":"{ __schema { types { name fields { name } } } }"}"#;
@@ -313,7 +313,7 @@ fn only_names_of_this_machine_are_answered() {
 }
 
 #[test]
-fn those_who_watch_get_health_metrics_and_the_schema() {
+fn health_metrics_and_the_schema_are_served() {
     let place = Place::new();
     let server = place.serve();
     let get = |path: &str| server.request("GET", path, &[], b"");
@@ -431,7 +431,7 @@ fn the_control_plane_takes_json_by_post_only() {
 }
 
 #[test]
-fn the_control_plane_tells_what_operations_took_and_how_large_things_are() {
+fn the_control_plane_reports_query_statistics_and_sizes() {
     let place = Place::new();
     let server = place.serve();
     let admin = |query: &str| {
@@ -487,7 +487,7 @@ fn the_control_plane_tells_what_operations_took_and_how_large_things_are() {
     assert_eq!(before["data"]["schemaProgress"], json!(null));
     let operations = |usage: &serde_json::Value| usage["operations"].as_str().unwrap().parse::<u64>().unwrap();
     let idle = before["data"]["indexes"].as_array().unwrap().iter().find(|index| index["usage"]["operations"] == "0");
-    assert_eq!(idle.unwrap()["usage"]["lastMicros"], json!(null), "nobody has read it");
+    assert_eq!(idle.unwrap()["usage"]["lastMicros"], json!(null), "no query has read it");
     server.request("POST", "/graphql", &[JSON], br#"{"query":"{ note(by: { number: 1 }) { text } }"}"#);
     let after = of_numbers(&admin(usage));
     assert_eq!(operations(&after), operations(&of_numbers(&before)) + 1);
@@ -571,7 +571,7 @@ fn long_reads_hold_up_neither_a_short_one_nor_health() {
         ended.store(true, Ordering::Relaxed);
         for mut times in times {
             times.sort();
-            // The machine may be busy with other tests: one answer in two says enough.
+            // Other tests may load the machine, so only the median is checked.
             assert!(times[20] < Duration::from_millis(250), "{times:?}");
         }
         for reader in readers {

@@ -148,7 +148,7 @@ fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_
 }
 
 #[test]
-fn a_server_that_takes_less_at_once_gets_less() {
+fn batches_shrink_to_the_server_limit() {
     let place = Place::new();
     let config = place.write("vivarium.toml", "[http]\nbody_bytes_max = 8192\n[limits]\npage_max = 100\n");
     let schema = place.write("schema.graphql", harness::NOTES);
@@ -163,7 +163,7 @@ fn a_server_that_takes_less_at_once_gets_less() {
 }
 
 #[test]
-fn a_record_is_known_by_the_one_that_it_belongs_to() {
+fn a_record_is_matched_by_its_unique_relation() {
     let place = Place::new();
     let schema = r#"
         type User @collection { id: ID! name: String! @unique profile: Profile @relation(inverse: "user") }
@@ -226,7 +226,7 @@ fn what_is_exported_can_be_imported_elsewhere() {
     let other = Place::new();
     let copy = other.serve();
     let file = |folder: &str, name: &str| place.text(&format!("{folder}/{name}.jsonl"));
-    // In the order that the export told.
+    // In the order that the export printed.
     succeed(&["import", "--url", &copy.url, &file("first", "Writer"), &file("first", "Note"), &file("first", "Tag")]);
     succeed(&["export", "--url", &copy.url, "--all", "--out", &place.text("second")]);
     for name in ["Writer", "Tag", "Note"] {
@@ -244,7 +244,7 @@ fn what_is_exported_can_be_imported_elsewhere() {
 }
 
 #[test]
-fn what_cannot_be_imported_at_all_is_told() {
+fn unusable_input_is_reported() {
     let place = Place::new();
     let empty = Server::start(&["--data", &place.text("empty")]);
     let file = place.write("Note.jsonl", "{\"number\":1,\"text\":\"a\"}\n");
@@ -471,7 +471,7 @@ fn an_update_changes_what_the_file_says_and_nothing_else() {
 }
 
 #[test]
-fn lines_are_known_again_however_they_are_read() {
+fn lines_are_deduplicated_across_read_options() {
     let place = Place::new();
     let server = linked(&place);
     let file = place.write("Visit.csv", "at,note\n2024-05-06 07:08:09,a\n2024-05-06 07:08:09,\n");
@@ -562,7 +562,7 @@ fn a_line_that_was_refused_is_taken_once_it_is_mended() {
     let rejects = std::fs::read_to_string(place.path("Cat.jsonl.rejects.jsonl")).unwrap();
     assert!(rejects.contains("others refer to it"), "{rejects}");
     let there = lines(&server, "Cat");
-    assert_eq!(there.len(), 2, "what nobody needs is not there: {there:?}");
+    assert_eq!(there.len(), 2, "unreferenced records are removed: {there:?}");
     assert_eq!(there[1]["parent"], json!({ "slug": "a" }), "a line that fits keeps its reference");
     place.write(
         "Cat.jsonl",
@@ -618,7 +618,7 @@ fn a_table_and_json_keep_every_value() {
 }
 
 #[test]
-fn a_file_that_is_cut_short_or_says_a_thing_twice_is_refused() {
+fn truncated_files_and_duplicate_members_are_refused() {
     let place = Place::new();
     let server = linked(&place);
     let cut = place.write("Tag.json", "[{\"slug\":\"a\"},{\"slug\":\"b\"},\n");

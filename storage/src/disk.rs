@@ -1,4 +1,4 @@
-//! File calls that every part of storage makes in the same way, with errors that name the file.
+//! Durable file operations shared by the crate, with errors that name the file.
 
 use crate::runtime::mutant;
 use crate::{Error, Result};
@@ -37,7 +37,7 @@ pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<()> {
     replace(path, bytes, OpenOptions::new().write(true).create(true).truncate(true))
 }
 
-/// As [`write_whole`], for what nobody but this user may read.
+/// As [`write_whole`], readable by the owner only.
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<()> {
     replace(path, bytes, OpenOptions::new().write(true).create(true).truncate(true).mode(0o600))
 }
@@ -51,7 +51,7 @@ fn replace(path: &Path, bytes: &[u8], options: &OpenOptions) -> Result<()> {
     sync_parent(path)
 }
 
-/// Moves a folder that is damaged to a name beside it, durably, and says which.
+/// Durably renames a corrupt folder to a sibling and returns the new path.
 pub(crate) fn set_aside(dir: &Path) -> Result<PathBuf> {
     let name = dir.file_name().and_then(|name| name.to_str()).unwrap_or("data");
     let aside = (1..ASIDE_MAX)
@@ -63,7 +63,7 @@ pub(crate) fn set_aside(dir: &Path) -> Result<PathBuf> {
     Ok(aside)
 }
 
-/// A folder for a test, in memory where the system has such a place: tests sync a lot.
+/// A temporary folder, on tmpfs where available: tests sync a lot.
 #[cfg(test)]
 pub(crate) fn scratch() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");

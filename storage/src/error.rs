@@ -32,7 +32,7 @@ pub enum Error {
     /// A newer release wrote the data, in a format that this one does not know.
     #[error("{} was written by a newer release: its {what} format is {found}, and this release reads {reads}", path.display())]
     Newer {
-        /// What has the format.
+        /// The file or folder.
         path: PathBuf,
         /// "folder", "log", "store".
         what: &'static str,
@@ -60,19 +60,19 @@ pub enum Error {
     KeyTooLong {
         /// Its length.
         bytes: usize,
-        /// The most that is taken.
+        /// The limit.
         limit: usize,
     },
     /// A document is longer than one may be.
     #[error("document is longer than {limit} bytes")]
     DocumentTooLong {
-        /// The most that is taken.
+        /// The limit.
         limit: usize,
     },
-    /// Lists and objects stand in each other deeper than they may.
+    /// Lists and objects are nested too deeply.
     #[error("value is nested deeper than {limit} levels")]
     ValueTooDeep {
-        /// The most that is taken.
+        /// The limit.
         limit: usize,
     },
     /// A read below the history watermark: those versions may be gone.

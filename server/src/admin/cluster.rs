@@ -1,18 +1,18 @@
-//! Who belongs to the cluster, and the two things that an operator does about it while it runs.
+//! Cluster membership in the control plane: status, member removal and leadership transfer.
 //!
-//! A refusal is a member of the answer's union: whoever asked knows what to do next.
+//! Refusals are members of the result unions, so clients can handle them by type.
 
-use super::change::RefusedChange;
-use super::count::BigInt;
+use super::big_int::BigInt;
+use super::mutation::RefusedChange;
 use super::status::Role;
 use super::unexpected_of_node;
-use crate::hosted::Hosted;
+use crate::state::AppState;
 use async_graphql::{Context, Enum, SimpleObject, Union};
 use std::time::Duration;
 use vivarium_consensus::{self as consensus, Error as NodeError, Node};
 use vivarium_storage::runtime::{Instant, now};
 
-/// How long an operator waits for a change: several elections, and a learner's last entries.
+/// Timeout of a membership change: enough for several elections and for a learner to catch up.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The cluster, as the node that was asked knows it.
@@ -64,7 +64,7 @@ pub enum Part {
     Learner,
     /// It votes.
     Voter,
-    /// It was told to go, and has not gone yet.
+    /// Its removal was requested and has not completed.
     Leaving,
 }
 
@@ -72,7 +72,7 @@ impl Cluster {
     /// The cluster as a node knows it now.
     ///
     /// # Errors
-    /// While the node cannot say.
+    /// When the node is reopening or has stopped.
     pub fn of(node: &Node) -> async_graphql::Result<Cluster> {
         let members = node.members().map_err(|error| unexpected_of_node(&error))?;
         let status = node.status();
@@ -92,7 +92,7 @@ impl Member {
         let own = member.node == asked.node;
         let matched = if own { Some(asked.last_index) } else { member.matched_index };
         let lag = if own {
-            // What it has and has not applied: of what the others have it may know nothing.
+            // Only the local apply lag is known here, not the lag behind other nodes.
             Some(asked.committed_index.saturating_sub(asked.applied_index))
         } else {
             matched.map(|matched| asked.last_index.saturating_sub(matched))
@@ -104,7 +104,7 @@ impl Member {
         let lost = member.connection.as_ref().filter(|connection| reachable == Some(false) && !connection.connected);
         let role = match asked.leader {
             _ if own => Some(Role::from(asked.role)),
-            // It may be anything, or nothing.
+            // The role of an unreachable node is unknown.
             _ if reachable == Some(false) => None,
             Some(leader) if leader == member.node => Some(Role::Leader),
             Some(_) if member.part != consensus::MemberState::Pending => Some(Role::Follower),
@@ -129,7 +129,7 @@ impl Member {
     }
 }
 
-/// What came of removing a node.
+/// The result of removing a node.
 #[derive(Union)]
 pub enum RemoveMemberResult {
     /// The group does without it.
@@ -143,11 +143,11 @@ pub enum RemoveMemberResult {
 pub struct RemovedMember {
     /// Its number, which is never given again.
     node: BigInt,
-    /// Who votes now.
+    /// The remaining voters.
     voters: Vec<BigInt>,
 }
 
-/// What came of handing leadership over.
+/// The result of a leadership transfer.
 #[derive(Union)]
 pub enum TransferLeadershipResult {
     /// Another node leads, or the one that was named did already.
@@ -159,13 +159,13 @@ pub enum TransferLeadershipResult {
 /// Leadership that was handed over.
 #[derive(SimpleObject)]
 pub struct TransferredLeadership {
-    /// Who leads now; null when the node that was asked has not heard of it yet.
+    /// The current leader; null when this node does not know it yet.
     leader: Option<BigInt>,
 }
 
-/// Lets a node go for good.
+/// Removes a node permanently.
 pub(super) async fn remove_member(context: &Context<'_>, number: u64) -> async_graphql::Result<RemoveMemberResult> {
-    let node = context.data::<Hosted>()?.node();
+    let node = context.data::<AppState>()?.node();
     match node.remove_member(number, deadline()).await {
         Ok(()) => {
             let voters = node.status().voters.into_iter().map(BigInt).collect();
@@ -176,12 +176,12 @@ pub(super) async fn remove_member(context: &Context<'_>, number: u64) -> async_g
     }
 }
 
-/// Has another voter lead.
+/// Transfers leadership to another voter.
 pub(super) async fn transfer_leadership(
     context: &Context<'_>,
     to: Option<u64>,
 ) -> async_graphql::Result<TransferLeadershipResult> {
-    let node = context.data::<Hosted>()?.node();
+    let node = context.data::<AppState>()?.node();
     match node.transfer_leadership(to, deadline()).await {
         Ok(()) => {
             let leader = to.or(node.status().leader).map(BigInt);

@@ -1,6 +1,6 @@
 //! Collections and their indexes, and how large they are. Sizes are of this node.
 
-use super::count::BigInt;
+use super::big_int::BigInt;
 use super::{database_of, unexpected};
 use async_graphql::{ComplexObject, Context, SimpleObject};
 use vivarium_schema::database;

@@ -1,7 +1,7 @@
-//! What operations of the data plane took.
+//! Query statistics as the control plane exposes them.
 
-use super::count::BigInt;
-use crate::operations::Operation;
+use super::big_int::BigInt;
+use crate::query_stats::OperationStats;
 use async_graphql::SimpleObject;
 use std::time::Duration;
 
@@ -32,8 +32,8 @@ pub struct OperationCost {
     answer_bytes: BigInt,
 }
 
-impl From<Operation> for OperationCost {
-    fn from(operation: Operation) -> OperationCost {
+impl From<OperationStats> for OperationCost {
+    fn from(operation: OperationStats) -> OperationCost {
         let micros = |duration: Duration| BigInt(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX));
         OperationCost {
             calls: operation.calls.into(),

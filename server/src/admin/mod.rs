@@ -1,26 +1,26 @@
-//! The control plane: a static, typed GraphQL schema over what can be done to a database as a whole.
+//! The control plane: a static, typed GraphQL schema for administering a database.
 //!
-//! What can be expected to go wrong is a member of a union, with its places; what cannot is an error.
+//! Expected failures are union members that carry source locations; unexpected ones are GraphQL errors.
 
-mod change;
+mod big_int;
 mod cluster;
 mod collections;
 mod cost;
-mod count;
+mod mutation;
 mod query;
 mod status;
 
-use crate::hosted::Hosted;
-use crate::operations::Operations;
+use crate::query_stats::QueryStats;
+use crate::state::AppState;
 use async_graphql::{Context, EmptySubscription, Error, ErrorExtensions, Schema};
-use change::Mutation;
+use mutation::Mutation;
 use query::Query;
 use std::sync::Arc;
 use vivarium_schema::{Code, Database, database};
 
 /// The introspection query of graphql-js is 15 deep; nothing else that this schema can be asked comes near it.
 const DEPTH_MAX: usize = 20;
-/// Costlier than anything that this schema can usefully be asked.
+/// Above the complexity of any useful query of this schema.
 const COMPLEXITY_MAX: usize = 1_000;
 const DIRECTIVES_MAX: usize = 20;
 const RECURSION_MAX: usize = 32;
@@ -28,10 +28,10 @@ const RECURSION_MAX: usize = 32;
 /// The executable control plane.
 pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;
 
-/// The control plane of a node and its database, and of what operations took there.
-pub fn schema(hosted: Hosted, operations: Arc<Operations>) -> AdminSchema {
+/// Builds the control plane over a server's state and query statistics.
+pub fn schema(state: AppState, operations: Arc<QueryStats>) -> AdminSchema {
     Schema::build(Query, Mutation, EmptySubscription)
-        .data(hosted)
+        .data(state)
         .data(operations)
         .limit_depth(DEPTH_MAX)
         .limit_complexity(COMPLEXITY_MAX)
@@ -42,9 +42,9 @@ pub fn schema(hosted: Hosted, operations: Arc<Operations>) -> AdminSchema {
 
 /// The database; an error while the node has not caught up with its cluster.
 fn database_of<'a>(context: &Context<'a>) -> async_graphql::Result<&'a Database> {
-    let hosted = context.data::<Hosted>()?;
-    hosted.database().ok_or_else(|| {
-        let reason = hosted.hindrance().unwrap_or_else(|| "it is just starting".to_owned());
+    let state = context.data::<AppState>()?;
+    state.database().ok_or_else(|| {
+        let reason = state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
         coded(
             format!("This node cannot answer yet: {reason}. Ask another node, or this one again later."),
             Code::Unavailable,
@@ -52,7 +52,7 @@ fn database_of<'a>(context: &Context<'a>) -> async_graphql::Result<&'a Database>
     })
 }
 
-/// An error that no member of a union stands for: the node cannot answer now, or is damaged.
+/// Converts a failure that has no union member: the node is unavailable or corrupt.
 fn unexpected(error: &database::Error) -> Error {
     match error {
         database::Error::Consensus(below) => unexpected_of_node(below),
@@ -63,7 +63,7 @@ fn unexpected(error: &database::Error) -> Error {
     }
 }
 
-/// As [`unexpected`], for what is asked of the node itself.
+/// As [`unexpected`], for errors of the node.
 fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
     use vivarium_consensus::Error as Node;
     let (code, message) = match error {

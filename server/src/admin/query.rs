@@ -1,23 +1,23 @@
-//! Looking at a database as a whole: its schema, its node, its indexes, its plans, what operations take, its soundness.
+//! Queries of the control plane: schema, status, indexes, plans, query statistics and verification.
 
-use super::change::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
+use super::big_int::BigInt;
 use super::cluster::Cluster;
 use super::collections::{Collection, Index};
 use super::cost::OperationCost;
-use super::count::BigInt;
+use super::mutation::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
 use super::status::{Status, Verification};
 use super::{database_of, unexpected};
-use crate::hosted::Hosted;
-use crate::operations::Operations;
+use crate::query_stats::QueryStats;
+use crate::state::AppState;
 use async_graphql::{Context, Json, Object, SimpleObject, Union};
 use serde::Deserialize;
 use std::sync::Arc;
 use vivarium_schema::database::{self, SchemaVersion};
 use vivarium_schema::{Request, Session};
 
-/// So many versions of a schema are printed at once.
+/// The most schema versions in one response.
 const HISTORY_MAX: usize = 100;
-/// So many operations are listed at once.
+/// The most operations in one response.
 const OPERATIONS_MAX: usize = 100;
 
 /// Looks at the database as a whole.
@@ -67,12 +67,12 @@ impl Query {
 
     /// What the node knows of itself.
     async fn status(&self, context: &Context<'_>) -> async_graphql::Result<Status> {
-        Ok(Status::of(context.data::<Hosted>()?.node()))
+        Ok(Status::of(context.data::<AppState>()?.node()))
     }
 
     /// The cluster, as this node knows it.
     async fn cluster(&self, context: &Context<'_>) -> async_graphql::Result<Cluster> {
-        Cluster::of(context.data::<Hosted>()?.node())
+        Cluster::of(context.data::<AppState>()?.node())
     }
 
     /// All collections.
@@ -94,7 +94,7 @@ impl Query {
         context: &Context<'_>,
         #[graphql(default = 20)] limit: usize,
     ) -> async_graphql::Result<Vec<OperationCost>> {
-        let operations = context.data::<Arc<Operations>>()?.costliest(limit.min(OPERATIONS_MAX));
+        let operations = context.data::<Arc<QueryStats>>()?.costliest(limit.min(OPERATIONS_MAX));
         Ok(operations.into_iter().map(OperationCost::from).collect())
     }
 
@@ -157,7 +157,7 @@ impl From<SchemaVersion> for PastSchema {
     }
 }
 
-/// What came of explaining.
+/// The result of explaining an operation.
 #[derive(Union)]
 pub enum ExplainResult {
     /// The plan.
@@ -200,7 +200,7 @@ pub struct Location {
     column: u32,
 }
 
-/// The body of a refusal, as far as it is shown.
+/// The parts of a data-plane error response that `explain` passes on.
 #[derive(Deserialize)]
 struct RefusedBody {
     errors: Vec<RefusedBodyError>,

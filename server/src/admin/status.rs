@@ -1,6 +1,6 @@
-//! What the node knows of itself, and what verification found.
+//! Node status and verification results.
 
-use super::count::BigInt;
+use super::big_int::BigInt;
 use async_graphql::{Enum, SimpleObject};
 use vivarium_consensus as consensus;
 use vivarium_schema::database;
@@ -20,9 +20,9 @@ pub struct Status {
     term: BigInt,
     /// The leader that it knows of.
     leader: Option<BigInt>,
-    /// All who vote.
+    /// The voters.
     voters: Vec<BigInt>,
-    /// All who follow and do not vote.
+    /// The nodes that replicate the log without voting.
     learners: Vec<BigInt>,
     /// The last entry in the log.
     last_index: BigInt,

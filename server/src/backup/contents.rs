@@ -1,6 +1,6 @@
-//! What a backup holds, found by reading all of it.
+//! Summarizes a backup by reading all of it.
 
-use super::{Fault, Head};
+use super::{DecodeError, Header};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -11,48 +11,48 @@ use vivarium_storage::{CollectionId, Space, Version};
 /// Bytes of a document's key before its id: the database and the collection.
 const COLLECTION_BYTES: usize = 8;
 
-/// What a backup holds. Everything is counted, nothing is believed.
+/// A backup's summary. Counts come from the data, not from the header.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Contents {
-    /// When it was made, by the clock of the server.
+    /// Creation time, by the server's clock.
     pub made: String,
     /// The release that made it.
     pub release: String,
-    /// The cluster that it was made of.
+    /// The source cluster.
     pub cluster: String,
-    /// The version of all that it holds: what was committed later is not in it.
+    /// The snapshot version: later commits are not included.
     #[serde(serialize_with = "as_text")]
     pub version: Version,
-    /// Collections with their records, by name.
-    pub collections: Vec<Counted>,
+    /// Record counts, sorted by collection name.
+    pub collections: Vec<CollectionCount>,
     /// All records.
     pub records: u64,
     /// Bytes of the backup.
     pub bytes: u64,
 }
 
-/// A collection of a backup.
+/// The record count of one collection.
 #[derive(Debug, Serialize)]
-pub struct Counted {
+pub struct CollectionCount {
     /// Its type name.
     pub name: String,
     /// How many records it has.
     pub records: u64,
 }
 
-/// Reads the chunks of a backup as they come.
-pub struct Reading {
-    head: Head,
+/// Builds a summary from a stream of chunks.
+pub struct ContentsBuilder {
+    head: Header,
     chunks: Chunks,
-    catalog: Named,
+    catalog: CatalogNames,
     records: BTreeMap<CollectionId, u64>,
     bytes: u64,
 }
 
-/// As much of a catalog as is needed, whichever release wrote it.
+/// The subset of a catalog that every release writes the same way.
 #[derive(Default, Deserialize)]
-struct Named {
+struct CatalogNames {
     collections: Vec<NamedCollection>,
 }
 
@@ -63,22 +63,27 @@ struct NamedCollection {
 }
 
 impl Contents {
-    /// Begins to read a backup that says this of itself.
-    /// It takes so many bytes to say that.
-    pub fn begin(head: Head, bytes: usize) -> Reading {
+    /// Starts a summary from a backup's header and the header's length.
+    pub fn begin(head: Header, bytes: usize) -> ContentsBuilder {
         let chunks = Chunks::new(Path::new(""));
-        Reading { head, chunks, catalog: Named::default(), records: BTreeMap::new(), bytes: bytes as u64 }
+        ContentsBuilder {
+            head,
+            chunks,
+            catalog: CatalogNames::default(),
+            records: BTreeMap::new(),
+            bytes: bytes as u64,
+        }
     }
     /// A line for each collection.
     pub fn table(&self) -> String {
         let width = self.collections.iter().map(|each| each.name.len()).max().unwrap_or_default();
         let mut table = String::new();
-        for Counted { name, records } in &self.collections {
+        for CollectionCount { name, records } in &self.collections {
             writeln!(table, "{name:<width$}  {records:>12}").expect("a string takes everything");
         }
         table
     }
-    /// The records and the moment that they are of, as the beginning or the end of a sentence.
+    /// The record count and snapshot time, as a sentence fragment.
     pub fn summary(&self) -> String {
         let (records, collections) = (self.records, self.collections.len());
         let of = if collections == 1 { "1 collection".to_owned() } else { format!("{collections} collections") };
@@ -90,14 +95,14 @@ impl Contents {
     }
 }
 
-impl Reading {
-    /// Takes the next chunk in, which took so many bytes.
+impl ContentsBuilder {
+    /// Adds the next chunk; `bytes` is its size in the file.
     ///
     /// # Errors
-    /// A chunk that is not what a checkpoint goes on with.
-    pub fn take(&mut self, chunk: &[u8], bytes: usize) -> Result<(), Fault> {
+    /// When the chunk is corrupt or out of order.
+    pub fn take(&mut self, chunk: &[u8], bytes: usize) -> Result<(), DecodeError> {
         let at = self.bytes;
-        let damaged = |error: &dyn std::fmt::Display| Fault::Damaged { at, detail: error.to_string() };
+        let damaged = |error: &dyn std::fmt::Display| DecodeError::Damaged { at, detail: error.to_string() };
         if let Chunk::Rows(rows) = self.chunks.take(chunk).map_err(|error| damaged(&error))? {
             match rows.newest() {
                 Some(Space::Document) => {
@@ -119,19 +124,19 @@ impl Reading {
         self.bytes += bytes as u64;
         Ok(())
     }
-    /// All that was there.
+    /// Finishes the summary.
     ///
     /// # Errors
     /// When chunks are missing.
-    pub fn end(self) -> Result<Contents, Fault> {
+    pub fn end(self) -> Result<Contents, DecodeError> {
         let Some(position) = self.chunks.position().filter(|_| self.chunks.is_whole()) else {
-            return Err(Fault::CutShort { bytes: self.bytes });
+            return Err(DecodeError::Truncated { bytes: self.bytes });
         };
-        let counted = |collection: &NamedCollection| Counted {
+        let counted = |collection: &NamedCollection| CollectionCount {
             name: collection.name.clone(),
             records: self.records.get(&collection.id).copied().unwrap_or_default(),
         };
-        let mut collections: Vec<Counted> = self.catalog.collections.iter().map(counted).collect();
+        let mut collections: Vec<CollectionCount> = self.catalog.collections.iter().map(counted).collect();
         collections.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(Contents {
             made: self.head.get("made").to_owned(),
@@ -145,7 +150,7 @@ impl Reading {
     }
 }
 
-/// As everywhere else: not every reader of JSON keeps all digits of a number.
+/// Versions are strings in JSON, because some parsers lose digits of large numbers.
 fn as_text<S: serde::Serializer>(version: &Version, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(&version.0)
 }
@@ -156,7 +161,7 @@ fn collection(key: &[u8]) -> Option<CollectionId> {
     Some(CollectionId(u32::from_be_bytes(collection.try_into().ok()?)))
 }
 
-/// A version, which is a time, as people write it.
+/// Formats a version as a timestamp.
 fn time(version: Version) -> String {
     let micros = i64::try_from(version.0).unwrap_or(i64::MAX);
     let time = jiff::Timestamp::from_microsecond(micros).unwrap_or(jiff::Timestamp::MAX);
@@ -168,7 +173,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// A chunk with a checksum that fits, whatever it holds.
+    /// A chunk with a valid checksum over an arbitrary body.
     fn chunk(previous: u32, number: u32, kind: u8, body: &[u8]) -> (u32, Vec<u8>) {
         let bytes = (13 + body.len() as u32).to_le_bytes();
         let rest = [&number.to_le_bytes()[..], &[kind], body].concat();
@@ -180,10 +185,10 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn nothing_that_a_chunk_may_hold_breaks_its_reader(
+        fn arbitrary_chunks_never_panic(
             kinds in prop::collection::vec((1u8..5, 0u8..8, prop::collection::vec(0u8..12, 0..60)), 1..6),
         ) {
-            let mut reading = Contents::begin(Head::default(), 0);
+            let mut reading = Contents::begin(Header::default(), 0);
             let begin = [&[1, 0, 0, 0][..], &[0; 32]].concat();
             let (mut previous, first) = chunk(0, 0, 1, &begin);
             reading.take(&first, first.len()).unwrap();

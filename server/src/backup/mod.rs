@@ -1,15 +1,15 @@
 //! Backups: a checkpoint of a store without its history, as a file of its own format.
 //!
-//! A server streams one to whoever asks; the command line checks it as it comes, keeps it, reads it again, and restores it.
+//! The server streams backups; the command line verifies, saves and restores them.
 
 mod contents;
-mod copy;
 mod file;
-mod keep;
 mod send;
+mod stream;
+mod writer;
 
-pub use contents::{Contents, Reading};
-pub use copy::{Copy, snapshot};
-pub use file::{Decoder, Fault, Head};
-pub use keep::Keeper;
-pub use send::{Refused, send};
+pub use contents::{Contents, ContentsBuilder};
+pub use file::{DecodeError, Decoder, Header};
+pub use send::{BackupRefusal, send};
+pub use stream::{BackupStream, snapshot};
+pub use writer::BackupWriter;

@@ -1,10 +1,12 @@
 //! `vivarium backup` and `vivarium backup verify`.
 
-use super::{Client, Exit, Failure, Server, output};
-use crate::backup::{Contents, Copy, Decoder, Fault, Keeper};
+use super::server_args::ServerArgs;
+use crate::backup::{BackupStream, BackupWriter, Contents, DecodeError, Decoder};
+use crate::client::Client;
 use crate::config::{Flags, Settings};
-use crate::packed::unpacked;
+use crate::decompress::decompress;
 use crate::serve::folder_failure;
+use crate::terminal::{Exit, Failure, output};
 use clap::{Args, Subcommand};
 use std::fs::File;
 use std::io::{self, Read};
@@ -19,7 +21,7 @@ pub struct Backup {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// Copy this data folder, which no server has open, and not a server
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -50,48 +52,50 @@ struct Verify {
     quiet: bool,
 }
 
-/// Bytes of documents, of blocks and of log entries that are kept in memory: each is needed once.
+/// The size of each cache: small, because everything is read only once.
 const CACHE_BYTES: usize = 4 << 20;
-/// Bytes of a memtable: as much of the store's journal may be in memory again when a folder is opened.
+/// Memtable size, which also bounds the memory for replaying the journal.
 const MEMTABLE_BYTES: u64 = 8 << 20;
 
 impl Backup {
     /// Makes a backup, or reads one.
     ///
     /// # Errors
-    /// The server or the folder; the file.
+    /// When the server, the folder or the file fails.
     pub fn run(self) -> Result<(), Failure> {
         if let Some(Command::Verify(verify)) = self.command {
             return verify.run();
         }
-        let keeper = Keeper::open(self.out.as_deref())?;
+        let writer = BackupWriter::open(self.out.as_deref())?;
         let made = match &self.data {
-            Some(folder) => of_folder(folder, keeper)?,
+            Some(folder) => back_up_folder(folder, writer)?,
             None => {
                 let client = Client::new(&self.server.url)?;
                 let copy = client.download("/admin/backup")?;
-                keep(copy, keeper, |fault, remains| {
-                    let message =
-                        format!("The backup of {} was broken off: {fault}. Its log says why. {remains}", client.url());
+                save(copy, writer, |fault, failure_note| {
+                    let message = format!(
+                        "The backup of {} was broken off: {fault}. Its log says why. {failure_note}",
+                        client.url()
+                    );
                     Failure::new(Exit::Unreachable, message)
                 })?
             }
         };
         if !self.quiet {
-            output::say(&made);
+            output::print_info(&made);
         }
         Ok(())
     }
 }
 
 /// Opens a folder as a server would, and copies it. Returns what was copied, as a sentence.
-fn of_folder(folder: &Path, keeper: Keeper) -> Result<String, Failure> {
+fn back_up_folder(folder: &Path, writer: BackupWriter) -> Result<String, Failure> {
     let looked = DataFolder::look(folder).map_err(|error| folder_failure(folder, &error.into()))?;
     if looked.is_none() {
-        // To open it would make one.
+        // Opening would create one.
         return Err(Failure::new(Exit::Folder, format!("There is no data folder {}.", folder.display())));
     }
-    let settings = sparing(folder)?;
+    let settings = offline_settings(folder)?;
     let runtime = runtime()?;
     runtime.block_on(async {
         let opened = Node::open(settings.node()).await;
@@ -106,12 +110,12 @@ fn of_folder(folder: &Path, keeper: Keeper) -> Result<String, Failure> {
             error => folder_failure(folder, error),
         })?;
         let store = node.store().map_err(|error| folder_failure(folder, &error))?;
-        let copy = Copy::begin(&node, store.snapshot());
+        let copy = BackupStream::begin(&node, store.snapshot());
         drop(store);
         let copy = copy.map_err(|error| Failure::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
-        let kept = keep(copy.reader(), keeper, |fault, remains| {
+        let kept = save(copy.reader(), writer, |fault, failure_note| {
             let message = format!(
-                "{} cannot be copied: {fault}. `vivarium check` says what is damaged. {remains}",
+                "{} cannot be copied: {fault}. `vivarium check` says what is damaged. {failure_note}",
                 folder.display()
             );
             Failure::new(Exit::Folder, message)
@@ -123,20 +127,24 @@ fn of_folder(folder: &Path, keeper: Keeper) -> Result<String, Failure> {
     })
 }
 
-/// Checks a backup as it comes, and keeps it. Returns what it holds, as a sentence.
-fn keep(copy: impl Read, mut keeper: Keeper, failure: impl Fn(Fault, &str) -> Failure) -> Result<String, Failure> {
-    let remains = keeper.remains();
-    let contents = read(copy, |raw| keeper.take(raw), |fault| failure(fault, remains))?;
-    let name = keeper.name().to_owned();
-    keeper.end()?;
+/// Verifies and saves a backup as it arrives. Returns a one-sentence summary.
+fn save(
+    copy: impl Read,
+    mut writer: BackupWriter,
+    failure: impl Fn(DecodeError, &str) -> Failure,
+) -> Result<String, Failure> {
+    let failure_note = writer.failure_note();
+    let contents = read(copy, |raw| writer.take(raw), |fault| failure(fault, failure_note))?;
+    let name = writer.name().to_owned();
+    writer.end()?;
     Ok(format!("{}, {} bytes to {name}.", contents.summary(), contents.bytes))
 }
 
-/// Reads a whole backup, and hands over what it read.
+/// Reads a whole backup and passes its raw bytes to a callback.
 fn read(
     from: impl Read,
     mut take: impl FnMut(&[u8]) -> Result<(), Failure>,
-    failure: impl Fn(Fault) -> Failure,
+    failure: impl Fn(DecodeError) -> Failure,
 ) -> Result<Contents, Failure> {
     let (head, mut decoder) = Decoder::begin(from).map_err(&failure)?;
     let mut reading = Contents::begin(head, decoder.raw().len());
@@ -157,7 +165,7 @@ impl Verify {
         if self.json {
             return output::json(&contents);
         }
-        output::say(&format!(
+        output::print_info(&format!(
             "{} is whole: {}. Made {} by release {}, {} bytes.",
             self.file.display(),
             contents.summary(),
@@ -169,8 +177,8 @@ impl Verify {
     }
 }
 
-/// How a folder is opened that nobody is served from.
-pub(super) fn sparing(folder: &Path) -> Result<Settings, Failure> {
+/// Settings with small caches, for a folder that serves no clients.
+pub(super) fn offline_settings(folder: &Path) -> Result<Settings, Failure> {
     let flags = Flags { data: Some(folder.into()), ..Flags::default() };
     let mut settings = Settings::resolve(flags, "")?;
     settings.storage.cache_bytes = CACHE_BYTES as u64;
@@ -179,25 +187,27 @@ pub(super) fn sparing(folder: &Path) -> Result<Settings, Failure> {
     Ok(settings)
 }
 
-/// What a node runs on.
+/// An async runtime for an offline node.
 pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     runtime.map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))
 }
 
-/// A backup to read, which may have been packed; standard input for `-`.
+/// Opens a possibly compressed backup; `-` is standard input.
 pub(super) fn open(path: &Path) -> Result<Box<dyn Read + Send>, Failure> {
     let failed = |error: io::Error| Failure::file("read", path, &error);
     let bytes: Box<dyn Read + Send> =
         if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(failed)?) };
-    unpacked(bytes).map_err(failed)
+    decompress(bytes).map_err(failed)
 }
 
-/// A file that is no whole backup.
-pub(super) fn unusable(path: &Path, fault: &Fault) -> Failure {
+/// The failure for a file that is not an intact backup.
+pub(super) fn unusable(path: &Path, fault: &DecodeError) -> Failure {
     let exit = match fault {
-        Fault::CutShort { .. } | Fault::Damaged { .. } => Exit::Found,
-        Fault::Foreign | Fault::Wrapped { .. } | Fault::Newer(_) | Fault::Unreadable(_) => Exit::File,
+        DecodeError::Truncated { .. } | DecodeError::Damaged { .. } => Exit::Found,
+        DecodeError::Foreign | DecodeError::Wrapped { .. } | DecodeError::Newer(_) | DecodeError::Unreadable(_) => {
+            Exit::File
+        }
     };
     Failure::new(exit, format!("{} cannot be used: {fault}.", path.display()))
 }

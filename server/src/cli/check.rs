@@ -1,10 +1,11 @@
 //! `vivarium check`: reads all of a data folder that no server has open.
 //!
-//! Opening a folder repairs it, so a copy is opened, which links what is never written again. The folder stays as it is.
+//! Opening a folder repairs it, so `check` opens a shadow copy that links immutable files. The original is not
+//! modified.
 
-use super::{Exit, Failure, output, sentence};
 use crate::config::{Flags, Settings};
 use crate::serve::{DATABASE, database_failure, folder_failure};
+use crate::terminal::{Exit, Failure, output, sentence};
 use clap::Args;
 use serde::Serialize;
 use std::path::PathBuf;
@@ -14,8 +15,8 @@ use vivarium_schema::database::{self, VerifyReport};
 use vivarium_storage::engine::Verification;
 use vivarium_storage::{DataFolder, Error as Storage, Store};
 
-/// Between two attempts to compare while the copy is repaired.
-const RETRY_EVERY: Duration = Duration::from_millis(50);
+/// The retry interval while the copy repairs itself.
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Verify a data folder that no server has open: every checksum, every index.
 #[derive(Args)]
@@ -69,7 +70,7 @@ impl Check {
             output::json(&report)?;
         } else {
             let Report { rows, documents, entries, .. } = &report;
-            output::say(&format!(
+            output::print_info(&format!(
                 "{rows} rows read; {documents} documents compared with {entries} index entries and links."
             ));
             output::data(&report.problems.iter().map(|problem| format!("{problem}\n")).collect::<String>())?;
@@ -134,8 +135,8 @@ impl Check {
         let tables = node.store().map_err(|error| failed(&error))?.snapshot().verify();
         let compared = loop {
             match database::verify(&node, DATABASE).await {
-                // Damage that was read may be repaired meanwhile, as in a server.
-                Err(database::Error::Consensus(Error::Reopened)) => tokio::time::sleep(RETRY_EVERY).await,
+                // Reading corrupt data may trigger a repair, as in a server.
+                Err(database::Error::Consensus(Error::Reopened)) => tokio::time::sleep(RETRY_INTERVAL).await,
                 compared => break compared,
             }
         };
@@ -152,7 +153,7 @@ impl Check {
     }
 }
 
-/// One report of all; damage that ends the comparison is a problem among others.
+/// Merges all results; an error that aborted the comparison becomes one more problem.
 fn report(
     damage: Vec<String>,
     store: &Verification,

@@ -1,4 +1,4 @@
-//! Variables that are set to nothing: compose files and service managers write them for what is not set.
+//! Ignores empty environment variables, which compose files and service managers write for unset values.
 
 use clap::Command;
 use clap::builder::Resettable;

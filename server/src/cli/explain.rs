@@ -1,6 +1,8 @@
 //! `vivarium explain`: the plan of an operation, without running it.
 
-use super::{Client, Exit, Failure, Server, output};
+use super::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,7 +13,7 @@ use std::path::{Path, PathBuf};
 #[derive(Args)]
 pub struct Explain {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// The operation; - reads standard input
     file: PathBuf,
     /// Its variables, as JSON
@@ -23,7 +25,7 @@ pub struct Explain {
 }
 
 #[derive(Deserialize)]
-struct Explained {
+struct ExplainResponse {
     explain: Outcome,
 }
 
@@ -70,7 +72,7 @@ impl Explain {
                 .map_err(|error| Failure::new(Exit::Usage, format!("--variables is not JSON: {error}.")))?,
         };
         let asked = json!({ "query": query, "variables": variables, "operationName": self.operation_name });
-        let explained: Explained = Client::new(&self.server.url)?.admin(EXPLAIN, &asked)?;
+        let explained: ExplainResponse = Client::new(&self.server.url)?.admin(EXPLAIN, &asked)?;
         match explained.explain {
             Outcome::Explanation { plan } => output::data(&plan),
             Outcome::RefusedOperation { errors } => {

@@ -1,7 +1,11 @@
 //! `vivarium export`.
 
+use super::export_csv;
 use super::import::{fetch_catalog, unknown_collection};
-use super::{Client, Exit, Failure, Server, Unfinished, output, table};
+use super::server_args::ServerArgs;
+use crate::atomic_file::AtomicFile;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use std::fs::File;
@@ -12,14 +16,14 @@ use vivarium_schema::Catalog;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::in_import_order;
 
-/// Bytes that are taken from the server at once.
+/// The size of the download buffer.
 const PART_BYTES: usize = 256 << 10;
 
 /// Write records to files, one record a line, as `import` reads them.
 #[derive(Args)]
 pub struct Export {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// One collection, by its type name
     #[arg(long, value_name = "NAME", conflicts_with = "all", required_unless_present = "all")]
     collection: Option<String>,
@@ -38,7 +42,7 @@ pub struct Export {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Response {
     extensions: Extensions,
 }
 
@@ -66,8 +70,8 @@ impl Export {
                     None => {
                         let lines = client.download(&self.path(collection, None))?;
                         match self.copy(lines, &mut io::stdout().lock(), (&catalog, collection)) {
-                            Err(Broken::Target(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-                            Err(broken) => Err(broken.told("standard output")),
+                            Err(CopyError::Target(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+                            Err(broken) => Err(broken.into_failure("standard output")),
                             Ok(_) => Ok(()),
                         }
                     }
@@ -78,13 +82,13 @@ impl Export {
     }
 
     /// Copies lines as they come, or as a table.
-    fn copy(&self, lines: impl Read, target: &mut impl Write, of: (&Catalog, &Collection)) -> Result<u64, Broken> {
+    fn copy(&self, lines: impl Read, target: &mut impl Write, of: (&Catalog, &Collection)) -> Result<u64, CopyError> {
         if !self.csv {
             return copy(lines, target);
         }
         let mut target = BufWriter::new(target);
-        let count = table::write(lines, &mut target, of).map_err(Broken::Server)?.map_err(Broken::Target)?;
-        target.flush().map_err(Broken::Target)?;
+        let count = export_csv::write(lines, &mut target, of).map_err(CopyError::Server)?.map_err(CopyError::Target)?;
+        target.flush().map_err(CopyError::Target)?;
         Ok(count)
     }
 
@@ -99,21 +103,21 @@ impl Export {
 
     fn all(&self, client: &Client, catalog: &Catalog, folder: &Path) -> Result<(), Failure> {
         std::fs::create_dir_all(folder).map_err(|error| Failure::file("create", folder, &error))?;
-        // All files are of one moment: that of a read which begins now.
+        // All files share one snapshot: the version of a read that begins now.
         let answer = client.graphql(br#"{"query":"{ __typename }","extensions":{"version":true}}"#, None)?;
         let version = serde_json::from_slice(&answer.body).ok();
-        let version = version.and_then(|Answer { extensions }| extensions.version.parse().ok());
+        let version = version.and_then(|Response { extensions }| extensions.version.parse().ok());
         let mut files = Vec::new();
         for collection in in_import_order(catalog) {
             let file = folder.join(format!("{}.{}", collection.name, if self.csv { "csv" } else { "jsonl" }));
             self.to_file(client, (catalog, collection), version, &file)?;
             files.push(file.display().to_string());
         }
-        output::say(&format!("Import them with:\n  vivarium import {}", files.join(" ")));
+        output::print_info(&format!("Import them with:\n  vivarium import {}", files.join(" ")));
         Ok(())
     }
 
-    /// Writes beside the file and moves it there at the end: an export that fails leaves an older one as it is.
+    /// Replaces the file atomically, so that a failed export leaves an older one intact.
     fn to_file(
         &self,
         client: &Client,
@@ -127,40 +131,40 @@ impl Export {
         let count = if is_special {
             let mut file = File::options().write(true).open(path).map_err(failed)?;
             self.copy(lines, &mut file, (catalog, collection))
-                .map_err(|broken| broken.told(&path.display().to_string()))?
+                .map_err(|broken| broken.into_failure(&path.display().to_string()))?
         } else {
             let mode = path.metadata().map_or(0o666, |metadata| metadata.permissions().mode());
-            let unfinished = Unfinished::begin(path, mode)?;
+            let unfinished = AtomicFile::begin(path, mode)?;
             let copied = self.copy(lines, &mut unfinished.file(), (catalog, collection));
-            let count = copied.map_err(|broken| broken.told(&path.display().to_string()))?;
+            let count = copied.map_err(|broken| broken.into_failure(&path.display().to_string()))?;
             unfinished.finish().map_err(failed)?;
             count
         };
-        output::say(&format!("{}: {count} records to {}", collection.name, path.display()));
+        output::print_info(&format!("{}: {count} records to {}", collection.name, path.display()));
         Ok(())
     }
 }
 
-/// Which end of a copy broke.
-enum Broken {
+/// Which side of a copy failed.
+enum CopyError {
     Server(io::Error),
     Target(io::Error),
 }
 
-impl Broken {
-    fn told(self, target: &str) -> Failure {
+impl CopyError {
+    fn into_failure(self, target: &str) -> Failure {
         match self {
-            Broken::Server(error) => Failure::new(
+            CopyError::Server(error) => Failure::new(
                 Exit::Unreachable,
                 format!("The server broke off the export: {error}. Nothing of it is kept."),
             ),
-            Broken::Target(error) => Failure::new(Exit::File, format!("Cannot write {target}: {error}.")),
+            CopyError::Target(error) => Failure::new(Exit::File, format!("Cannot write {target}: {error}.")),
         }
     }
 }
 
 /// Copies lines as they come, and counts them.
-fn copy(mut lines: impl Read, target: &mut impl Write) -> Result<u64, Broken> {
+fn copy(mut lines: impl Read, target: &mut impl Write) -> Result<u64, CopyError> {
     let mut part = vec![0; PART_BYTES];
     let mut count = 0;
     loop {
@@ -168,11 +172,11 @@ fn copy(mut lines: impl Read, target: &mut impl Write) -> Result<u64, Broken> {
             Ok(0) => break,
             Ok(taken) => taken,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-            Err(error) => return Err(Broken::Server(error)),
+            Err(error) => return Err(CopyError::Server(error)),
         };
         count += part[..taken].iter().filter(|byte| **byte == b'\n').count() as u64;
-        target.write_all(&part[..taken]).map_err(Broken::Target)?;
+        target.write_all(&part[..taken]).map_err(CopyError::Target)?;
     }
-    target.flush().map_err(Broken::Target)?;
+    target.flush().map_err(CopyError::Target)?;
     Ok(count)
 }

@@ -1,7 +1,11 @@
 //! `vivarium import`.
 
-use super::{Client, Exit, Failure, Server, output};
-use crate::import::{Ended, Identity, Job, Options, ReadOptions, Rejects, Source, Summary, Way, import};
+use super::server_args::ServerArgs;
+use crate::client::Client;
+use crate::import::{
+    Destination, ImportError, Job, Options, ReadOptions, Rejects, Source, SourceIdentity, Summary, import,
+};
+use crate::terminal::{Exit, Failure, output};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 use serde_json::json;
@@ -14,7 +18,7 @@ use vivarium_schema::{Catalog, sdl};
 #[derive(Args)]
 pub struct Import {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// The collection's type name; otherwise each file's own name says it (Artist.jsonl)
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
@@ -60,7 +64,7 @@ impl Import {
         let order = in_import_order(&catalog);
         files.sort_by_key(|(_, collection)| order.iter().position(|one| one.id == collection.id));
         let mut jobs = Vec::with_capacity(files.len());
-        let mut known: Vec<(String, Identity)> = Vec::with_capacity(files.len());
+        let mut known: Vec<(String, SourceIdentity)> = Vec::with_capacity(files.len());
         for (file, collection) in files {
             let source = Source::open(file, &self.label)?;
             if let Some((other, _)) = known.iter().find(|(_, identity)| *identity == source.identity) {
@@ -86,11 +90,11 @@ impl Import {
         };
         let options = Options { read: self.read.clone(), on_conflict, ..Options::default() };
         let mut rejected = 0;
-        let ended = import(&Way::Server(client), &catalog, jobs, &options, |summary, _| {
+        let ended = import(&Destination::Server(client), &catalog, jobs, &options, |summary, _| {
             rejected += summary.rejected;
-            self.tell(summary)
+            self.print_summary(summary)
         });
-        ended.map_err(|(ended, records)| told(ended, records))?;
+        ended.map_err(|(ended, records)| import_failure(ended, records))?;
         if rejected > 0 {
             let message = match rejected {
                 1 => "1 line did not fit. It is in the rejects file, with its reason.".to_owned(),
@@ -107,7 +111,7 @@ impl Import {
             None if file == Path::new("-") => {
                 return Err(Failure::new(Exit::Usage, "Say with --collection what standard input holds."));
             }
-            // Artist.csv.gz is of Artist too.
+            // Artist.csv.gz also names the collection Artist.
             None => {
                 let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
                 name.split('.').next().unwrap_or_default().to_owned()
@@ -116,7 +120,7 @@ impl Import {
         catalog.collection_named(&name).ok_or_else(|| Failure::new(Exit::Usage, unknown_collection(&name, catalog)))
     }
 
-    fn tell(&self, summary: &Summary) -> Result<(), Failure> {
+    fn print_summary(&self, summary: &Summary) -> Result<(), Failure> {
         if self.json {
             return output::json(summary);
         }
@@ -128,17 +132,17 @@ impl Import {
         let parts: Vec<String> =
             parts.iter().filter(|(count, _)| **count > 0).map(|(count, what)| format!("{count} {what}")).collect();
         let parts = if created == records { String::new() } else { format!(", {},", parts.join(", ")) };
-        output::say(&format!(
+        output::print_info(&format!(
             "{collection}: {records} records from {source}{parts} in {seconds:.1} s ({rate:.0} a second)"
         ));
         if *there > 0 && *created > 0 && *is_known_by_lines {
-            output::say(&format!(
+            output::print_info(&format!(
                 "{collection} has no unique key here, so lines are known by their file and content: one that was changed since it was \
                  imported is another record, and --label NAME imports equal lines as others."
             ));
         }
         if *differ > 0 {
-            output::say(&format!(
+            output::print_info(&format!(
                 "{differ} of those that were there have other values: --on-conflict update writes the file's."
             ));
         }
@@ -146,14 +150,14 @@ impl Import {
     }
 }
 
-/// Why an import ended, where, and what to do.
-fn told(ended: Ended, records: u64) -> Failure {
+/// Converts an import error to a failure with location and advice.
+fn import_failure(ended: ImportError, records: u64) -> Failure {
     let resume = match records {
         0 => "Nothing is in yet.".to_owned(),
         _ => format!("{records} records are in; run the same command again and none of them is imported twice."),
     };
     match ended {
-        Ended::Row(problem, name, option) => {
+        ImportError::Row(problem, name, option) => {
             let field = if problem.field.is_empty() { String::new() } else { format!(", field {}", problem.field) };
             let way_out = match option {
                 Some(_) => String::new(),
@@ -162,16 +166,16 @@ fn told(ended: Ended, records: u64) -> Failure {
             let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
             Failure::new(Exit::Refused, message)
         }
-        Ended::Doubt(doubt, name) => {
-            let exit = if doubt.option == Some("format") { Exit::Usage } else { Exit::Refused };
-            Failure::new(exit, format!("{name}: {}", doubt.reason))
+        ImportError::InputError(input_error, name) => {
+            let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
+            Failure::new(exit, format!("{name}: {}", input_error.reason))
         }
-        Ended::Fatal(failure) => Failure::new(failure.exit, format!("{}\n{resume}", failure.message)),
+        ImportError::Fatal(failure) => Failure::new(failure.exit, format!("{}\n{resume}", failure.message)),
     }
 }
 
 #[derive(Deserialize)]
-struct Declared {
+struct SchemaResponse {
     schema: DeclaredSchema,
 }
 
@@ -185,7 +189,7 @@ struct DeclaredSchema {
 /// # Errors
 /// No server, no schema, or one that this release does not understand.
 pub fn fetch_catalog(client: &Client) -> Result<Catalog, Failure> {
-    let declared: Declared = client.admin("{ schema { sdl } }", &json!({}))?;
+    let declared: SchemaResponse = client.admin("{ schema { sdl } }", &json!({}))?;
     if declared.schema.sdl.is_empty() {
         let message = "The server has no schema yet. Apply one first: vivarium schema apply schema.graphql";
         return Err(Failure::new(Exit::Refused, message));
@@ -196,7 +200,7 @@ pub fn fetch_catalog(client: &Client) -> Result<Catalog, Failure> {
     })
 }
 
-/// What a person is told who named a collection that is none.
+/// The message for an unknown collection name.
 pub fn unknown_collection(name: &str, catalog: &Catalog) -> String {
     let names: Vec<&str> = catalog.collections.iter().map(|collection| collection.name.as_str()).collect();
     if names.is_empty() {

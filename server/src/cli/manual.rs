@@ -1,6 +1,6 @@
-//! `vivarium completion` and `vivarium man`: what the command line says of itself, for shells and for `man`.
+//! `vivarium completion` and `vivarium man`: generates shell completions and manual pages.
 
-use super::{Failure, output};
+use crate::terminal::{Failure, output};
 use clap::{Args, Command};
 use clap_complete::Shell;
 use std::path::PathBuf;

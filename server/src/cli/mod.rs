@@ -1,33 +1,25 @@
-//! The command line: one file a command. Words for people on standard error, data on standard output.
+//! The command line, one file per command. Messages go to standard error, data to standard output.
 
 mod backup;
-pub mod caret;
-pub mod changes;
-mod changing;
 mod check;
-mod client;
 mod cluster;
 mod demo;
 mod environment;
-mod exit;
 mod explain;
 mod export;
+mod export_csv;
 mod import;
 mod manual;
-pub mod output;
 mod query;
 mod restore;
 mod schema;
+mod schema_progress;
 mod serve;
+mod server_args;
 mod status;
-mod table;
-mod unfinished;
 
-pub use client::Client;
-pub use exit::{Exit, Failure, sentence};
-pub use unfinished::Unfinished;
-
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use crate::terminal::output;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::process::ExitCode;
 
 /// A GraphQL-first database.
@@ -76,15 +68,7 @@ enum Command {
     Man(manual::Manual),
 }
 
-/// Which server a command speaks to.
-#[derive(Clone, Debug, Args)]
-pub struct Server {
-    /// Where the server listens
-    #[arg(long, env = "VIVARIUM_URL", value_name = "URL", default_value = "http://127.0.0.1:4000")]
-    pub url: String,
-}
-
-/// Parses the command line, runs the command, tells what it could not do.
+/// Parses the command line, runs the command and reports its failure.
 pub fn run() -> ExitCode {
     let matches = environment::without_empty(Cli::command()).get_matches();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
@@ -108,7 +92,7 @@ pub fn run() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if !failure.message.is_empty() {
-                output::say(&format!("error: {failure}"));
+                output::print_info(&format!("error: {failure}"));
             }
             failure.exit.into()
         }

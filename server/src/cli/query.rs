@@ -1,6 +1,8 @@
 //! `vivarium query`: runs an operation and prints its answer.
 
-use super::{Client, Exit, Failure, Server, output};
+use super::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,7 +13,7 @@ use std::path::Path;
 #[derive(Args)]
 pub struct Query {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// The operation, or a file that holds it; - reads standard input
     #[arg(value_name = "OPERATION")]
     operation: String,
@@ -27,14 +29,14 @@ pub struct Query {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Response {
     data: Option<Value>,
     #[serde(default)]
-    errors: Vec<AnswerError>,
+    errors: Vec<ResponseError>,
 }
 
 #[derive(Deserialize)]
-struct AnswerError {
+struct ResponseError {
     message: String,
     #[serde(default)]
     locations: Vec<Location>,
@@ -61,7 +63,7 @@ impl Query {
         let body = json!({ "query": query, "variables": variables, "operationName": self.operation_name }).to_string();
         let client = Client::new(&self.server.url)?;
         let answer = client.graphql(body.as_bytes(), None)?;
-        let read: Answer = serde_json::from_slice(&answer.body).map_err(|_| {
+        let read: Response = serde_json::from_slice(&answer.body).map_err(|_| {
             let message =
                 format!("{} did not answer as a GraphQL server does (status {}).", client.url(), answer.status);
             Failure::new(Exit::Unreachable, message)
@@ -74,7 +76,7 @@ impl Query {
         if read.errors.is_empty() {
             return Ok(());
         }
-        let line = |error: &AnswerError| match error.locations.first() {
+        let line = |error: &ResponseError| match error.locations.first() {
             Some(place) => format!("{} (line {}, column {})", error.message, place.line, place.column),
             None => error.message.clone(),
         };
@@ -82,7 +84,7 @@ impl Query {
     }
 }
 
-/// What was given: itself, when it is no name of a file.
+/// The contents of the file `given`, or `given` itself if it is not a file name.
 fn text(given: &str) -> Result<String, Failure> {
     if given == "-" {
         let mut text = String::new();

@@ -1,8 +1,8 @@
 //! `vivarium restore`.
 
-use super::backup::{open, runtime, sparing, unusable};
-use super::{Exit, Failure, output};
-use crate::backup::{Contents, Decoder, Fault, Reading};
+use super::backup::{offline_settings, open, runtime, unusable};
+use crate::backup::{Contents, ContentsBuilder, DecodeError, Decoder};
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -28,14 +28,14 @@ impl Restore {
     /// # Errors
     /// A backup that is not whole; a folder that holds anything; a full disk. Then there is no data folder.
     pub fn run(self) -> Result<(), Failure> {
-        let failed = |fault: &Fault| {
+        let failed = |fault: &DecodeError| {
             let Failure { exit, message } = unusable(&self.file, fault);
             Failure::new(exit, format!("{message} Nothing was restored."))
         };
         let (head, decoder) = Decoder::begin(open(&self.file)?).map_err(|fault| failed(&fault))?;
         let reading = Some(Contents::begin(head, decoder.raw().len()));
         let mut chunks = Chunks { decoder, reading, fault: None };
-        let restored = runtime()?.block_on(restore(&sparing(&self.data)?.node(), &mut chunks));
+        let restored = runtime()?.block_on(restore(&offline_settings(&self.data)?.node(), &mut chunks));
         if let Some(fault) = &chunks.fault {
             return Err(failed(fault));
         }
@@ -45,7 +45,7 @@ impl Restore {
             return Ok(());
         }
         let dir = self.data.display();
-        output::say(&format!(
+        output::print_info(&format!(
             "{}, restored to {dir}. Serve it:\n\n    vivarium serve --data {dir}\n\nor begin a cluster with it:\n\n    \
              vivarium cluster init --data {dir}",
             contents.summary()
@@ -57,12 +57,12 @@ impl Restore {
 /// The chunks of a backup, counted on their way into the folder.
 struct Chunks<R> {
     decoder: Decoder<R>,
-    reading: Option<Reading>,
-    fault: Option<Fault>,
+    reading: Option<ContentsBuilder>,
+    fault: Option<DecodeError>,
 }
 
 impl<R: Read> Chunks<R> {
-    fn chunk(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    fn chunk(&mut self) -> Result<Option<Vec<u8>>, DecodeError> {
         let chunk = self.decoder.next_chunk()?;
         if let (Some(chunk), Some(reading)) = (&chunk, &mut self.reading) {
             reading.take(chunk, self.decoder.raw().len())?;
@@ -84,7 +84,7 @@ impl<R: Read> Iterator for Chunks<R> {
     }
 }
 
-/// What a person should do about a folder that cannot be made.
+/// Converts an error of the target folder to a failure with advice.
 fn folder_failure(dir: &Path, error: &Error) -> Failure {
     let name = dir.display();
     match error {

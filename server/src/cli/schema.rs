@@ -1,8 +1,11 @@
-//! `vivarium schema`: print, compare, apply, look back.
+//! `vivarium schema`: print, diff, apply, history and indexes.
 
-use super::caret::{self, Place};
-use super::changes::{self, Change, table};
-use super::{Client, Exit, Failure, Server, changing, output};
+use super::schema_progress;
+use super::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::changes::{self, Change, table};
+use crate::terminal::diagnostic::{self, Diagnostic};
+use crate::terminal::{Exit, Failure, output};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -27,7 +30,7 @@ pub enum Schema {
 #[derive(Args)]
 pub struct Print {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// Print the API that is generated from it instead
     #[arg(long)]
     api: bool,
@@ -36,7 +39,7 @@ pub struct Print {
 #[derive(Args)]
 pub struct Diff {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// The schema; - reads standard input
     file: PathBuf,
     /// Exit with 1 when there are differences
@@ -50,7 +53,7 @@ pub struct Diff {
 #[derive(Args)]
 pub struct Apply {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// The schema; - reads standard input
     file: PathBuf,
     /// Do everything but keep it
@@ -73,7 +76,7 @@ pub struct Apply {
 #[derive(Args)]
 pub struct History {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// How many
     #[arg(long, default_value_t = 20)]
     limit: u32,
@@ -85,7 +88,7 @@ pub struct History {
 #[derive(Args)]
 pub struct Indexes {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -108,7 +111,7 @@ impl Schema {
 }
 
 #[derive(Deserialize)]
-struct Declared {
+struct SchemaResponse {
     schema: DeclaredSchema,
 }
 
@@ -120,31 +123,31 @@ struct DeclaredSchema {
 impl Print {
     fn run(self) -> Result<(), Failure> {
         let field = if self.api { "api" } else { "schema" };
-        let declared: Declared =
+        let declared: SchemaResponse =
             Client::new(&self.server.url)?.admin(&format!("{{ schema: {field} {{ sdl }} }}"), &json!({}))?;
         output::data(&declared.schema.sdl)
     }
 }
 
 #[derive(Deserialize)]
-struct Diffed {
+struct DiffResponse {
     #[serde(rename = "diffSchema")]
-    result: Changed,
+    result: ChangeResult,
 }
 
 #[derive(Deserialize)]
-struct Applied {
+struct ApplyResponse {
     #[serde(rename = "applySchema")]
-    result: Changed,
+    result: ChangeResult,
 }
 
 /// The members of both result unions that we ask for.
 #[derive(Deserialize)]
 #[serde(tag = "__typename")]
-enum Changed {
+enum ChangeResult {
     SchemaDiff { changes: Vec<Change> },
     AppliedSchema { version: u32, changes: Vec<Change>, backfilled: String },
-    InvalidSchema { errors: Vec<Place> },
+    InvalidSchema { errors: Vec<Diagnostic> },
     RefusedChange { reason: String, changes: Vec<Change> },
     VersionMismatch { expected: u32, found: u32 },
 }
@@ -161,22 +164,22 @@ const APPLY: &str = "mutation ($sdl: String!, $dryRun: Boolean!, $force: Boolean
     ... on RefusedChange { reason changes { coordinate description safety } }
     ... on VersionMismatch { expected found } } }";
 
-/// What a person can do when a change gets no answer.
-const GOES_ON: &str = "The change may go on without this command. Apply the same file again, to any node of the cluster: that waits \
+/// Advice for a schema change whose response was lost.
+const LOST_RESPONSE_ADVICE: &str = "The change may go on without this command. Apply the same file again, to any node of the cluster: that waits \
                        for the change, and says what became of it.";
 
 impl Diff {
     fn run(self) -> Result<(), Failure> {
         let sdl = read(&self.file)?;
-        let diffed: Diffed = Client::new(&self.server.url)?.admin(DIFF, &json!({ "sdl": sdl }))?;
+        let diffed: DiffResponse = Client::new(&self.server.url)?.admin(DIFF, &json!({ "sdl": sdl }))?;
         let changes = match diffed.result {
-            Changed::SchemaDiff { changes } => changes,
+            ChangeResult::SchemaDiff { changes } => changes,
             other => return Err(refusal(other, &self.file, &sdl)),
         };
         if self.json {
             output::json(&changes)?;
         } else if changes.is_empty() {
-            output::say("No differences.");
+            output::print_info("No differences.");
         } else {
             output::data(&table(&changes))?;
         }
@@ -198,10 +201,10 @@ impl Apply {
             "expectedVersion": self.expected_version,
         });
         let client = Client::new(&self.server.url)?;
-        let ask = move |client: &Client| client.change::<Applied>(APPLY, &variables, GOES_ON);
-        let applied = changing::follow(&client, ask, || client.silent(GOES_ON))?;
+        let ask = move |client: &Client| client.change::<ApplyResponse>(APPLY, &variables, LOST_RESPONSE_ADVICE);
+        let applied = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
         let (version, changes, backfilled) = match applied.result {
-            Changed::AppliedSchema { version, changes, backfilled } => (version, changes, backfilled),
+            ChangeResult::AppliedSchema { version, changes, backfilled } => (version, changes, backfilled),
             other => return Err(refusal(other, &self.file, &sdl)),
         };
         if self.json {
@@ -213,11 +216,11 @@ impl Apply {
             }));
         }
         if changes.is_empty() {
-            output::say(&format!("Nothing to change: the schema is at version {version}."));
+            output::print_info(&format!("Nothing to change: the schema is at version {version}."));
             return Ok(());
         }
         output::data(&table(&changes))?;
-        output::say(&if self.dry_run {
+        output::print_info(&if self.dry_run {
             format!("Nothing was kept (dry run). The schema would be at version {version}.")
         } else {
             format!("The schema is at version {version}. Index entries were written for {backfilled} documents.")
@@ -226,18 +229,18 @@ impl Apply {
     }
 }
 
-fn refusal(result: Changed, file: &Path, sdl: &str) -> Failure {
+fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> Failure {
     let name = file.display().to_string();
     let message = match result {
-        Changed::InvalidSchema { errors } => caret::render(&name, sdl, &errors),
-        Changed::RefusedChange { reason, changes } if changes.is_empty() => reason,
-        Changed::RefusedChange { changes, .. } => {
+        ChangeResult::InvalidSchema { errors } => diagnostic::render(&name, sdl, &errors),
+        ChangeResult::RefusedChange { reason, changes } if changes.is_empty() => reason,
+        ChangeResult::RefusedChange { changes, .. } => {
             format!("{}\nTo accept all, whatever they are: --force", changes::refusal(&changes))
         }
-        Changed::VersionMismatch { expected, found } => format!(
+        ChangeResult::VersionMismatch { expected, found } => format!(
             "The schema is at version {found}, not {expected}: somebody else changed it. Look at `vivarium schema diff` again."
         ),
-        Changed::SchemaDiff { .. } | Changed::AppliedSchema { .. } => {
+        ChangeResult::SchemaDiff { .. } | ChangeResult::AppliedSchema { .. } => {
             "The server answered another question than the one that was asked.".to_owned()
         }
     };
@@ -257,7 +260,7 @@ fn read(path: &Path) -> Result<String, Failure> {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Past {
+struct HistoryResponse {
     schema_history: Vec<PastSchema>,
 }
 
@@ -272,12 +275,12 @@ struct PastSchema {
 impl History {
     fn run(self) -> Result<(), Failure> {
         let query = "query ($limit: Int!) { schemaHistory(limit: $limit) { version appliedMicros sdl } }";
-        let past: Past = Client::new(&self.server.url)?.admin(query, &json!({ "limit": self.limit }))?;
+        let past: HistoryResponse = Client::new(&self.server.url)?.admin(query, &json!({ "limit": self.limit }))?;
         if self.json {
             return output::json(&past.schema_history);
         }
         if past.schema_history.is_empty() {
-            output::say("No schema was applied yet.");
+            output::print_info("No schema was applied yet.");
         }
         let line = |one: &PastSchema| {
             format!("{:>7}  {}  {} lines\n", one.version, instant(&one.applied_micros), one.sdl.lines().count())
@@ -304,7 +307,7 @@ pub fn instant(micros: &str) -> String {
 }
 
 #[derive(Deserialize, Serialize)]
-struct Listed {
+struct IndexesResponse {
     indexes: Vec<Index>,
 }
 
@@ -321,7 +324,7 @@ struct Index {
 impl Indexes {
     fn run(self) -> Result<(), Failure> {
         let query = "{ indexes { collection name fields unique ready relation } }";
-        let listed: Listed = Client::new(&self.server.url)?.admin(query, &json!({}))?;
+        let listed: IndexesResponse = Client::new(&self.server.url)?.admin(query, &json!({}))?;
         if self.json {
             return output::json(&listed.indexes);
         }

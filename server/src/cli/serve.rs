@@ -1,12 +1,12 @@
 //! `vivarium serve`.
 
-use super::Failure;
 use crate::config::{Flags, Settings};
 use crate::schema_file::SchemaFile;
 use crate::serve;
+use crate::terminal::Failure;
 use clap::Args;
 
-/// Where data goes when nothing is said.
+/// The default data folder.
 pub(super) const DATA_DEFAULT: &str = "./vivarium-data";
 
 /// Serve a data folder.

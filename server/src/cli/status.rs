@@ -1,6 +1,8 @@
 //! `vivarium status`: what a server's node knows of itself.
 
-use super::{Client, Failure, Server, output};
+use super::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -9,19 +11,19 @@ use serde_json::{Map, Value, json};
 #[derive(Args)]
 pub struct Status {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// Print JSON
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Deserialize)]
-struct Told {
+struct StatusResponse {
     status: Map<String, Value>,
 }
 
 #[derive(Deserialize)]
-struct Declared {
+struct SchemaResponse {
     schema: Map<String, Value>,
 }
 
@@ -32,24 +34,24 @@ impl Status {
     /// Prints the status.
     ///
     /// # Errors
-    /// No server.
+    /// When the server is unreachable.
     pub fn run(self) -> Result<(), Failure> {
         let client = Client::new(&self.server.url)?;
-        let mut told: Told = client.admin(STATUS, &json!({}))?;
-        // A node without a leader knows itself, but not what the cluster's schema is.
-        let (version, unknown) = match client.admin::<Declared>("{ schema { version } }", &json!({})) {
+        let mut response: StatusResponse = client.admin(STATUS, &json!({}))?;
+        // Without a leader a node can report its status, but not the current schema version.
+        let (version, unknown) = match client.admin::<SchemaResponse>("{ schema { version } }", &json!({})) {
             Ok(mut declared) => (declared.schema.remove("version").unwrap_or_default(), None),
             Err(failure) => (Value::Null, Some(failure)),
         };
-        told.status.insert("schemaVersion".to_owned(), version);
+        response.status.insert("schemaVersion".to_owned(), version);
         if self.json {
-            output::json(&told.status)?;
+            output::json(&response.status)?;
         } else {
             let line = |(name, value): (&String, &Value)| format!("{name:<16}{}\n", plain(value));
-            output::data(&told.status.iter().map(line).collect::<String>())?;
+            output::data(&response.status.iter().map(line).collect::<String>())?;
         }
         if let Some(failure) = unknown {
-            output::say(&format!("The version of the schema is not known: {failure}"));
+            output::print_info(&format!("The version of the schema is not known: {failure}"));
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ pub enum Media {
     Json,
     /// `application/graphql-response+json`: the status says what happened.
     GraphqlResponse,
-    /// `text/html`: a person looks at it.
+    /// `text/html`: the playground.
     Html,
 }
 
@@ -22,8 +22,8 @@ impl Media {
     }
 }
 
-/// The type that the client likes best: by quality, then by how exactly it was named, then the newer JSON type.
-/// HTML has to be named. `None` when nothing that we have is acceptable. An empty `Accept` is as if there were none.
+/// The preferred type: by quality, then specificity, then the newer JSON type. HTML must be named explicitly. `None`
+/// when no type is acceptable. An empty `Accept` counts as absent.
 pub fn negotiate(accept: Option<&str>) -> Option<Media> {
     let accept = match accept {
         None | Some("" | "*/*" | "application/json") => return Some(Media::Json),
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_best_liked_type_is_chosen() {
+    fn the_preferred_media_type_is_chosen() {
         let cases = [
             (None, Some(Media::Json)),
             (Some("*/*"), Some(Media::Json)),

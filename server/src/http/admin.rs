@@ -1,10 +1,10 @@
-//! `/admin/graphql`, the control plane over HTTP: POST with JSON only, so that no page of another site reaches it.
+//! `/admin/graphql`, the control plane over HTTP. Only JSON by POST is accepted, which prevents cross-site requests.
 
 use super::accept::Media;
 use super::body;
-use super::front::Front;
-use super::graphql::{body_refusal, instead_of, require_json};
-use super::outcome::{Refusal, respond};
+use super::graphql::{body_refusal, method_advice, require_json};
+use super::response::{Refusal, respond};
+use super::service::HttpService;
 use async_graphql_poem::GraphQLRequest;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Body, FromRequest, Request, Response};
@@ -14,14 +14,14 @@ use vivarium_schema::Code;
 const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Answers a request to the control plane.
-pub async fn answer(front: &Front, request: Request, request_id: String) -> Response {
+pub async fn handle(service: &HttpService, request: Request, request_id: String) -> Response {
     let client = request.remote_addr().as_socket_addr().copied();
-    match decode(front, request).await {
+    match decode(service, request).await {
         Ok(decoded) => {
-            // A schema change takes as long as there are records.
-            let lengthy = front.lengthy();
-            let _work = client.map(|client| lengthy.begin(client));
-            let answer = front.admin().execute(decoded).await;
+            // A schema change can outlast the connection's request timeout.
+            let exemptions = service.exemptions();
+            let _exemption = client.map(|client| exemptions.begin(client));
+            let answer = service.admin().execute(decoded).await;
             for error in &answer.errors {
                 tracing::debug!(request_id, message = %error.message, "control plane error");
             }
@@ -32,17 +32,17 @@ pub async fn answer(front: &Front, request: Request, request_id: String) -> Resp
     }
 }
 
-async fn decode(front: &Front, mut request: Request) -> Result<async_graphql::Request, Refusal> {
+async fn decode(service: &HttpService, mut request: Request) -> Result<async_graphql::Request, Refusal> {
     if request.method() != Method::POST {
-        let message = instead_of(&request, "The control plane takes POST with JSON only.");
+        let message = method_advice(&request, "The control plane takes POST with JSON only.");
         let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
     }
     require_json(request.headers())?;
-    let body = body::read(&mut request, BODY_BYTES_MAX, front.options().http.arrival_max())
+    let body = body::read(&mut request, BODY_BYTES_MAX, service.options().http.arrival_max())
         .await
         .map_err(|error| body_refusal(error, BODY_BYTES_MAX))?;
-    // A list would be a batch, or worse: the members of a request by their order.
+    // An array would be parsed as a batch or, worse, as positional members of one request.
     if body.iter().find(|byte| !byte.is_ascii_whitespace()) != Some(&b'{') {
         let message = "The body must be a JSON object with a \"query\".";
         return Err(Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));

@@ -3,7 +3,7 @@
 //! Every request starts in the first lane. A query that exceeds its lane's work budget moves to the next lane; if that is full,
 //! the query is cancelled and restarts when a slot frees up. Invariant: a waiting query holds no slot, snapshot or records.
 
-use super::outcome::{Refusal, retry_after};
+use super::response::{Refusal, retry_after};
 use crate::config::HttpSettings;
 use poem::http::{StatusCode, header};
 use std::pin::pin;

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Why there is no body.
 #[derive(Debug, PartialEq, Eq)]
 pub enum BodyError {
-    /// More than the limit: said by its length, or found on the way.
+    /// The declared or the received length exceeds the limit.
     TooLarge,
     /// It did not arrive in time.
     TooSlow,

@@ -1,12 +1,13 @@
-//! `/admin/export` and `/admin/import`: whole records out and in, for the command line, the page and other programs.
+//! `/admin/export` and `/admin/import`: bulk transfer of records for the command line, the playground and other
+//! programs.
 //!
-//! Bodies have types that no form of another site can send.
+//! The accepted content types cannot be sent by a cross-site form.
 
 use super::accept::Media;
 use super::body;
-use super::front::Front;
 use super::graphql::{body_refusal, require_json};
-use super::outcome::{self, Refusal, respond};
+use super::response::{self, Refusal, respond};
+use super::service::HttpService;
 use crate::import::{preview, upload};
 use bytes::Bytes;
 use futures_util::stream;
@@ -21,7 +22,7 @@ use vivarium_storage::runtime::offload;
 
 /// The largest record that the server stores has 16 MB; JSON may write it in twice as many.
 const BATCH_BYTES_MAX: usize = 40 << 20;
-/// What the page reads: whoever has more uses the command line.
+/// The upload limit; larger files need the command line.
 const FILE_BYTES_MAX: usize = 64 << 20;
 /// Estimated time to parse one byte of a body.
 const PARSE_TIME_PER_BYTE: Duration = Duration::from_nanos(50);
@@ -40,12 +41,12 @@ struct Export {
 }
 
 /// Answers with all records of a collection, a line of JSON each.
-pub async fn export(front: &Front, request: &Request, request_id: &str) -> Response {
-    let asked = request.params::<Export>().map_err(|error| bad(format!("Say which collection: {error}.")));
+pub async fn export(service: &HttpService, request: &Request, request_id: &str) -> Response {
+    let params = request.params::<Export>().map_err(|error| bad(format!("Say which collection: {error}.")));
     let begun = async {
-        let Export { collection, with_ids, version, links_once } = asked?;
+        let Export { collection, with_ids, version, links_once } = params?;
         let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
-        front.database()?.bulk_read(&collection, options).await.map_err(refusal)
+        service.database()?.bulk_read(&collection, options).await.map_err(refusal)
     };
     let read = match begun.await {
         Ok(read) => read,
@@ -55,28 +56,28 @@ pub async fn export(front: &Front, request: &Request, request_id: &str) -> Respo
     let parts = stream::try_unfold(Some(read), |read| async move {
         let Some(mut read) = read else { return Ok(None) };
         let mut part = Vec::new();
-        // What was sent already cannot be taken back: the connection breaks, and the client sees that the end is missing.
+        // After streaming has begun an error can only abort the connection, which the client sees as truncation.
         let more = read.next(&mut part).await.map_err(|failure| std::io::Error::other(failure.message))?;
         Ok::<_, std::io::Error>(Some((part, more.then_some(read))))
     });
     let mut response = respond(StatusCode::OK, Media::Json, Vec::new(), request_id);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(LINES));
     if let Ok(version) = HeaderValue::from_str(&format!("{:016}", version.0)) {
-        response.headers_mut().insert(outcome::VERSION, version);
+        response.headers_mut().insert(response::VERSION, version);
     }
     response.set_body(Body::from_bytes_stream(parts));
     response
 }
 
-/// Writes records, and says of each that is not written why.
-pub async fn import(front: &Front, mut request: Request, request_id: &str) -> Response {
+/// Writes a batch of records and reports each rejected one.
+pub async fn import(service: &HttpService, mut request: Request, request_id: &str) -> Response {
     let written = async {
         only_post(&request)?;
         require_json(request.headers())?;
-        let _slot = front.admission().admit().await?;
-        let body = body::read(&mut request, BATCH_BYTES_MAX, front.options().http.arrival_max()).await;
+        let _slot = service.admission().admit().await?;
+        let body = body::read(&mut request, BATCH_BYTES_MAX, service.options().http.arrival_max()).await;
         let body = body.map_err(|error| body_refusal(error, BATCH_BYTES_MAX))?;
-        let database = front.database()?.clone();
+        let database = service.database()?.clone();
         offload(parse_time(&body), async move {
             let batch: BulkBatch = serde_json::from_slice(&body)
                 .map_err(|error| bad(format!("The body is no batch of records: {error}.")))?;
@@ -88,40 +89,40 @@ pub async fn import(front: &Front, mut request: Request, request_id: &str) -> Re
     answered(written.await, request_id)
 }
 
-/// Reads a file as an import would, and answers with its columns, its first rows, and what is open.
-pub async fn read(front: &Front, request: Request, request_id: &str) -> Response {
+/// Previews an import: columns, first rows and unresolved ambiguities.
+pub async fn read(service: &HttpService, request: Request, request_id: &str) -> Response {
     let read = async {
-        let (file, asked) = file(front, request).await?;
-        let _slot = front.admission().admit().await?;
-        let catalog = front.database()?.catalog().await.map_err(refusal)?;
-        offload(parse_time(&file), async move { preview::read(file, &catalog, &asked) }).await.map_err(bad)
+        let (file, params) = file(service, request).await?;
+        let _slot = service.admission().admit().await?;
+        let catalog = service.database()?.catalog().await.map_err(refusal)?;
+        offload(parse_time(&file), async move { preview::read(file, &catalog, &params) }).await.map_err(bad)
     };
     answered(read.await, request_id)
 }
 
-/// Imports a file, and answers with what became of it.
-pub async fn upload(front: &Front, request: Request, request_id: &str) -> Response {
+/// Imports a file and responds with a summary.
+pub async fn upload(service: &HttpService, request: Request, request_id: &str) -> Response {
     let written = async {
-        let (file, asked) = file(front, request).await?;
-        let _slot = front.admission().admit().await?;
-        let database = front.database()?.clone();
+        let (file, params) = file(service, request).await?;
+        let _slot = service.admission().admit().await?;
+        let database = service.database()?.clone();
         let catalog = database.catalog().await.map_err(refusal)?;
-        upload::upload(file, database, catalog, asked).await.map_err(bad)
+        upload::upload(file, database, catalog, params).await.map_err(bad)
     };
     answered(written.await, request_id)
 }
 
-/// The bytes of a file, and what is asked of it.
-async fn file(front: &Front, mut request: Request) -> Result<(Bytes, preview::Asked), Refusal> {
+/// Reads an uploaded file and its parameters.
+async fn file(service: &HttpService, mut request: Request) -> Result<(Bytes, preview::ImportParams), Refusal> {
     only_post(&request)?;
     let media = request.headers().get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
     if media != Some(b"application/octet-stream") {
         let message = "The body must be a file. Send it with Content-Type: application/octet-stream.";
         return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message));
     }
-    let asked = request.params().map_err(|error| bad(format!("Say which collection and file: {error}.")))?;
-    let body = body::read(&mut request, FILE_BYTES_MAX, front.options().http.arrival_max()).await;
-    Ok((body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))?, asked))
+    let params = request.params().map_err(|error| bad(format!("Say which collection and file: {error}.")))?;
+    let body = body::read(&mut request, FILE_BYTES_MAX, service.options().http.arrival_max()).await;
+    Ok((body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))?, params))
 }
 
 fn answered(done: Result<impl Serialize, Refusal>, request_id: &str) -> Response {
@@ -150,7 +151,7 @@ fn parse_time(body: &[u8]) -> Duration {
     PARSE_TIME_PER_BYTE * u32::try_from(body.len()).unwrap_or(u32::MAX)
 }
 
-/// What the database says, with a status: nothing of the request was done.
+/// Maps a database failure, after which nothing was written, to an HTTP status.
 fn refusal(failure: Failure) -> Refusal {
-    Refusal::new(outcome::status_of(failure.code, Media::GraphqlResponse), failure.code, failure.message)
+    Refusal::new(response::status_of(failure.code, Media::GraphqlResponse), failure.code, failure.message)
 }

@@ -1,7 +1,7 @@
-//! Connections: how long they may be silent, and how long a request may take to arrive.
+//! Idle and request timeouts of client connections.
 //!
-//! Invariant: a connection is closed in bounded time whose client sends nothing, sends a request one byte at a time, or takes
-//! nothing of its answer.
+//! Invariant: a connection closes in bounded time if its client is idle, trickles a request, or does not read its
+//! response.
 
 use crate::metrics::Metrics;
 use poem::http::uri::Scheme;
@@ -20,42 +20,41 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::{Instant, Sleep};
 
-/// How long a connection may be silent between two requests while no other can be accepted.
+/// The idle timeout while the connection limit is reached.
 pub const IDLE_WHEN_FULL: Duration = Duration::from_secs(5);
 
 /// Why an address cannot be listened on.
 #[derive(Debug, thiserror::Error)]
 #[error("{source}")]
 pub struct BindError {
-    /// Somebody else listens there.
+    /// Another process listens on the address.
     pub in_use: bool,
     /// The operating system's reason.
     pub source: io::Error,
 }
 
-/// Takes the address, before anything else is opened, so that a port in use costs nothing.
+/// Binds the address. Called before the data folder is opened, so that a port in use fails fast.
 ///
 /// # Errors
-/// What the operating system says.
+/// When binding fails.
 pub async fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
     TcpListener::bind(address)
         .await
         .map_err(|source| BindError { in_use: source.kind() == io::ErrorKind::AddrInUse, source })
 }
 
-/// Requests that have arrived and are worked on for as long as that takes, by the client's address: their connections are not
-/// closed for being silent.
+/// Counts, by client address, the running requests that exempt their connection from timeouts.
 #[derive(Default)]
-pub struct Lengthy(Mutex<BTreeMap<SocketAddr, usize>>);
+pub struct TimeoutExemptions(Mutex<BTreeMap<SocketAddr, usize>>);
 
-/// A lengthy request, until it is dropped.
-pub struct Work<'a>(&'a Lengthy, SocketAddr);
+/// Exempts a connection from timeouts until it is dropped.
+pub struct Exemption<'a>(&'a TimeoutExemptions, SocketAddr);
 
-impl Lengthy {
-    /// A client's request is worked on from now on.
-    pub fn begin(&self, client: SocketAddr) -> Work<'_> {
+impl TimeoutExemptions {
+    /// Exempts the connection of `client`.
+    pub fn begin(&self, client: SocketAddr) -> Exemption<'_> {
         *self.lock().entry(client).or_default() += 1;
-        Work(self, client)
+        Exemption(self, client)
     }
 
     fn has(&self, client: SocketAddr) -> bool {
@@ -63,12 +62,12 @@ impl Lengthy {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, usize>> {
-        // Every change is whole before the lock is released, also when its holder panicked.
+        // The map stays consistent even if a lock holder panics.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Drop for Work<'_> {
+impl Drop for Exemption<'_> {
     fn drop(&mut self) {
         let mut clients = self.0.lock();
         if let Some(count) = clients.get_mut(&self.1) {
@@ -80,32 +79,32 @@ impl Drop for Work<'_> {
     }
 }
 
-/// Connections that the gate has let in, one after the other.
+/// Feeds poem with the connections that the listener accepted.
 pub struct Connections {
-    pub arrivals: mpsc::Receiver<Arrival>,
+    pub incoming: mpsc::Receiver<AcceptedConnection>,
     pub local: LocalAddr,
     pub idle_max: Duration,
     pub request_max: Duration,
-    pub lengthy: Arc<Lengthy>,
+    pub exemptions: Arc<TimeoutExemptions>,
 }
 
-/// A connection on its way from the gate to the threads that work for it.
-pub struct Arrival {
+/// A connection in transit from the listener to the threads that serve it.
+pub struct AcceptedConnection {
     pub stream: std::net::TcpStream,
     pub client: SocketAddr,
-    pub place: Place,
+    pub slot: ConnectionSlot,
 }
 
-/// One of the connections that there may be, until it is dropped.
-pub struct Place {
+/// One slot of the connection limit, released on drop.
+pub struct ConnectionSlot {
     metrics: Arc<Metrics>,
     permit: OwnedSemaphorePermit,
 }
 
-impl Place {
-    pub fn new(metrics: Arc<Metrics>, permit: OwnedSemaphorePermit) -> Place {
+impl ConnectionSlot {
+    pub fn new(metrics: Arc<Metrics>, permit: OwnedSemaphorePermit) -> ConnectionSlot {
         metrics.connections.inc();
-        Place { metrics, permit }
+        ConnectionSlot { metrics, permit }
     }
 
     /// True when no other connection can be accepted.
@@ -114,7 +113,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.metrics.connections.dec();
     }
@@ -128,43 +127,45 @@ impl Acceptor for Connections {
     }
 
     async fn accept(&mut self) -> io::Result<(Connection, LocalAddr, RemoteAddr, Scheme)> {
-        // The gate ends with the server that it is for: then nothing comes any more.
-        let Some(Arrival { stream, client, place }) = self.arrivals.recv().await else { return pending().await };
+        // The listener closes only at shutdown; no connection follows.
+        let Some(AcceptedConnection { stream, client, slot }) = self.incoming.recv().await else {
+            return pending().await;
+        };
         let connection = Connection {
             stream: TcpStream::from_std(stream)?,
             client,
-            lengthy: Arc::clone(&self.lengthy),
+            exemptions: Arc::clone(&self.exemptions),
             timer: Box::pin(tokio::time::sleep(self.idle_max.min(IDLE_WHEN_FULL))),
             idle_max: self.idle_max,
             request_max: self.request_max,
             last_activity: Instant::now(),
             request_since: None,
-            place,
+            slot,
         };
         Ok((connection, self.local.clone(), RemoteAddr(client.into()), Scheme::HTTP))
     }
 }
 
 /// A TCP stream with deadlines. Between the first byte of a request and the first byte of its answer lies at most
-/// `request_max`, unless it is [`Lengthy`]; between any two bytes otherwise at most `idle_max`.
+/// `request_max`, unless it is [`TimeoutExemptions`]; between any two bytes otherwise at most `idle_max`.
 pub struct Connection {
     stream: TcpStream,
     client: SocketAddr,
-    lengthy: Arc<Lengthy>,
+    exemptions: Arc<TimeoutExemptions>,
     /// Armed for the earliest moment that a deadline can pass, and set again only when it fires: cheap for a request.
     timer: Pin<Box<Sleep>>,
     idle_max: Duration,
     request_max: Duration,
     last_activity: Instant,
     request_since: Option<Instant>,
-    place: Place,
+    slot: ConnectionSlot,
 }
 
 impl Connection {
     fn deadline(&self) -> Instant {
         match self.request_since {
             Some(since) => since + self.request_max,
-            None if self.place.is_last() => self.last_activity + self.idle_max.min(IDLE_WHEN_FULL),
+            None if self.slot.is_last() => self.last_activity + self.idle_max.min(IDLE_WHEN_FULL),
             None => self.last_activity + self.idle_max,
         }
     }
@@ -174,9 +175,9 @@ impl Connection {
             let deadline = self.deadline();
             let now = Instant::now();
             if deadline > now {
-                // All connections may be taken before then.
+                // The connection limit may be reached before then, which shortens the timeout.
                 self.timer.as_mut().reset(deadline.min(now + IDLE_WHEN_FULL));
-            } else if self.lengthy.has(self.client) {
+            } else if self.exemptions.has(self.client) {
                 self.timer.as_mut().reset(now + self.idle_max);
             } else {
                 return Poll::Ready(());
@@ -185,7 +186,7 @@ impl Connection {
         Poll::Pending
     }
 
-    /// Notes that the client takes its answer, or looks how long it has taken nothing.
+    /// Records write progress, or checks the deadline when the write would block.
     fn written(&mut self, context: &mut Context<'_>, poll: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         if poll.is_ready() {
             self.request_since = None;
@@ -255,28 +256,28 @@ mod tests {
         let peer = TcpStream::connect(address).await.unwrap();
         let (stream, client) = listener.accept().await.unwrap();
         let permit = Arc::new(Semaphore::new(1)).acquire_owned().await.unwrap();
-        let (arrives, arrivals) = mpsc::channel(1);
-        let place = Place::new(Arc::new(Metrics::default()), permit);
-        arrives.try_send(Arrival { stream: stream.into_std().unwrap(), client, place }).ok().unwrap();
+        let (arrives, incoming) = mpsc::channel(1);
+        let slot = ConnectionSlot::new(Arc::new(Metrics::default()), permit);
+        arrives.try_send(AcceptedConnection { stream: stream.into_std().unwrap(), client, slot }).ok().unwrap();
         let mut connections = Connections {
-            arrivals,
+            incoming,
             local: LocalAddr(address.into()),
             idle_max: Duration::from_millis(idle_ms),
             request_max: Duration::from_millis(request_ms),
-            lengthy: Arc::default(),
+            exemptions: Arc::default(),
         };
         (connections.accept().await.unwrap().0, peer)
     }
 
     #[tokio::test]
-    async fn a_silent_connection_is_closed() {
+    async fn an_idle_connection_is_closed() {
         let (mut connection, _client) = pair(20, 10_000).await;
         let error = connection.read_u8().await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }
 
     #[tokio::test]
-    async fn a_request_that_drips_is_closed_although_it_is_never_silent() {
+    async fn a_trickling_request_times_out() {
         let (mut connection, mut client) = pair(10_000, 30).await;
         for _ in 0..3 {
             client.write_all(b"x").await.unwrap();
@@ -289,12 +290,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_is_worked_on_keeps_its_connection() {
+    async fn an_exempt_request_keeps_its_connection() {
         let (mut connection, mut client) = pair(10, 10).await;
         client.write_all(b"x").await.unwrap();
         connection.read_u8().await.unwrap();
-        let lengthy = Arc::clone(&connection.lengthy);
-        let work = lengthy.begin(client.local_addr().unwrap());
+        let exemptions = Arc::clone(&connection.exemptions);
+        let work = exemptions.begin(client.local_addr().unwrap());
         let silent = tokio::time::timeout(Duration::from_millis(100), connection.read_u8()).await;
         assert!(silent.is_err(), "{silent:?}");
         drop(work);
@@ -302,7 +303,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_takes_nothing_of_its_answer_is_let_go() {
+    async fn a_client_that_never_reads_is_disconnected() {
         let (mut connection, mut client) = pair(100, 100).await;
         client.write_all(b"x").await.unwrap();
         connection.read_u8().await.unwrap();

@@ -1,4 +1,4 @@
-//! `Accept-Encoding`: answers are sent as brotli or gzip to whoever takes them.
+//! `Accept-Encoding` negotiation and response compression with brotli or gzip.
 
 use brotli::enc::BrotliEncoderParams;
 use flate2::Compression;
@@ -7,15 +7,15 @@ use poem::http::{HeaderMap, HeaderValue, header};
 use poem::{Body, Response};
 use std::io::Write;
 
-/// What fits one packet arrives no sooner when it is smaller.
+/// Compression does not speed up a response that fits one packet.
 const BYTES_MIN: usize = 1_400;
-/// More than this is compressed beside the threads that answer: some milliseconds.
+/// Larger bodies take milliseconds to compress, so that is done off the request threads.
 const BYTES_AT_ONCE_MAX: usize = 128 * 1024;
 
-/// How the bytes of an answer are written.
+/// A content encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Encoding {
-    /// As they are.
+    /// Uncompressed.
     Plain,
     /// `gzip`.
     Gzip,
@@ -23,17 +23,17 @@ pub enum Encoding {
     Brotli,
 }
 
-/// How much time smaller bytes are worth.
+/// The trade-off between compression time and size.
 #[derive(Clone, Copy, Debug)]
 pub enum Effort {
     /// For an answer that is sent once.
-    Once,
+    Fast,
     /// For a file that is sent again and again.
-    Often,
+    Thorough,
 }
 
 impl Encoding {
-    /// The one that the client likes best; brotli, which is smaller, where it does not mind.
+    /// The client's preferred encoding; brotli on a tie.
     pub fn choose(headers: &HeaderMap) -> Encoding {
         let mut best = (0, Encoding::Plain);
         for (name, encoding) in [("br", Encoding::Brotli), ("gzip", Encoding::Gzip)] {
@@ -45,12 +45,12 @@ impl Encoding {
         best.1
     }
 
-    /// This one, where it gains anything for so many bytes.
+    /// This encoding, or `Plain` when the body is too small to benefit.
     pub fn for_bytes(self, bytes: usize) -> Encoding {
         if bytes < BYTES_MIN { Encoding::Plain } else { self }
     }
 
-    /// For `Content-Encoding`; nothing for bytes as they are.
+    /// The `Content-Encoding` value; `None` for `Plain`.
     pub fn name(self) -> Option<&'static str> {
         match self {
             Encoding::Plain => None,
@@ -59,15 +59,15 @@ impl Encoding {
         }
     }
 
-    /// The bytes, written so.
+    /// Compresses `bytes`.
     pub fn encode(self, bytes: &[u8], effort: Effort) -> Vec<u8> {
         let written = "memory takes every byte";
         match self {
             Encoding::Plain => bytes.to_vec(),
             Encoding::Gzip => {
                 let level = match effort {
-                    Effort::Once => Compression::fast(),
-                    Effort::Often => Compression::best(),
+                    Effort::Fast => Compression::fast(),
+                    Effort::Thorough => Compression::best(),
                 };
                 let mut encoder = GzEncoder::new(Vec::new(), level);
                 encoder.write_all(bytes).expect(written);
@@ -76,8 +76,8 @@ impl Encoding {
             Encoding::Brotli => {
                 // Most of what brotli gains: its best takes twenty times as long.
                 let quality = match effort {
-                    Effort::Once => 2,
-                    Effort::Often => 5,
+                    Effort::Fast => 2,
+                    Effort::Thorough => 5,
                 };
                 let mut out = Vec::new();
                 let parameters = BrotliEncoderParams { quality, ..BrotliEncoderParams::default() };
@@ -88,7 +88,7 @@ impl Encoding {
     }
 }
 
-/// How much a client likes an encoding, in thousandths; one that it does not name counts as `*`, else it takes none.
+/// An encoding's quality in thousandths. An unlisted one has the quality of `*`, or 0.
 fn quality(headers: &HeaderMap, name: &str) -> u16 {
     let values = headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
     let mut any = 0;
@@ -107,7 +107,7 @@ fn quality(headers: &HeaderMap, name: &str) -> u16 {
     any
 }
 
-/// An answer that is whole in memory, written so.
+/// Compresses a fully buffered response.
 pub async fn encoded(encoding: Encoding, mut response: Response) -> Response {
     if encoding == Encoding::Plain {
         return response;
@@ -120,9 +120,9 @@ pub async fn encoded(encoding: Encoding, mut response: Response) -> Response {
     };
     response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static(name));
     let smaller = if plain.len() <= BYTES_AT_ONCE_MAX {
-        encoding.encode(&plain, Effort::Once)
+        encoding.encode(&plain, Effort::Fast)
     } else {
-        let work = tokio::task::spawn_blocking(move || encoding.encode(&plain, Effort::Once));
+        let work = tokio::task::spawn_blocking(move || encoding.encode(&plain, Effort::Fast));
         work.await.expect("compressing does not panic")
     };
     response.set_body(Body::from(smaller));
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn an_encoding_is_the_one_that_the_client_likes_best() {
+    fn the_preferred_encoding_is_chosen() {
         for (accepted, expected) in [
             (&["gzip, deflate, br, zstd"][..], Encoding::Brotli),
             (&["gzip;q=1.0, br;q=0"], Encoding::Gzip),

@@ -1,14 +1,14 @@
 //! `/graphql`, the data plane: one operation a request.
 //!
-//! Invariant: every answer names its request, and the version that it read or made.
+//! Invariant: every response carries its request id and the version that it read or committed.
 
 use super::accept::{self, Media};
 use super::admission::may_mutate;
 use super::body::{self, BodyError};
-use super::front::Front;
 use super::operation::Operation;
-use super::outcome::{self, Refusal, TIMING, VERSION};
-use crate::operations::Call;
+use super::response::{self, Refusal, TIMING, VERSION};
+use super::service::HttpService;
+use crate::query_stats::Execution;
 use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use std::borrow::Cow;
@@ -22,33 +22,33 @@ use vivarium_storage::Version;
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
 /// Answers a request to `/graphql`.
-pub async fn answer(front: &Front, mut request: Request, request_id: String) -> Response {
+pub async fn handle(service: &HttpService, mut request: Request, request_id: String) -> Response {
     let Some(media) = accept::negotiate(accept_of(&request).as_deref()) else {
         return not_acceptable().into_response(Media::Json, &request_id);
     };
     if media == Media::Html && is_get(&request) && request.uri().query().is_none() {
-        return super::page::home(front.nonce());
+        return super::playground::home(service.nonce());
     }
     let media = if media == Media::Html { Media::Json } else { media };
-    let executed = async { execute(front, decode(front, &mut request).await?, media, &request_id).await };
+    let executed = async { execute(service, decode(service, &mut request).await?, media, &request_id).await };
     match executed.await {
         Ok(response) => response,
         Err(refusal) => {
-            front.counters().refused(refusal.code);
+            service.counters().refused(refusal.code);
             tracing::debug!(request_id, code = ?refusal.code, message = %refusal.message, "request refused");
             refusal.into_response(media, &request_id)
         }
     }
 }
 
-/// `Accept`, which may stand on several lines that are one list.
+/// Joins repeated `Accept` headers into one list.
 fn accept_of(request: &Request) -> Option<Cow<'_, str>> {
     let mut lines = request.headers().get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let first = Cow::Borrowed(lines.next()?.trim());
     Some(lines.fold(first, |all, line| Cow::Owned(format!("{all}, {line}"))))
 }
 
-/// HEAD is GET without the body, which is left out on the way.
+/// HEAD is handled as GET; the HTTP library omits the body.
 fn is_get(request: &Request) -> bool {
     matches!(*request.method(), Method::GET | Method::HEAD)
 }
@@ -61,12 +61,12 @@ fn not_acceptable() -> Refusal {
     )
 }
 
-/// A request as the database takes it, but for its id.
-async fn decode(front: &Front, request: &mut Request) -> Result<vivarium_schema::Request, Refusal> {
+/// Decodes a database request, except for its id.
+async fn decode(service: &HttpService, request: &mut Request) -> Result<vivarium_schema::Request, Refusal> {
     let operation = match *request.method() {
         Method::POST => {
             require_json(request.headers())?;
-            let limits = &front.options().http;
+            let limits = &service.options().http;
             let body = body::read(request, limits.body_bytes_max, limits.arrival_max())
                 .await
                 .map_err(|error| body_refusal(error, limits.body_bytes_max))?;
@@ -74,7 +74,7 @@ async fn decode(front: &Front, request: &mut Request) -> Result<vivarium_schema:
         }
         Method::GET | Method::HEAD => Operation::from_request(request)?,
         _ => {
-            let message = instead_of(request, "Send operations with POST, or queries with GET.");
+            let message = method_advice(request, "Send operations with POST, or queries with GET.");
             let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
             return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("GET, HEAD, POST")));
         }
@@ -93,9 +93,8 @@ async fn decode(front: &Front, request: &mut Request) -> Result<vivarium_schema:
     })
 }
 
-/// What a request with another method is told. A browser that asks whether a page of another site may send (a CORS preflight) is
-/// told why it may not.
-pub(super) fn instead_of(request: &Request, advice: &'static str) -> &'static str {
+/// The message for an unsupported method. A CORS preflight gets an explanation instead of `advice`.
+pub(super) fn method_advice(request: &Request, advice: &'static str) -> &'static str {
     let is_preflight =
         request.method() == Method::OPTIONS && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
     if is_preflight {
@@ -106,7 +105,8 @@ pub(super) fn instead_of(request: &Request, advice: &'static str) -> &'static st
     }
 }
 
-/// A browser sends JSON to another site only after it asked, and we never say yes: that is what keeps pages out.
+/// Prevents cross-site requests: browsers send JSON across origins only after a preflight, which the server always
+/// refuses.
 pub(super) fn require_json(headers: &HeaderMap) -> Result<(), Refusal> {
     let encoding =
         headers.get(header::CONTENT_ENCODING).filter(|name| !name.as_bytes().eq_ignore_ascii_case(b"identity"));
@@ -193,37 +193,37 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
 }
 
 async fn execute(
-    front: &Front,
+    service: &HttpService,
     mut request: vivarium_schema::Request,
     media: Media,
     request_id: &str,
 ) -> Result<Response, Refusal> {
-    let database = front.database()?;
-    let slot = front.admission().admit().await?;
+    let database = service.database()?;
+    let slot = service.admission().admit().await?;
     request_id.clone_into(&mut request.request_id);
     let by_get = request.read_only;
-    // A plan on its own is no execution, and one that is measured is slower.
+    // Explained operations stay out of the statistics: `plan` does not execute, and `analyze` is slower.
     let text = request.explain.is_none().then(|| (request.query.clone(), request.operation_name.clone()));
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
     let session = Session::default();
     let answer = if by_get || !may_mutate(&request.query) {
-        let deadline = began + front.options().operation_max;
+        let deadline = began + service.options().operation_max;
         let start = || {
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
             database.execute(vivarium_schema::Request { timeout, ..request.clone() }, &session)
         };
-        front.admission().run_query(slot, deadline, start).instrument(span.clone()).await?
+        service.admission().run_query(slot, deadline, start).instrument(span.clone()).await?
     } else {
         // A mutation keeps its slot: cancelling it could leave its outcome unknown.
         database.execute(request, &session).instrument(span.clone()).await
     };
     let elapsed = began.elapsed();
-    front.counters().answered(answer.mutation, elapsed, &answer.errors);
+    service.counters().answered(answer.mutation, elapsed, &answer.errors);
     if let Some((document, name)) = text.filter(|_| is_operation(&answer)) {
         let (mutation, failed) = (answer.mutation, !answer.errors.is_empty());
         let answer_bytes = answer.body.len();
-        front.operations().record(&Call {
+        service.operations().record(&Execution {
             document: &document,
             name: name.as_deref(),
             mutation,
@@ -232,25 +232,25 @@ async fn execute(
             answer_bytes,
         });
     }
-    span.in_scope(|| report(front, &answer, elapsed));
-    let held = front.answers().hold(answer.body.len(), answer.mutation)?;
+    span.in_scope(|| report(service, &answer, elapsed));
+    let reservation = service.response_memory().reserve(answer.body.len(), answer.mutation)?;
     let mut response = into_response(answer, by_get, media, request_id);
-    if let Some(held) = held {
-        response.extensions_mut().insert(held);
+    if let Some(reservation) = reservation {
+        response.extensions_mut().insert(reservation);
     }
     Ok(response)
 }
 
-/// Whether there was an operation to execute: of what is no GraphQL, or fits no schema, there is no end.
+/// Whether the document was valid. Invalid documents are unbounded in variety and stay out of the statistics.
 fn is_operation(answer: &vivarium_schema::Response) -> bool {
     use Code::{GraphqlParseFailed, GraphqlValidationFailed, OperationResolutionFailure};
     !matches!(answer.refused, Some(GraphqlParseFailed | GraphqlValidationFailed | OperationResolutionFailure))
 }
 
-fn report(front: &Front, answer: &vivarium_schema::Response, elapsed: Duration) {
+fn report(service: &HttpService, answer: &vivarium_schema::Response, elapsed: Duration) {
     let duration_ms = elapsed.as_secs_f64() * 1e3;
     let code = answer.errors.first();
-    if elapsed >= Duration::from_millis(front.options().http.slow_ms) {
+    if elapsed >= Duration::from_millis(service.options().http.slow_ms) {
         tracing::warn!(duration_ms, ?code, mutation = answer.mutation, "slow request");
     } else {
         tracing::debug!(duration_ms, ?code, mutation = answer.mutation, bytes = answer.body.len(), "request answered");
@@ -261,19 +261,19 @@ fn into_response(answer: vivarium_schema::Response, by_get: bool, media: Media, 
     let mutation_by_get = by_get && answer.refused == Some(Code::OperationNotAllowed);
     let status = match answer.refused {
         _ if mutation_by_get => StatusCode::METHOD_NOT_ALLOWED,
-        Some(code) => outcome::status_of(code, media),
+        Some(code) => response::status_of(code, media),
         None => StatusCode::OK,
     };
-    let mut response = outcome::respond(status, media, answer.body, request_id);
+    let mut response = response::respond(status, media, answer.body, request_id);
     let headers = response.headers_mut();
     if let Some(version) = answer.version {
         headers.insert(VERSION, HeaderValue::from(version.0));
     }
     if let Some(timing) = &answer.timing {
-        headers.insert(TIMING, outcome::server_timing(timing));
+        headers.insert(TIMING, response::server_timing(timing));
     }
     if let Some(wait) = answer.retry_after {
-        headers.insert(header::RETRY_AFTER, outcome::retry_after(wait));
+        headers.insert(header::RETRY_AFTER, response::retry_after(wait));
     }
     if mutation_by_get {
         headers.insert(header::ALLOW, HeaderValue::from_static("POST"));

@@ -1,6 +1,6 @@
-//! The `Host` header: on loopback only names of this machine pass, so that a web page cannot point its own name here.
+//! Checks the `Host` header against DNS rebinding.
 
-use super::outcome::Refusal;
+use super::response::Refusal;
 use poem::Request;
 use poem::http::{StatusCode, Version, header::HOST};
 use std::net::IpAddr;
@@ -11,7 +11,7 @@ use vivarium_schema::Code;
 /// A page at `evil.example` may let its name resolve to 127.0.0.1 (DNS rebinding); its requests carry that name.
 ///
 /// # Errors
-/// A refusal: the host is not ours, or the request has none where HTTP wants one, or several.
+/// When the host is not allowed, missing where HTTP requires it, or repeated.
 pub fn check(request: &Request, allowed: &[String]) -> Result<(), Refusal> {
     let mut given = request.headers().get_all(HOST).iter();
     let first = given.next();
@@ -20,7 +20,7 @@ pub fn check(request: &Request, allowed: &[String]) -> Result<(), Refusal> {
         return Err(Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));
     }
     let host = request.uri().host().or_else(|| first.and_then(|value| value.to_str().ok()).map(without_port));
-    // "localhost." is the same name, written to its end.
+    // "localhost." is the fully qualified form of the same name.
     let name = host.map(|host| host.strip_suffix('.').unwrap_or(host));
     if name.is_some_and(|name| is_local(name) || allowed.iter().any(|one| one.eq_ignore_ascii_case(name))) {
         return Ok(());
@@ -94,7 +94,7 @@ mod tests {
     fn a_request_has_one_host() {
         assert_eq!(status(&[], Version::HTTP_11), Some(400));
         assert_eq!(status(&["localhost", "localhost"], Version::HTTP_11), Some(400));
-        // HTTP/1.0 knows no Host, and nothing then says that the request is for us.
+        // HTTP/1.0 needs no Host header, but without one the target cannot be verified.
         assert_eq!(status(&[], Version::HTTP_10), Some(421));
         assert_eq!(status(&["evil.example"], Version::HTTP_11), Some(421));
     }

@@ -1,34 +1,34 @@
-//! The HTTP front: the only folder that names poem. It decodes, bounds and answers; it decides nothing about data.
+//! The HTTP layer, the only folder that uses poem. It decodes, limits and responds; it makes no decisions about data.
 
 mod accept;
 mod admin;
 mod admission;
-mod answers;
 mod backup;
 mod body;
 mod bulk;
 mod connection;
+mod drain;
 mod encoding;
-mod front;
-mod gate;
 mod graphql;
+mod health;
 mod host;
+mod listener;
 mod operation;
-mod outcome;
-mod page;
+mod playground;
 mod request_id;
-mod rest;
+mod response;
+mod response_memory;
 mod schema;
-mod watch;
+mod service;
 
 pub use connection::{BindError, bind};
-pub use front::{Front, FrontOptions};
-pub use gate::Gate;
+pub use listener::Listener;
+pub use service::{HttpService, ServiceOptions};
 
 use std::future::Future;
 use std::time::Duration;
 
-/// Requests at once on one connection of HTTP/2. Others wait: connections are bounded, and so is what each may ask.
+/// Concurrent HTTP/2 streams per connection; without it the connection limit would not bound requests.
 const STREAMS_MAX: u32 = 100;
 
 /// Serves until `stop` resolves, then finishes the requests under way, for at most `drain_max`.
@@ -36,16 +36,16 @@ const STREAMS_MAX: u32 = 100;
 /// # Errors
 /// Those of the operating system when the listener cannot be used.
 pub async fn serve(
-    gate: Gate,
-    front: Front,
+    listener: Listener,
+    service: HttpService,
     stop: impl Future<Output = ()>,
     drain_max: Duration,
 ) -> std::io::Result<()> {
-    let (connections, open) = gate.lead_to(&front);
+    let (connections, open) = listener.into_acceptor(&service);
     let stop = async {
         stop.await;
         drop(open);
     };
     let server = poem::Server::new_with_acceptor(connections).http2_max_concurrent_streams(STREAMS_MAX);
-    server.run_with_graceful_shutdown(front, stop, Some(drain_max)).await
+    server.run_with_graceful_shutdown(service, stop, Some(drain_max)).await
 }

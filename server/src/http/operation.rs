@@ -1,6 +1,6 @@
-//! From bytes or a query string to a GraphQL request, with a named refusal for every way that it can be wrong.
+//! Decodes a GraphQL request from a body or query string, with a specific error for each malformation.
 
-use super::outcome::Refusal;
+use super::response::Refusal;
 use poem::http::StatusCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -20,7 +20,7 @@ pub struct Operation {
     pub want_version: bool,
 }
 
-/// The members as they stand in the body: borrowed, and each of any type, so that a wrong one can be named.
+/// The raw members of the body, untyped so that an error can name the wrong one.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Members<'a> {
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn errors_name_the_malformed_member() {
         assert!(refused("").contains("empty"));
         assert!(refused("  ").contains("empty"));
         assert!(refused("[{\"query\":\"{a}\"}]").contains("Batches"));

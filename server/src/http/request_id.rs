@@ -1,11 +1,11 @@
-//! Names for requests: the client's own when it is sane, else one that no other request of this process has.
+//! Request ids: the client's if it is valid, otherwise one that is unique within the process.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Longer ids are not kept: they end in log lines.
 const ID_BYTES_MAX: usize = 128;
 
-/// Makes ids: a part for the process, a part that counts.
+/// Generates ids from a per-process prefix and a counter.
 pub struct RequestIds {
     process: u32,
     next: AtomicU64,
@@ -20,13 +20,13 @@ impl RequestIds {
     /// The id that the client gave, if it can stand in a header and a log line; else a new one.
     pub fn take(&self, given: Option<&str>) -> String {
         match given {
-            Some(id) if is_sane(id) => id.to_owned(),
+            Some(id) if is_valid(id) => id.to_owned(),
             _ => format!("{:08x}-{:x}", self.process, self.next.fetch_add(1, Ordering::Relaxed)),
         }
     }
 }
 
-fn is_sane(id: &str) -> bool {
+fn is_valid(id: &str) -> bool {
     (1..=ID_BYTES_MAX).contains(&id.len())
         && id
             .bytes()

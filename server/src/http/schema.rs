@@ -2,8 +2,8 @@
 
 use super::accept::Media;
 use super::encoding::Encoding;
-use super::front::{Front, text};
-use super::outcome::Refusal;
+use super::response::Refusal;
+use super::service::{HttpService, text};
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Request, Response};
 use sha2::{Digest, Sha256};
@@ -11,8 +11,8 @@ use std::fmt::Write;
 use vivarium_schema::Code;
 
 /// Answers with the SDL, or with 304 when the client has it.
-pub async fn answer(front: &Front, request: &Request, request_id: &str) -> Response {
-    let database = match front.database() {
+pub async fn handle(service: &HttpService, request: &Request, request_id: &str) -> Response {
+    let database = match service.database() {
         Ok(database) => database,
         Err(refusal) => return refusal.into_response(Media::Json, request_id),
     };
@@ -45,8 +45,8 @@ pub async fn answer(front: &Front, request: &Request, request_id: &str) -> Respo
     response
 }
 
-/// The schema's version for people, and a hash, for another release may generate other SDL from the same schema. Each
-/// encoding has its own: a tag stands for bytes.
+/// The schema version, for readability, and a hash, because another release may generate different SDL. A strong ETag
+/// identifies bytes, so each encoding has its own.
 fn entity_tag(sdl: &str, version: u32, encoding: Encoding) -> String {
     let mut tag = format!("\"{version}-");
     for byte in &Sha256::digest(sdl.as_bytes())[..8] {

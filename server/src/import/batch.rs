@@ -1,7 +1,7 @@
-//! Rows that are sent together, each with what it is known by.
+//! Prepares rows for batches: assigns source keys and splits rows with many links.
 
 use super::read::Row;
-use super::source::Identity;
+use super::source::SourceIdentity;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
@@ -19,16 +19,16 @@ pub const BATCH_BYTES: usize = 1 << 20;
 /// Links that are written together; a row with more is written in parts.
 const LINKS_MAX: usize = 5_000;
 
-/// A row on its way.
+/// A row ready to be sent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Sent {
-    /// Which of the files it is of.
+pub struct BatchRow {
+    /// The index of its file.
     pub file: usize,
     /// The line that it begins on.
     pub line: u64,
-    /// What it is known by, where no key of its own names it.
-    pub source: Option<Known>,
-    /// Its record is there, and relations of it are left to be written.
+    /// Its source keys, if it has no id or unique key.
+    pub source: Option<SourceKeys>,
+    /// The record exists; some of its relations remain to be written.
     pub begun: bool,
     /// Which of several parts of its row it is, from 1; 0 for a whole row.
     pub part: u32,
@@ -36,42 +36,42 @@ pub struct Sent {
     pub record: String,
 }
 
-/// What a row is known by: see [`Identity`].
+/// The keys that deduplicate a row across imports: see [`SourceIdentity`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Known {
-    /// By this.
+pub struct SourceKeys {
+    /// The primary source key.
     pub source: String,
-    /// By this, if it came another way before.
+    /// The key that an earlier import by the other route (command line or upload) would have stored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seen_as: Option<String>,
-    /// By this, if it comes another way later.
+    /// The key to store for a later import by the other route.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_as: Option<String>,
 }
 
-/// Gives lines what they are known by: their file, their content as it stands there, and the how-manieth of equal lines they are.
+/// Derives source keys from a row's file, its raw content and its occurrence number among equal rows.
 ///
 /// Memory grows by some twenty bytes a line, and only where records have no key of their own.
-pub struct Identities<'c> {
+pub struct SourceKeyBuilder<'c> {
     collection: &'c Collection,
     file: usize,
-    /// What the file is known by, as hashes.
-    known: Known,
+    /// The hashed identity of the file.
+    known: SourceKeys,
     seen: HashMap<u64, u32, BuildHasherDefault<DefaultHasher>>,
 }
 
-impl<'c> Identities<'c> {
+impl<'c> SourceKeyBuilder<'c> {
     /// For the lines of one file.
-    pub fn new(collection: &'c Collection, file: usize, identity: Identity) -> Identities<'c> {
+    pub fn new(collection: &'c Collection, file: usize, identity: SourceIdentity) -> SourceKeyBuilder<'c> {
         let hash = |name: String| hex(&Sha256::digest(name)[..16]);
-        let Identity { source, seen_as, kept_as } = identity;
-        let known = Known { source: hash(source), seen_as: seen_as.map(hash), kept_as: kept_as.map(hash) };
-        Identities { collection, file, known, seen: HashMap::default() }
+        let SourceIdentity { source, seen_as, kept_as } = identity;
+        let known = SourceKeys { source: hash(source), seen_as: seen_as.map(hash), kept_as: kept_as.map(hash) };
+        SourceKeyBuilder { collection, file, known, seen: HashMap::default() }
     }
 
-    /// A row as it is sent.
-    pub fn sent(&mut self, row: Row) -> Sent {
+    /// Serializes a row and assigns its source keys.
+    pub fn sent(&mut self, row: Row) -> BatchRow {
         let is_known = has_identity(self.collection, &row.record);
         let record = Value::Object(row.record).to_string();
         let source = (!is_known).then(|| {
@@ -80,10 +80,14 @@ impl<'c> Identities<'c> {
             *nth += 1;
             let content = hex(&row.content);
             let line = |file: &String| format!("line {nth} {file}{content}");
-            let Known { source, seen_as, kept_as } = &self.known;
-            Known { source: line(source), seen_as: seen_as.as_ref().map(line), kept_as: kept_as.as_ref().map(line) }
+            let SourceKeys { source, seen_as, kept_as } = &self.known;
+            SourceKeys {
+                source: line(source),
+                seen_as: seen_as.as_ref().map(line),
+                kept_as: kept_as.as_ref().map(line),
+            }
         });
-        Sent { file: self.file, line: row.line, source, begun: false, part: 0, record }
+        BatchRow { file: self.file, line: row.line, source, begun: false, part: 0, record }
     }
 }
 
@@ -94,8 +98,8 @@ fn hex(bytes: &[u8]) -> String {
     })
 }
 
-/// A row with many links as several: the record with the first of them, then the rest.
-pub fn parts(sent: Sent, catalog: &Catalog, collection: &Collection) -> Vec<Sent> {
+/// Splits a row with many links: the record with the first links, then the remaining links.
+pub fn parts(sent: BatchRow, catalog: &Catalog, collection: &Collection) -> Vec<BatchRow> {
     if sent.record.len() < BATCH_BYTES {
         return vec![sent];
     }
@@ -109,20 +113,20 @@ pub fn parts(sent: Sent, catalog: &Catalog, collection: &Collection) -> Vec<Sent
             rest.push((name.clone(), links.split_off(LINKS_MAX)));
         }
     }
-    // What names the record again; its other values are written by then.
+    // Later parts carry only identifying fields; the others are already written.
     let names = |(name, _): &(&String, &Value)| {
         *name == "id" || collection.keys().any(|index| collection.key_parts(catalog, index).contains(name))
     };
     let key: Map<String, Value> =
         record.iter().filter(names).map(|(name, value)| (name.clone(), value.clone())).collect();
     let first = u32::from(!rest.is_empty());
-    let mut parts = vec![Sent { record: Value::Object(record).to_string(), part: first, ..sent.clone() }];
+    let mut parts = vec![BatchRow { record: Value::Object(record).to_string(), part: first, ..sent.clone() }];
     for (name, links) in rest {
         for links in links.chunks(LINKS_MAX) {
             let mut part = key.clone();
             part.insert(name.clone(), Value::Array(links.to_vec()));
             let number = parts.len() as u32 + 1;
-            parts.push(Sent { record: Value::Object(part).to_string(), begun: true, part: number, ..sent.clone() });
+            parts.push(BatchRow { record: Value::Object(part).to_string(), begun: true, part: number, ..sent.clone() });
         }
     }
     parts
@@ -141,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_lines_are_told_apart_and_known_again() {
+    fn equal_lines_get_distinct_stable_source_keys() {
         let catalog = vivarium_schema::sdl::declare(
             "type Change @collection { id: ID! by: Int } type Tag @collection { id: ID! slug: String! @unique }",
             None,
@@ -149,13 +153,13 @@ mod tests {
         .unwrap();
         let change = catalog.collection_named("Change").unwrap();
         let sources = |file: &str| {
-            let mut identities = Identities::new(change, 0, Identity::of(file));
+            let mut identities = SourceKeyBuilder::new(change, 0, SourceIdentity::of(file));
             [1, 1, 22].map(|by| identities.sent(row(json!({ "by": by }))).source.unwrap().source)
         };
         let (first, other) = (sources("monday"), sources("tuesday"));
         assert_eq!(first, sources("monday"));
         assert!(first[0] != first[1] && first[1] != first[2] && first.iter().all(|source| !other.contains(source)));
-        let mut identities = Identities::new(catalog.collection_named("Tag").unwrap(), 0, Identity::of(""));
+        let mut identities = SourceKeyBuilder::new(catalog.collection_named("Tag").unwrap(), 0, SourceIdentity::of(""));
         assert!(identities.sent(row(json!({ "slug": "a" }))).source.is_none(), "its key names it");
     }
 
@@ -169,7 +173,7 @@ mod tests {
         .unwrap();
         let tag = catalog.collection_named("Tag").unwrap();
         let links: Vec<Value> = (0..12_000).map(|n| json!(format!("{n:0100}"))).collect();
-        let mut identities = Identities::new(tag, 0, Identity::of(""));
+        let mut identities = SourceKeyBuilder::new(tag, 0, SourceIdentity::of(""));
         let sent = identities.sent(row(json!({ "slug": "a", "text": "t", "posts": links })));
         let parts = parts(sent, &catalog, tag);
         let order: Vec<_> = parts.iter().map(|part| (part.part, part.begun)).collect();

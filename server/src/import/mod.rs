@@ -1,6 +1,7 @@
-//! Import: files that people have become records, each line once, however often and however late it comes again.
+//! Imports CSV and JSON files. Idempotent: each line becomes one record, however often it is imported.
 
 mod batch;
+mod deferred;
 pub mod preview;
 mod progress;
 pub mod read;
@@ -9,10 +10,9 @@ mod run;
 mod send;
 mod source;
 pub mod upload;
-mod waiting;
 
 pub use read::ReadOptions;
 pub use rejects::Rejects;
-pub use run::{Ended, Job, Options, Summary, import};
-pub use send::Way;
-pub use source::{Identity, Source};
+pub use run::{ImportError, Job, Options, Summary, import};
+pub use send::Destination;
+pub use source::{Source, SourceIdentity};

@@ -1,6 +1,6 @@
-//! What a file would be imported as: for the page, which shows it and asks what is open.
+//! Previews an import for the playground, which shows the rows and asks about ambiguities.
 
-use super::read::{Doubt, ReadOptions, Row, RowError, Rows, To};
+use super::read::{ColumnMapping, InputError, ReadOptions, Row, RowError, Rows};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -9,22 +9,22 @@ use vivarium_schema::Catalog;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::OnConflict;
 
-/// Rows that are shown unless the request asks for others.
+/// The default number of rows in a preview.
 const ROWS_SHOWN: usize = 100;
-/// Rows of one answer: the page sends them on in parts.
+/// The most rows in one response; the playground pages through the rest.
 const ROWS_MAX: usize = 5_000;
 
-/// What is to be read.
+/// The query parameters of a preview or upload.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Asked {
+pub struct ImportParams {
     /// The collection's type name.
     pub collection: String,
-    /// The file's name, whose end says how it is written.
+    /// The file name, whose extension selects the format.
     pub file: String,
-    /// What a person said of the file, as JSON: see [`ReadOptions`].
+    /// The user's [`ReadOptions`], as JSON.
     pub options: Option<String>,
-    /// What becomes of records that are there and differ, where the file is written.
+    /// How an upload treats existing records with different values.
     #[serde(default)]
     pub on_conflict: OnConflict,
     /// Rows to pass over.
@@ -34,11 +34,11 @@ pub struct Asked {
     pub first: Option<usize>,
 }
 
-impl Asked {
-    /// What a person said of the file.
+impl ImportParams {
+    /// Parses the read options.
     ///
     /// # Errors
-    /// Options that are none.
+    /// When they are invalid.
     pub fn options(&self) -> Result<ReadOptions, String> {
         match &self.options {
             Some(text) => serde_json::from_str(text).map_err(|error| format!("The options cannot be read: {error}.")),
@@ -46,10 +46,10 @@ impl Asked {
         }
     }
 
-    /// The collection that it is about.
+    /// Resolves the target collection.
     ///
     /// # Errors
-    /// There is none with this name.
+    /// When it does not exist.
     pub fn collection<'c>(&self, catalog: &'c Catalog) -> Result<&'c Collection, String> {
         catalog.collection_named(&self.collection).ok_or_else(|| format!("There is no collection {}.", self.collection))
     }
@@ -60,29 +60,29 @@ impl Asked {
 #[serde(rename_all = "camelCase")]
 pub struct Preview {
     /// The columns of a table, in the order of the file.
-    pub columns: Vec<ColumnSeen>,
+    pub columns: Vec<ColumnPreview>,
     /// The rows that were asked for.
-    pub rows: Vec<RowSeen>,
+    pub rows: Vec<RowPreview>,
     /// Whether more follow.
     pub more: bool,
-    /// What has to be said before the file can be imported.
+    /// An ambiguity that must be resolved before the import.
     pub question: Option<Question>,
 }
 
 /// A column.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ColumnSeen {
+pub struct ColumnPreview {
     /// Its name in the file.
     pub title: String,
     /// The field that it fills, dotted; null for one that is left out.
     pub field: Option<String>,
 }
 
-/// A row: the record, or why it is none.
+/// A parsed row, or its error.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct RowSeen {
+pub struct RowPreview {
     /// The line that it begins on, from 1.
     pub line: u64,
     /// Its fields, as `/admin/import` takes them.
@@ -102,7 +102,7 @@ pub struct RowSeen {
 pub struct Question {
     /// The option that answers it, named as in `options`; null when the file has to be changed.
     pub option: Option<String>,
-    /// What is wrong or open.
+    /// The error or ambiguity.
     pub message: String,
     /// The line, where it is about one.
     pub line: Option<u64>,
@@ -111,9 +111,9 @@ pub struct Question {
 }
 
 impl Question {
-    /// What is open before any row is read.
-    pub fn of(doubt: Doubt) -> Question {
-        let Doubt { reason, option, column, .. } = doubt;
+    /// Converts a file-level error.
+    pub fn of(input_error: InputError) -> Question {
+        let InputError { reason, option, column, .. } = input_error;
         Question { option: option.map(camel), message: reason, line: None, column }
     }
 }
@@ -121,29 +121,31 @@ impl Question {
 /// Reads a file.
 ///
 /// # Errors
-/// A collection that is none, or options that are none.
-pub fn read(file: Bytes, catalog: &Catalog, asked: &Asked) -> Result<Preview, String> {
-    let (collection, options) = (asked.collection(catalog)?, asked.options()?);
+/// When the collection is unknown or the options are invalid.
+pub fn read(file: Bytes, catalog: &Catalog, params: &ImportParams) -> Result<Preview, String> {
+    let (collection, options) = (params.collection(catalog)?, params.options()?);
     let mut preview = Preview::default();
-    let begun = Rows::begin(Box::new(Cursor::new(file)), &asked.file, (catalog, collection), &options);
+    let begun = Rows::begin(Box::new(Cursor::new(file)), &params.file, (catalog, collection), &options);
     let mut rows = match begun.map_err(|error| format!("The file cannot be unpacked: {error}."))? {
         Ok(rows) => rows,
-        Err(doubt) => {
-            let seen =
-                |(title, field): &(String, Option<String>)| ColumnSeen { title: title.clone(), field: field.clone() };
-            preview.columns = doubt.header.iter().map(seen).collect();
-            preview.question = Some(Question::of(doubt));
+        Err(input_error) => {
+            let seen = |(title, field): &(String, Option<String>)| ColumnPreview {
+                title: title.clone(),
+                field: field.clone(),
+            };
+            preview.columns = input_error.header.iter().map(seen).collect();
+            preview.question = Some(Question::of(input_error));
             return Ok(preview);
         }
     };
     if let Rows::Table(table) = &rows {
-        let seen = |column: &super::read::Column| ColumnSeen {
+        let seen = |column: &super::read::Column| ColumnPreview {
             title: column.title.clone(),
-            field: if let To::Field(target) = &column.to { Some(target.path.join(".")) } else { None },
+            field: if let ColumnMapping::Field(target) = &column.to { Some(target.path.join(".")) } else { None },
         };
         preview.columns = table.columns().iter().map(seen).collect();
     }
-    let first = asked.first.unwrap_or(ROWS_SHOWN).min(ROWS_MAX);
+    let first = params.first.unwrap_or(ROWS_SHOWN).min(ROWS_MAX);
     for at in 0.. {
         let Some(next) = rows.next() else { break };
         if preview.rows.len() == first {
@@ -151,10 +153,13 @@ pub fn read(file: Bytes, catalog: &Catalog, asked: &Asked) -> Result<Preview, St
             break;
         }
         let seen = match next {
-            Ok(Row { line, record, .. }) => RowSeen { line, record: Some(record), field: None, reason: None },
-            Err(RowError::Wrong(problem, _)) => {
-                RowSeen { line: problem.line, record: None, field: Some(problem.field), reason: Some(problem.reason) }
-            }
+            Ok(Row { line, record, .. }) => RowPreview { line, record: Some(record), field: None, reason: None },
+            Err(RowError::Invalid(problem, _)) => RowPreview {
+                line: problem.line,
+                record: None,
+                field: Some(problem.field),
+                reason: Some(problem.reason),
+            },
             Err(RowError::Ambiguous(problem, option)) => {
                 let (line, option) = (Some(problem.line), option.map(camel));
                 preview.question = Some(Question { option, message: problem.reason, line, column: None });
@@ -166,7 +171,7 @@ pub fn read(file: Bytes, catalog: &Catalog, asked: &Asked) -> Result<Preview, St
                 break;
             }
         };
-        if at >= asked.after {
+        if at >= params.after {
             preview.rows.push(seen);
         }
     }

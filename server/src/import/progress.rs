@@ -1,38 +1,38 @@
-//! How far an import is: a bar on a terminal, now and then a line elsewhere.
+//! Import progress: a bar on a terminal, periodic lines otherwise.
 
-use crate::cli::output;
+use crate::terminal::output;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Lines in a log are read later, not watched.
-const LINE_EVERY: Duration = Duration::from_secs(5);
+/// The interval of progress lines when standard error is not a terminal.
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Who hears how far an import is.
+/// Where progress is reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Show {
-    /// A person, on standard error.
+pub enum ProgressOutput {
+    /// On standard error.
     #[default]
-    Person,
-    /// Nobody: the import runs inside a server.
-    Nobody,
+    Stderr,
+    /// Nowhere: the import runs inside a server.
+    Silent,
 }
 
-/// How far an import is.
+/// Reports the progress of one file.
 pub struct Progress {
-    show: Show,
+    show: ProgressOutput,
     name: String,
     bar: Option<ProgressBar>,
     rows: AtomicU64,
     bytes: Option<u64>,
-    told: Mutex<Instant>,
+    reported_at: Mutex<Instant>,
 }
 
 impl Progress {
-    /// Of a source with this name and length.
-    pub fn begin(name: &str, bytes: Option<u64>, show: Show) -> Progress {
-        let bar = (show == Show::Person && output::is_watched()).then(|| {
+    /// Starts reporting for a source of this name and length.
+    pub fn begin(name: &str, bytes: Option<u64>, show: ProgressOutput) -> Progress {
+        let bar = (show == ProgressOutput::Stderr && output::is_terminal()).then(|| {
             let bar = ProgressBar::with_draw_target(bytes, ProgressDrawTarget::stderr_with_hz(10));
             let template = match bytes {
                 Some(_) => "{prefix}  {bar:30} {percent:>3} %  {msg} records  {elapsed}",
@@ -41,10 +41,17 @@ impl Progress {
             bar.set_style(ProgressStyle::with_template(template).expect("the template is well formed"));
             bar.with_prefix(name.to_owned())
         });
-        Progress { show, name: name.to_owned(), bar, rows: AtomicU64::new(0), bytes, told: Mutex::new(Instant::now()) }
+        Progress {
+            show,
+            name: name.to_owned(),
+            bar,
+            rows: AtomicU64::new(0),
+            bytes,
+            reported_at: Mutex::new(Instant::now()),
+        }
     }
 
-    /// More rows are in, and the source was read up to `position`.
+    /// Records that `rows` more were imported and the source was read up to `position`.
     pub fn advance(&self, rows: u64, position: u64) {
         let rows = self.rows.fetch_add(rows, Ordering::Relaxed) + rows;
         if let Some(bar) = &self.bar {
@@ -52,14 +59,14 @@ impl Progress {
             bar.set_message(rows.to_string());
             return;
         }
-        if self.show == Show::Nobody {
+        if self.show == ProgressOutput::Silent {
             return;
         }
-        let Ok(mut told) = self.told.try_lock() else { return };
-        if told.elapsed() >= LINE_EVERY {
-            *told = Instant::now();
+        let Ok(mut reported_at) = self.reported_at.try_lock() else { return };
+        if reported_at.elapsed() >= LOG_INTERVAL {
+            *reported_at = Instant::now();
             let share = self.bytes.filter(|bytes| *bytes > 0).map(|bytes| format!(", {} %", position * 100 / bytes));
-            output::say(&format!("{}: {rows} records{}", self.name, share.unwrap_or_default()));
+            output::print_info(&format!("{}: {rows} records{}", self.name, share.unwrap_or_default()));
         }
     }
 

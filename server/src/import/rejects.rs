@@ -3,20 +3,20 @@
 //! Each run writes it anew, and removes it when everything fits.
 
 use super::read::Problem;
-use crate::cli::Failure;
+use crate::terminal::Failure;
 use serde::Serialize;
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
 
-/// The most rows that are kept in memory: whoever reads them mends the file before he reads more.
+/// The most rejects kept in memory: users fix the file before they need more.
 const KEPT_MAX: usize = 1_000;
 
 /// Rows that did not fit.
 pub enum Rejects {
-    /// Written to a file, which is there when there are any.
+    /// Written to a file, which is created for the first reject.
     File(PathBuf, Option<File>),
-    /// Kept for an answer, the first ones.
+    /// The first ones, kept for an HTTP response.
     Memory(Vec<Problem>),
 }
 

@@ -1,13 +1,13 @@
-//! The run of an import: for each file one reader and several senders, then the rows that refer to later ones.
+//! Runs an import: one reader and several senders per file, then the rows with forward references.
 
-use super::batch::{BATCH_BYTES, BATCH_ROWS, Identities, Sent, parts};
-use super::progress::{Progress, Show};
-use super::read::{Doubt, Problem, ReadOptions, RowError, Rows};
+use super::batch::{BATCH_BYTES, BATCH_ROWS, BatchRow, SourceKeyBuilder, parts};
+use super::deferred::DeferredRows;
+use super::progress::{Progress, ProgressOutput};
+use super::read::{InputError, Problem, ReadOptions, RowError, Rows};
 use super::rejects::Rejects;
-use super::send::{Halt, Refusal, SendError, Sender, Way, Written};
+use super::send::{BatchResult, CancelFlag, Destination, Refusal, SendError, Sender};
 use super::source::Source;
-use super::waiting::Waiting;
-use crate::cli::{Exit, Failure};
+use crate::terminal::{Exit, Failure};
 use serde::Serialize;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -18,7 +18,7 @@ use vivarium_schema::catalog::{Collection, Field};
 use vivarium_schema::database::bulk::{OnConflict, Stage};
 use vivarium_storage::CollectionId;
 
-/// Batches on the way at once: while one waits for the disk the next ones are worked on and share its fsync.
+/// Batches in flight: while one waits for the disk, the next are prepared and share an fsync.
 const SENDERS: usize = 4;
 
 /// How files are imported.
@@ -26,40 +26,40 @@ const SENDERS: usize = 4;
 pub struct Options {
     /// How they are to be read.
     pub read: ReadOptions,
-    /// What becomes of records that are there and differ.
+    /// How to treat existing records with different values.
     pub on_conflict: OnConflict,
-    /// Who hears how far it is.
-    pub show: Show,
+    /// Where to report progress.
+    pub show: ProgressOutput,
 }
 
-/// A file, and what it holds.
+/// One file to import.
 pub struct Job {
-    /// Records of this collection.
+    /// The target collection.
     pub collection: CollectionId,
-    /// From here.
+    /// The input.
     pub source: Source,
     /// Collect rows that do not fit here and go on; `None` stops at the first.
     pub rejects: Option<Rejects>,
 }
 
-/// What became of a file.
+/// The result of importing a file.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Summary {
     /// The collection's type name.
     pub collection: String,
     /// Where rows came from.
     pub source: String,
-    /// Records that are in: new ones, those that were there, and those that were updated.
+    /// The sum of created, existing and updated records.
     pub records: u64,
     /// Records that were created.
     pub created: u64,
     /// Records that were there already.
     pub there: u64,
-    /// Those of them that have other values, and no key but their line.
+    /// Existing records that were matched by source key and have different values.
     pub differ: u64,
     /// Records that got other values.
     pub updated: u64,
-    /// Lines of it have no key, and are known by where they stand and what they say.
+    /// Some rows have no unique key and are matched by source key.
     #[serde(skip)]
     pub is_known_by_lines: bool,
     /// Rows in the rejects file.
@@ -68,7 +68,7 @@ pub struct Summary {
     pub seconds: f64,
 }
 
-/// A file, while rows of it are on the way.
+/// The state of a file during the import.
 struct File {
     summary: Summary,
     rejects: Option<Rejects>,
@@ -76,55 +76,54 @@ struct File {
 
 /// What senders share.
 struct Run<'a> {
-    way: &'a Way,
+    destination: &'a Destination,
     catalog: &'a Catalog,
     options: &'a Options,
-    halt: Halt,
-    /// The collections that files of this run are of: what is missing there may still come.
+    cancel: CancelFlag,
+    /// The collections of this run: a missing record in them may still be imported.
     coming: Vec<CollectionId>,
     files: Mutex<Vec<File>>,
-    waiting: Mutex<Waiting>,
-    failed: Mutex<Vec<Ended>>,
+    waiting: Mutex<DeferredRows>,
+    failed: Mutex<Vec<ImportError>>,
 }
 
 /// Why an import ends early.
 #[derive(Debug)]
-pub enum Ended {
-    /// A row does not fit, or can be meant in several ways: in this file, and with the option that would say how.
+pub enum ImportError {
+    /// An invalid or ambiguous row, its file, and the option that would resolve it.
     Row(Problem, String, Option<&'static str>),
     /// A file cannot be read as it is.
-    Doubt(Doubt, String),
-    /// The server, or a source.
+    InputError(InputError, String),
+    /// The server or the source failed.
     Fatal(Failure),
 }
 
-impl From<Failure> for Ended {
-    fn from(failure: Failure) -> Ended {
-        Ended::Fatal(failure)
+impl From<Failure> for ImportError {
+    fn from(failure: Failure) -> ImportError {
+        ImportError::Fatal(failure)
     }
 }
 
-/// Imports files, one after the other, and says of each what became of it. What was imported stays, however it ends, and is not
-/// imported again by the next run.
+/// Imports files in order and reports a summary for each. Imported rows stay after a failure, and the next run skips
+/// them.
 ///
 /// # Errors
-/// The first row that does not fit (where rejects are not collected), or why the server or a source failed; with the number of
-/// records that are in.
+/// The first invalid row (unless rejects are collected) or a fatal failure, with the number of records imported.
 pub fn import(
-    way: &Way,
+    destination: &Destination,
     catalog: &Catalog,
     jobs: Vec<Job>,
     options: &Options,
     mut tell: impl FnMut(&Summary, Option<&Rejects>) -> Result<(), Failure>,
-) -> Result<(), (Ended, u64)> {
+) -> Result<(), (ImportError, u64)> {
     let run = Run {
-        way,
+        destination,
         catalog,
         options,
-        halt: Halt::default(),
+        cancel: CancelFlag::default(),
         coming: jobs.iter().map(|job| job.collection).collect(),
         files: Mutex::default(),
-        waiting: Mutex::new(Waiting::new()),
+        waiting: Mutex::new(DeferredRows::new()),
         failed: Mutex::default(),
     };
     run.all(jobs, &mut tell).map_err(|ended| {
@@ -138,23 +137,23 @@ impl Run<'_> {
         &self,
         jobs: Vec<Job>,
         tell: &mut impl FnMut(&Summary, Option<&Rejects>) -> Result<(), Failure>,
-    ) -> Result<(), Ended> {
-        let mut told = 0;
+    ) -> Result<(), ImportError> {
+        let mut reported = 0;
         let last = jobs.len().saturating_sub(1);
         for (at, job) in jobs.into_iter().enumerate() {
             let began = Instant::now();
             self.file(at, job)?;
             if at == last {
-                self.rest()?;
+                self.resolve_deferred()?;
             }
             let mut files = lock(&self.files);
             files[at].summary.seconds = began.elapsed().as_secs_f64();
-            // Rows that wait may still change what is said of any file.
+            // Deferred rows may still change any file's summary.
             if lock(&self.waiting).count == 0 {
-                for file in &files[told..] {
+                for file in &files[reported..] {
                     tell(&file.summary, file.rejects.as_ref())?;
                 }
-                told = files.len();
+                reported = files.len();
             }
         }
         Ok(())
@@ -165,7 +164,7 @@ impl Run<'_> {
     }
 
     /// Reads a file on this thread and sends it on others.
-    fn file(&self, at: usize, job: Job) -> Result<(), Ended> {
+    fn file(&self, at: usize, job: Job) -> Result<(), ImportError> {
         let Job { collection, mut source, rejects } = job;
         let collection = self.collection(collection);
         let summary =
@@ -176,15 +175,15 @@ impl Run<'_> {
         let (name, identity) = (source.name, source.identity);
         let begun = Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read);
         let begun = begun.map_err(|error| Failure::new(Exit::File, format!("{name} cannot be read: {error}.")))?;
-        let rows = begun.map_err(|doubt| Ended::Doubt(doubt, name))?;
-        let identities = Identities::new(collection, at, identity);
-        // Rows that refer to rows before them find those when they come in their order.
+        let rows = begun.map_err(|input_error| ImportError::InputError(input_error, name))?;
+        let identities = SourceKeyBuilder::new(collection, at, identity);
+        // Backward references resolve only if batches arrive in order.
         let refers_to_itself = |field: &Field| field.relation().is_some_and(|(target, _)| target == collection.id);
-        // Of lines that update one record the last one counts, and of those that are ignored the first.
+        // For one key, the last line wins with `update` and the first with `ignore`.
         let has_order =
             self.options.on_conflict != OnConflict::Refuse || collection.fields.iter().any(refers_to_itself);
         let senders = if has_order { 1 } else { SENDERS };
-        let (queue, batches) = sync_channel::<Vec<Sent>>(senders);
+        let (queue, batches) = sync_channel::<Vec<BatchRow>>(senders);
         let batches = Mutex::new(batches);
         std::thread::scope(|scope| {
             for _ in 0..senders {
@@ -204,29 +203,31 @@ impl Run<'_> {
         file: usize,
         collection: &Collection,
         mut rows: Rows,
-        mut identities: Identities<'_>,
-        queue: &SyncSender<Vec<Sent>>,
-    ) -> Result<(), Ended> {
+        mut identities: SourceKeyBuilder<'_>,
+        queue: &SyncSender<Vec<BatchRow>>,
+    ) -> Result<(), ImportError> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while let Some(next) = rows.next() {
-            if self.halt.is_set() {
+            if self.cancel.is_set() {
                 return Ok(());
             }
             let row = match next {
                 Ok(row) => row,
-                Err(RowError::Wrong(problem, text)) => {
+                Err(RowError::Invalid(problem, text)) => {
                     self.reject(file, problem, &text)?;
                     continue;
                 }
-                Err(RowError::Ambiguous(problem, option)) => return Err(Ended::Row(problem, self.name(file), option)),
+                Err(RowError::Ambiguous(problem, option)) => {
+                    return Err(ImportError::Row(problem, self.name(file), option));
+                }
                 Err(RowError::Unreadable(error)) => {
                     let message = format!("{} cannot be read further: {error}.", self.name(file));
-                    return Err(Ended::Fatal(Failure::new(Exit::File, message)));
+                    return Err(ImportError::Fatal(Failure::new(Exit::File, message)));
                 }
             };
             for sent in parts(identities.sent(row), self.catalog, collection) {
                 let is_full = batch.len() == BATCH_ROWS || bytes + sent.record.len() > BATCH_BYTES;
-                // What is left of a row comes behind its record, also on its way.
+                // A row's later parts must not overtake its record.
                 if !batch.is_empty() && is_full && !sent.begun {
                     bytes = 0;
                     if queue.send(std::mem::take(&mut batch)).is_err() {
@@ -238,7 +239,7 @@ impl Run<'_> {
             }
         }
         if !batch.is_empty() {
-            // Senders that are gone have said why.
+            // Senders that exited have recorded their failure.
             let _ = queue.send(batch);
         }
         Ok(())
@@ -247,14 +248,14 @@ impl Run<'_> {
     fn send_batches(
         &self,
         collection: &Collection,
-        batches: &Mutex<Receiver<Vec<Sent>>>,
+        batches: &Mutex<Receiver<Vec<BatchRow>>>,
         progress: &Progress,
         position: &AtomicU64,
     ) {
         loop {
             let next = lock(batches).recv();
             let Ok(batch) = next else { return };
-            if self.halt.is_set() {
+            if self.cancel.is_set() {
                 continue;
             }
             match self.send(collection, &batch, Stage::Whole) {
@@ -264,8 +265,8 @@ impl Run<'_> {
         }
     }
 
-    /// Sends rows, in parts where the server takes no more at once.
-    fn send(&self, collection: &Collection, rows: &[Sent], stage: Stage) -> Result<(), Ended> {
+    /// Sends rows, splitting batches that the server finds too large.
+    fn send(&self, collection: &Collection, rows: &[BatchRow], stage: Stage) -> Result<(), ImportError> {
         // The rest of a row needs its record.
         let whole = rows.iter().take_while(|row| !row.begun || stage != Stage::Whole).count();
         if whole > 0 && whole < rows.len() {
@@ -280,15 +281,15 @@ impl Run<'_> {
             return Ok(());
         }
         let sender = Sender {
-            way: self.way,
+            destination: self.destination,
             collection: &collection.name,
             on_conflict: self.options.on_conflict,
-            halt: &self.halt,
+            cancel: &self.cancel,
         };
         match sender.send(rows, stage) {
-            Ok(written) => self.note(rows, written, stage),
-            Err(SendError::Fatal(failure)) => Err(Ended::Fatal(failure)),
-            Err(SendError::TooMuch(reason)) => match rows {
+            Ok(written) => self.record_result(rows, written, stage),
+            Err(SendError::Fatal(failure)) => Err(ImportError::Fatal(failure)),
+            Err(SendError::TooLarge(reason)) => match rows {
                 [row] => self.reject(row.file, Problem::of_line(row.line, reason), &row.record),
                 _ => {
                     let (first, second) = rows.split_at(rows.len() / 2);
@@ -299,8 +300,8 @@ impl Run<'_> {
         }
     }
 
-    /// Counts what became of rows. All of them are of one file, but for those that waited.
-    fn note(&self, rows: &[Sent], written: Written, stage: Stage) -> Result<(), Ended> {
+    /// Adds a batch's result to the summaries. Only deferred batches mix files.
+    fn record_result(&self, rows: &[BatchRow], written: BatchResult, stage: Stage) -> Result<(), ImportError> {
         if let Some(first) = rows.first() {
             let mut files = lock(&self.files);
             let summary = &mut files[first.file].summary;
@@ -318,8 +319,8 @@ impl Run<'_> {
         for refusal in written.waiting {
             let row = &rows[refusal.row];
             if self.may_come(&refusal) {
-                let row = Sent { begun: row.begun || refusal.begun, ..row.clone() };
-                lock(&self.waiting).add(&row).map_err(Ended::Fatal)?;
+                let row = BatchRow { begun: row.begun || refusal.begun, ..row.clone() };
+                lock(&self.waiting).add(&row).map_err(ImportError::Fatal)?;
             } else {
                 self.refuse(row, refusal)?;
             }
@@ -327,27 +328,27 @@ impl Run<'_> {
         written.refused.into_iter().try_for_each(|refusal| self.refuse(&rows[refusal.row], refusal))
     }
 
-    fn refuse(&self, row: &Sent, refusal: Refusal) -> Result<(), Ended> {
+    fn refuse(&self, row: &BatchRow, refusal: Refusal) -> Result<(), ImportError> {
         let problem = Problem { line: row.line, field: refusal.field, reason: refusal.message };
         self.reject(row.file, problem, &row.record)
     }
 
-    /// Whether what a row refers to is of a collection that this run imports.
+    /// Whether the missing record belongs to a collection of this run.
     fn may_come(&self, refusal: &Refusal) -> bool {
         let missing = refusal.missing.as_deref().unwrap_or_default();
         missing.is_empty() || self.coming.iter().any(|id| self.collection(*id).name == missing)
     }
 
-    /// Writes what refers to later rows: first the records, then their relations, until nothing more comes of it.
-    fn rest(&self) -> Result<(), Ended> {
+    /// Writes deferred rows: first the records, then their relations, until a pass makes no progress.
+    fn resolve_deferred(&self) -> Result<(), ImportError> {
         let mut stage = Stage::Partial;
         loop {
-            let left = std::mem::replace(&mut *lock(&self.waiting), Waiting::new());
+            let left = std::mem::replace(&mut *lock(&self.waiting), DeferredRows::new());
             if left.count == 0 {
                 return Ok(());
             }
             let before = (left.count, left.begun);
-            self.send_waiting(left, stage).unwrap_or_else(|failed| self.fail(failed));
+            self.send_deferred(left, stage).unwrap_or_else(|failed| self.fail(failed));
             self.first_failure()?;
             let after = lock(&self.waiting);
             if after.count == before.0 && after.begun == before.1 {
@@ -356,11 +357,11 @@ impl Run<'_> {
         }
     }
 
-    fn send_waiting(&self, left: Waiting, stage: Stage) -> Result<(), Ended> {
-        let (mut batch, mut bytes) = (Vec::<Sent>::new(), 0);
+    fn send_deferred(&self, left: DeferredRows, stage: Stage) -> Result<(), ImportError> {
+        let (mut batch, mut bytes) = (Vec::<BatchRow>::new(), 0);
         let collection = |file: usize| self.collection(self.coming[file]);
-        for row in left.read().map_err(Ended::Fatal)? {
-            let row = row.map_err(Ended::Fatal)?;
+        for row in left.read().map_err(ImportError::Fatal)? {
+            let row = row.map_err(ImportError::Fatal)?;
             let is_full = batch.len() == BATCH_ROWS || bytes + row.record.len() > BATCH_BYTES;
             if let Some(first) = batch.first().filter(|first| is_full || first.file != row.file) {
                 self.send(collection(first.file), &batch, stage)?;
@@ -380,24 +381,24 @@ impl Run<'_> {
         lock(&self.files)[file].summary.source.clone()
     }
 
-    /// Notes a row that does not fit, or ends the import when nobody wants them noted.
-    fn reject(&self, file: usize, problem: Problem, text: &str) -> Result<(), Ended> {
+    /// Records a rejected row, or ends the import if rejects are not collected.
+    fn reject(&self, file: usize, problem: Problem, text: &str) -> Result<(), ImportError> {
         let mut files = lock(&self.files);
         let File { summary, rejects } = &mut files[file];
-        let Some(rejects) = rejects else { return Err(Ended::Row(problem, summary.source.clone(), None)) };
+        let Some(rejects) = rejects else { return Err(ImportError::Row(problem, summary.source.clone(), None)) };
         summary.rejected += 1;
-        rejects.add(problem, text).map_err(Ended::Fatal)
+        rejects.add(problem, text).map_err(ImportError::Fatal)
     }
 
-    fn fail(&self, failed: Ended) {
-        self.halt.set();
+    fn fail(&self, failed: ImportError) {
+        self.cancel.set();
         lock(&self.failed).push(failed);
     }
 
     /// Of several failures the one that is first in the file.
-    fn first_failure(&self) -> Result<(), Ended> {
-        let line = |ended: &Ended| match ended {
-            Ended::Row(problem, ..) => problem.line,
+    fn first_failure(&self) -> Result<(), ImportError> {
+        let line = |ended: &ImportError| match ended {
+            ImportError::Row(problem, ..) => problem.line,
             _ => u64::MAX,
         };
         match std::mem::take(&mut *lock(&self.failed)).into_iter().min_by_key(line) {

@@ -1,7 +1,8 @@
-//! One batch to the server: sent, sent again while that can help, and what became of each row.
+//! Sends one batch, with retries, and returns the result of each row.
 
-use super::batch::Sent;
-use crate::cli::{Client, Exit, Failure};
+use super::batch::BatchRow;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure};
 use serde::Deserialize;
 use std::fmt::Write;
 use std::sync::{Condvar, Mutex, PoisonError};
@@ -10,40 +11,40 @@ use tokio::runtime::Handle;
 use vivarium_schema::database::bulk::{BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, Stage};
 use vivarium_schema::{Code, Database};
 
-/// Tries of one batch before giving up: with the waits below about a minute of a server that is away.
+/// Attempts per batch: with the backoff below, about a minute of downtime.
 const TRIES_MAX: u32 = 12;
 const WAIT_FIRST: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// Tries after which a person is told that the server is away.
+/// Attempts after which the outage is reported to the user.
 const TRIES_QUIET: u32 = 4;
 
 const NOT_FOUND: u16 = 404;
 const PAYLOAD_TOO_LARGE: u16 = 413;
 
-/// The way to the database.
-pub enum Way {
+/// How batches reach the database.
+pub enum Destination {
     /// Over HTTP.
     Server(Client),
-    /// Inside the server itself, whose tasks run on these threads.
-    Here(Database, Handle),
+    /// In process, on this runtime.
+    InProcess(Database, Handle),
 }
 
 /// Sends batches of one collection.
 pub struct Sender<'a> {
-    /// This way.
-    pub way: &'a Way,
-    /// As records of this collection, by its type name.
+    /// The destination.
+    pub destination: &'a Destination,
+    /// The collection's type name.
     pub collection: &'a str,
-    /// What becomes of records that are there and differ.
+    /// How to treat existing records with different values.
     pub on_conflict: OnConflict,
-    /// Ends all waiting when somebody failed.
-    pub halt: &'a Halt,
+    /// Interrupts the backoff when another sender fails.
+    pub cancel: &'a CancelFlag,
 }
 
-/// What became of a batch.
+/// The result of a batch.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Written {
+pub struct BatchResult {
     /// Records that were created.
     pub created: u64,
     /// Records that were there already.
@@ -55,7 +56,7 @@ pub struct Written {
     pub updated: u64,
     /// Rows that do not fit.
     pub refused: Vec<Refusal>,
-    /// Rows that refer to what is not there.
+    /// Rows that refer to missing records.
     pub waiting: Vec<Refusal>,
 }
 
@@ -69,18 +70,18 @@ pub struct Refusal {
     pub field: String,
     /// What is wrong.
     pub message: String,
-    /// The collection of what is not there; empty when it is not known.
+    /// The collection of the missing record; empty if unknown.
     #[serde(default)]
     pub missing: Option<String>,
     /// The record is there, without some of its relations.
     pub begun: bool,
 }
 
-/// Why a batch is not in.
+/// Why a batch was not written.
 #[derive(Debug)]
 pub enum SendError {
-    /// The server takes less at once. Nothing of the batch is in.
-    TooMuch(String),
+    /// The batch is too large; none of it was written.
+    TooLarge(String),
     /// Nothing can be sent any more.
     Fatal(Failure),
 }
@@ -105,14 +106,14 @@ struct RefusedExtensions {
 }
 
 impl Sender<'_> {
-    /// Sends rows as one transaction, and returns when those that fit are in for good. To send them twice writes them once.
+    /// Sends rows as one transaction and returns once the valid ones are durable. Idempotent.
     ///
     /// # Errors
-    /// Why nothing of them is in.
-    pub fn send(&self, rows: &[Sent], stage: Stage) -> Result<Written, SendError> {
-        let client = match self.way {
-            Way::Server(client) => client,
-            Way::Here(database, tasks) => return self.write(database, tasks, rows, stage),
+    /// When the whole batch fails.
+    pub fn send(&self, rows: &[BatchRow], stage: Stage) -> Result<BatchResult, SendError> {
+        let client = match self.destination {
+            Destination::Server(client) => client,
+            Destination::InProcess(database, tasks) => return self.write(database, tasks, rows, stage),
         };
         let body = self.body(rows, stage);
         let mut wait = WAIT_FIRST;
@@ -120,7 +121,7 @@ impl Sender<'_> {
             let (failure, pause) = match client.import(body.as_bytes()) {
                 Ok(answer) if answer.status == NOT_FOUND => return Err(not_understood(client, answer.status)),
                 Ok(answer) => {
-                    // What GraphQL calls an error is answered with 200 as well.
+                    // GraphQL errors also come with status 200.
                     if answer.status == 200
                         && let Ok(written) = serde_json::from_slice(&answer.body)
                     {
@@ -130,7 +131,7 @@ impl Sender<'_> {
                     let error = refused.ok().and_then(|refused| refused.errors.into_iter().next());
                     let Some(error) = error else { return Err(not_understood(client, answer.status)) };
                     if answer.status == PAYLOAD_TOO_LARGE || error.extensions.code == "QUERY_TOO_COMPLEX" {
-                        return Err(SendError::TooMuch(error.message));
+                        return Err(SendError::TooLarge(error.message));
                     }
                     let failure = Failure::new(Exit::Refused, error.message);
                     if !error.extensions.retryable && error.extensions.code != "TRANSACTION_CONFLICT" {
@@ -140,18 +141,18 @@ impl Sender<'_> {
                 }
                 Err(failure) => (failure, wait),
             };
-            if tried >= TRIES_MAX || self.halt.wait(pause.min(WAIT_MAX)) {
+            if tried >= TRIES_MAX || self.cancel.wait(pause.min(WAIT_MAX)) {
                 return Err(SendError::Fatal(failure));
             }
             if tried == TRIES_QUIET {
-                crate::cli::output::say(&format!("{failure} Trying again for a minute."));
+                crate::terminal::output::print_info(&format!("{failure} Trying again for a minute."));
             }
             wait = (wait * 2).min(WAIT_MAX);
         }
         unreachable!("the tries are counted above")
     }
 
-    fn body(&self, rows: &[Sent], stage: Stage) -> String {
+    fn body(&self, rows: &[BatchRow], stage: Stage) -> String {
         let head = serde_json::json!({ "collection": self.collection, "onConflict": self.on_conflict, "stage": stage });
         let mut body = head.to_string();
         body.pop();
@@ -169,9 +170,15 @@ impl Sender<'_> {
         body
     }
 
-    /// Writes rows without a way between.
-    fn write(&self, database: &Database, tasks: &Handle, rows: &[Sent], stage: Stage) -> Result<Written, SendError> {
-        let row = |sent: &Sent| BulkRow {
+    /// Writes rows in process.
+    fn write(
+        &self,
+        database: &Database,
+        tasks: &Handle,
+        rows: &[BatchRow],
+        stage: Stage,
+    ) -> Result<BatchResult, SendError> {
+        let row = |sent: &BatchRow| BulkRow {
             source: sent.source.as_ref().map(|known| known.source.clone()),
             seen_as: sent.source.as_ref().and_then(|known| known.seen_as.clone()),
             kept_as: sent.source.as_ref().and_then(|known| known.kept_as.clone()),
@@ -183,7 +190,7 @@ impl Sender<'_> {
         let batch = BulkBatch { collection: self.collection.to_owned(), on_conflict: self.on_conflict, stage, rows };
         match tasks.block_on(database.bulk_write(&batch)) {
             Ok(written) => Ok(written.into()),
-            Err(failure) if failure.code == Code::QueryTooComplex => Err(SendError::TooMuch(failure.message)),
+            Err(failure) if failure.code == Code::QueryTooComplex => Err(SendError::TooLarge(failure.message)),
             Err(failure) => Err(SendError::Fatal(Failure::new(Exit::Refused, failure.message))),
         }
     }
@@ -197,11 +204,11 @@ fn not_understood(client: &Client, status: u16) -> SendError {
     SendError::Fatal(Failure::new(Exit::Unreachable, message))
 }
 
-impl From<BulkWritten> for Written {
-    fn from(written: BulkWritten) -> Written {
+impl From<BulkWritten> for BatchResult {
+    fn from(written: BulkWritten) -> BatchResult {
         let refusals = |refusals: Vec<BulkRefusal>| refusals.into_iter().map(Refusal::from).collect();
         let BulkWritten { created, there, differ, updated, refused, waiting } = written;
-        Written { created, there, differ, updated, refused: refusals(refused), waiting: refusals(waiting) }
+        BatchResult { created, there, differ, updated, refused: refusals(refused), waiting: refusals(waiting) }
     }
 }
 
@@ -214,13 +221,13 @@ impl From<BulkRefusal> for Refusal {
 
 /// Set once, when nothing more should be sent.
 #[derive(Default)]
-pub struct Halt {
+pub struct CancelFlag {
     set: Mutex<bool>,
     changed: Condvar,
 }
 
-impl Halt {
-    /// From now on nothing new is begun.
+impl CancelFlag {
+    /// Stops all senders.
     pub fn set(&self) {
         *self.set.lock().unwrap_or_else(PoisonError::into_inner) = true;
         self.changed.notify_all();

@@ -1,12 +1,12 @@
-//! A whole file, sent to the server and imported there: for the page, and for programs that have nothing but HTTP.
+//! Imports an uploaded file inside the server, for the playground and HTTP-only clients.
 
-use super::preview::{Asked, Question, camel};
-use super::progress::Show;
+use super::preview::{ImportParams, Question, camel};
+use super::progress::ProgressOutput;
 use super::read::Problem;
 use super::rejects::Rejects;
-use super::run::{Ended, Job, Options, Summary, import};
-use super::send::Way;
-use super::source::{Identity, Source};
+use super::run::{ImportError, Job, Options, Summary, import};
+use super::send::Destination;
+use super::source::{Source, SourceIdentity};
 use bytes::Bytes;
 use serde::Serialize;
 use std::io::Cursor;
@@ -16,10 +16,10 @@ use tokio::sync::oneshot;
 use vivarium_schema::{Catalog, Database};
 use vivarium_storage::runtime;
 
-/// What became of a file.
+/// The result of importing a file.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Uploaded {
+pub struct UploadSummary {
     /// Records that were created.
     pub created: u64,
     /// Records that were there already.
@@ -32,7 +32,7 @@ pub struct Uploaded {
     pub rejected: u64,
     /// The first of them.
     pub rejects: Vec<Reject>,
-    /// What has to be said before the rest can be imported.
+    /// An ambiguity that must be resolved before the rest is imported.
     pub question: Option<Question>,
 }
 
@@ -44,27 +44,33 @@ pub struct Reject {
     reason: String,
 }
 
-/// Imports a file, and returns when its records are in for good.
+/// Imports a file and returns once its records are durable.
 ///
 /// # Errors
-/// A collection that is none, options that are none, or what ended the import.
-pub async fn upload(file: Bytes, database: Database, catalog: Arc<Catalog>, asked: Asked) -> Result<Uploaded, String> {
-    let options = Options { read: asked.options()?, on_conflict: asked.on_conflict, show: Show::Nobody };
-    let collection = asked.collection(&catalog)?.id;
+/// When the collection is unknown, the options are invalid, or the import fails.
+pub async fn upload(
+    file: Bytes,
+    database: Database,
+    catalog: Arc<Catalog>,
+    params: ImportParams,
+) -> Result<UploadSummary, String> {
+    let options = Options { read: params.options()?, on_conflict: params.on_conflict, show: ProgressOutput::Silent };
+    let collection = params.collection(&catalog)?.id;
     let source = Source {
-        identity: Identity::uploaded(&asked.file),
-        name: asked.file,
+        identity: SourceIdentity::uploaded(&params.file),
+        name: params.file,
         bytes: Some(file.len() as u64),
         reader: Box::new(Cursor::new(file)),
     };
     let job = Job { collection, source, rejects: Some(Rejects::Memory(Vec::new())) };
-    let way = Way::Here(database, Handle::current());
+    let destination = Destination::InProcess(database, Handle::current());
     let (done, answer) = oneshot::channel();
-    // Reading blocks, and so does the wait for the disk. Nobody waits for it whose client has gone; what is in stays.
+    // Parsing and waiting for commits both block. If the client disconnects, the thread is not awaited; imported rows
+    // stay.
     runtime::thread("upload", move || {
-        let mut uploaded = Uploaded::default();
-        let ended = import(&way, &catalog, vec![job], &options, |summary, rejects| {
-            uploaded = Uploaded::of(summary, rejects);
+        let mut uploaded = UploadSummary::default();
+        let ended = import(&destination, &catalog, vec![job], &options, |summary, rejects| {
+            uploaded = UploadSummary::of(summary, rejects);
             Ok(())
         });
         let _ = done.send(match ended {
@@ -75,15 +81,15 @@ pub async fn upload(file: Bytes, database: Database, catalog: Arc<Catalog>, aske
     answer.await.map_err(|_| "The import ended early: the server's log says why.".to_owned())?
 }
 
-impl Uploaded {
-    fn of(summary: &Summary, rejects: Option<&Rejects>) -> Uploaded {
+impl UploadSummary {
+    fn of(summary: &Summary, rejects: Option<&Rejects>) -> UploadSummary {
         let Summary { created, there, differ, updated, rejected, .. } = *summary;
         let rejects = match rejects {
             Some(Rejects::Memory(kept)) => kept.as_slice(),
             _ => &[],
         };
         let reject = |Problem { line, field, reason }: Problem| Reject { line, field, reason };
-        Uploaded {
+        UploadSummary {
             created,
             there,
             differ,
@@ -95,16 +101,16 @@ impl Uploaded {
     }
 }
 
-impl Ended {
-    /// What a person can answer is no error. `records` are in.
-    fn question(self, records: u64) -> Result<Uploaded, String> {
+impl ImportError {
+    /// Turns a resolvable ambiguity into a result. `records` were imported before it.
+    fn question(self, records: u64) -> Result<UploadSummary, String> {
         let question = match self {
-            Ended::Row(problem, _, option) => {
+            ImportError::Row(problem, _, option) => {
                 Question { option: option.map(camel), message: problem.reason, line: Some(problem.line), column: None }
             }
-            Ended::Doubt(doubt, _) => Question::of(doubt),
-            Ended::Fatal(failure) => return Err(failure.message),
+            ImportError::InputError(input_error, _) => Question::of(input_error),
+            ImportError::Fatal(failure) => return Err(failure.message),
         };
-        Ok(Uploaded { created: records, question: Some(question), ..Uploaded::default() })
+        Ok(UploadSummary { created: records, question: Some(question), ..UploadSummary::default() })
     }
 }

@@ -1,7 +1,7 @@
-//! Whether bytes are a document: the checksum first, then everything that reading relies on.
+//! Validates a document: the checksum, then every structural property that readers rely on.
 //!
-//! The checksum tells damage. The structure is checked as well, so that not even bytes that were
-//! made up, with a checksum that fits, can make a node panic.
+//! The checksum detects corruption. The structural check ensures that even crafted bytes with a valid checksum cannot
+//! cause a panic.
 
 use super::encode::ROW_BYTES;
 use super::*;
@@ -81,15 +81,15 @@ fn decimal(body: &[u8]) -> bool {
 
 fn list(mut bytes: &[u8], depth: usize) -> Checked<()> {
     for _ in 0..take_length(&mut bytes)? {
-        value(take_measured(&mut bytes)?, depth)?;
+        value(take_length_prefixed(&mut bytes)?, depth)?;
     }
     if bytes.is_empty() { Ok(()) } else { Err("a list does not fill its bytes") }
 }
 
 fn map(mut bytes: &[u8], depth: usize) -> Checked<()> {
     for _ in 0..take_length(&mut bytes)? {
-        std::str::from_utf8(take_measured(&mut bytes)?).map_err(|_| "a key is not UTF-8")?;
-        value(take_measured(&mut bytes)?, depth)?;
+        std::str::from_utf8(take_length_prefixed(&mut bytes)?).map_err(|_| "a key is not UTF-8")?;
+        value(take_length_prefixed(&mut bytes)?, depth)?;
     }
     if bytes.is_empty() { Ok(()) } else { Err("a map does not fill its bytes") }
 }
@@ -100,7 +100,7 @@ fn take_length(bytes: &mut &[u8]) -> Checked<usize> {
     Ok(u32::from_le_bytes([length[0], length[1], length[2], 0]) as usize)
 }
 
-fn take_measured<'a>(bytes: &mut &'a [u8]) -> Checked<&'a [u8]> {
+fn take_length_prefixed<'a>(bytes: &mut &'a [u8]) -> Checked<&'a [u8]> {
     let length = take_length(bytes)?;
     let (measured, rest) = bytes.split_at_checked(length).ok_or("a value is cut short")?;
     *bytes = rest;

@@ -46,7 +46,7 @@ fn push(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
             let depth = deeper(depth)?;
             push_tagged(TAG_LIST, &length(list.len())?, out);
             for element in list {
-                push_measured(element, depth, out)?;
+                push_length_prefixed(element, depth, out)?;
             }
         }
         Value::Record(record) => {
@@ -62,15 +62,15 @@ fn push(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
             for (key, value) in map {
                 out.extend_from_slice(&length(key.len())?);
                 out.extend_from_slice(key.as_bytes());
-                push_measured(value, depth, out)?;
+                push_length_prefixed(value, depth, out)?;
             }
         }
     }
     Ok(())
 }
 
-/// A value behind its length.
-fn push_measured(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+/// Appends a length-prefixed value.
+fn push_length_prefixed(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     let start = out.len() + 3;
     out.resize(start, 0);
     push(value, depth, out)?;
@@ -85,7 +85,7 @@ fn push_tagged(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
 }
 
 fn push_long(tag: u8, bytes: &[u8], out: &mut Vec<u8>) -> Result<()> {
-    // Before it is copied: what is too long must not cost its memory twice.
+    // Checked before copying, so that an oversized value is not held twice.
     length(bytes.len())?;
     push_tagged(tag, bytes, out);
     Ok(())

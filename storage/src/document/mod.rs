@@ -23,7 +23,7 @@ const FORMAT: u8 = 1;
 const HEADER_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 4;
 
-// What a value begins with. Never reused.
+// Value tags. Never reused.
 const TAG_NULL: u8 = 0x01;
 const TAG_FALSE: u8 = 0x02;
 const TAG_TRUE: u8 = 0x03;
@@ -50,8 +50,7 @@ pub struct Document<'a> {
 }
 
 impl<'a> Document<'a> {
-    /// Looks at stored bytes and verifies their checksum and their structure, so that nothing that
-    /// is read from them later can fail.
+    /// Verifies the checksum and structure of stored bytes, so that later reads cannot fail.
     ///
     /// # Errors
     /// [`crate::Error::Corrupt`] when they are not what was written.
@@ -125,8 +124,8 @@ impl DocumentBuilder {
     /// The stored bytes, checksum included. `created` is `None` for a new document.
     ///
     /// # Errors
-    /// [`Error::DocumentTooLong`] past [`DOCUMENT_BYTES_MAX`], [`Error::ValueTooDeep`] past
-    /// [`DEPTH_MAX`]: then nothing can be stored, and what was asked for is to blame.
+    /// [`Error::DocumentTooLong`] past [`DOCUMENT_BYTES_MAX`], [`Error::ValueTooDeep`] past [`DEPTH_MAX`]. Both are
+    /// input errors.
     pub fn finish(self, schema: u32, created: Option<Version>) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(HEADER_BYTES + 16 * self.fields.len() + CHECKSUM_BYTES);
         out.extend_from_slice(&[FORMAT, 0, 0, 0]);

@@ -1,4 +1,4 @@
-//! Documents come back as what they were, damage is told, and nothing that opens can panic.
+//! Documents round-trip, corruption is detected, and no validated document causes a panic.
 
 use super::*;
 use crate::value::sample;
@@ -23,7 +23,7 @@ fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// Looks at all that can be looked at.
+/// Reads every value.
 fn read_everything(document: Document<'_>) {
     let _ = (document.created(), document.schema());
     for (field, value) in document.iter() {
@@ -76,7 +76,7 @@ fn specimen() -> BTreeMap<u16, Value> {
 
 proptest! {
     #[test]
-    fn documents_come_back(fields in sample::fields(), absent: u16) {
+    fn documents_round_trip(fields in sample::fields(), absent: u16) {
         let bytes = written(&fields);
         let document = Document::open(&bytes).unwrap();
         prop_assert_eq!((document.schema(), document.created()), (7, Some(Version(9))));
@@ -94,7 +94,7 @@ proptest! {
     }
 
     #[test]
-    fn the_order_of_setting_does_not_show(fields in sample::fields().prop_shuffle_pairs(), replaced in sample::value()) {
+    fn the_encoding_is_independent_of_field_order(fields in sample::fields().prop_shuffle_pairs(), replaced in sample::value()) {
         let mut builder = DocumentBuilder::new();
         for (field, value) in &fields {
             builder.set(FieldId(*field), replaced.clone());
@@ -104,7 +104,7 @@ proptest! {
     }
 
     #[test]
-    fn a_flipped_bit_is_told(fields in sample::fields(), at: prop::sample::Index, bit in 0..8u32) {
+    fn a_flipped_bit_is_detected(fields in sample::fields(), at: prop::sample::Index, bit in 0..8u32) {
         let mut bytes = written(&fields);
         let at = at.index(bytes.len());
         bytes[at] ^= 1 << bit;
@@ -112,7 +112,7 @@ proptest! {
     }
 
     #[test]
-    fn damage_under_a_fitting_checksum_never_panics(
+    fn corruption_under_a_valid_checksum_never_panics(
         fields in sample::fields(),
         damage in prop::collection::vec((any::<prop::sample::Index>(), prop_oneof![any::<u8>(), 0..20u8]), 1..4),
     ) {
@@ -234,7 +234,7 @@ fn unknown_formats_and_cuts_are_named() {
 }
 
 #[test]
-fn documents_have_the_bytes_that_they_have_always_had() {
+fn the_document_encoding_is_stable() {
     let bytes = written(&specimen());
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let rows = HEADER_BYTES + specimen().len() * encode::ROW_BYTES;

@@ -9,7 +9,7 @@ use crate::DocumentId;
 use rust_decimal::Decimal;
 use std::cmp::Ordering;
 
-/// How many rows are looked at one by one before a binary search, which mispredicts more.
+/// Rows scanned linearly before falling back to a binary search, which mispredicts more.
 const ROWS_NEAR: usize = 4;
 
 /// Why reading cannot fail.
@@ -138,9 +138,9 @@ fn take_length(bytes: &mut &[u8]) -> usize {
     u32::from_le_bytes([length[0], length[1], length[2], 0]) as usize
 }
 
-/// Takes what stands behind its length off the front.
+/// Takes a length-prefixed value off the front.
 #[inline]
-fn take_measured<'a>(bytes: &mut &'a [u8]) -> &'a [u8] {
+fn take_length_prefixed<'a>(bytes: &mut &'a [u8]) -> &'a [u8] {
     let length = take_length(bytes);
     let (measured, rest) = bytes.split_at(length);
     *bytes = rest;
@@ -180,7 +180,7 @@ impl<'a> ListRef<'a> {
     pub fn iter(&self) -> impl Iterator<Item = ValueRef<'a>> + use<'a> {
         let mut rest = self.bytes;
         let count = take_length(&mut rest);
-        (0..count).map(move |_| value(take_measured(&mut rest)))
+        (0..count).map(move |_| value(take_length_prefixed(&mut rest)))
     }
 }
 
@@ -216,8 +216,8 @@ impl<'a> MapRef<'a> {
         let mut rest = self.bytes;
         let count = take_length(&mut rest);
         (0..count).map(move |_| {
-            let key = take_measured(&mut rest);
-            (key, take_measured(&mut rest))
+            let key = take_length_prefixed(&mut rest);
+            (key, take_length_prefixed(&mut rest))
         })
     }
 }

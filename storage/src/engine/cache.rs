@@ -11,14 +11,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Locks, so that readers on different cores rarely meet.
+/// Separate locks, so that readers on different cores rarely contend.
 const SHARDS: usize = 16;
 /// What an entry costs beside its key and its value.
 const ENTRY_BYTES: usize = 96;
 /// A guess at what a document takes, to size the tables of the cache.
 const DOCUMENT_BYTES: u64 = 512;
 
-type Shard = unsync::Cache<Box<[u8]>, Cell, Weigh, KeyHash>;
+type Shard = unsync::Cache<Box<[u8]>, Cell, CellWeighter, KeyHash>;
 
 pub(super) struct DocumentCache {
     shards: Vec<Mutex<Shard>>,
@@ -29,12 +29,12 @@ pub(super) struct DocumentCache {
 }
 
 /// The same in every process, unlike the standard one. Keys are short: no state to set up, one pass.
-type KeyHash = BuildHasherDefault<OnePass>;
+type KeyHash = BuildHasherDefault<KeyHasher>;
 
 #[derive(Default)]
-struct OnePass(u64);
+struct KeyHasher(u64);
 
-impl Hasher for OnePass {
+impl Hasher for KeyHasher {
     fn write(&mut self, bytes: &[u8]) {
         self.0 = xxh3_64_with_seed(bytes, self.0);
     }
@@ -47,9 +47,9 @@ impl Hasher for OnePass {
 }
 
 #[derive(Clone)]
-struct Weigh;
+struct CellWeighter;
 
-impl quick_cache::Weighter<Box<[u8]>, Cell> for Weigh {
+impl quick_cache::Weighter<Box<[u8]>, Cell> for CellWeighter {
     fn weight(&self, key: &Box<[u8]>, cell: &Cell) -> u64 {
         (key.len() + cell.value.len() + ENTRY_BYTES) as u64
     }
@@ -60,7 +60,7 @@ impl DocumentCache {
         let bytes = bytes / SHARDS as u64;
         let shard = || {
             let items = (bytes / DOCUMENT_BYTES) as usize;
-            Mutex::new(unsync::Cache::with(items, bytes, Weigh, KeyHash::default(), Default::default()))
+            Mutex::new(unsync::Cache::with(items, bytes, CellWeighter, KeyHash::default(), Default::default()))
         };
         DocumentCache {
             shards: (0..SHARDS).map(|_| shard()).collect(),
@@ -79,12 +79,11 @@ impl DocumentCache {
         counter.fetch_add(1, Ordering::Relaxed);
         cell
     }
-    /// As [`DocumentCache::get`], but counts as no use.
+    /// As [`DocumentCache::get`], without affecting recency or statistics.
     pub fn peek(&self, key: &[u8]) -> Option<Cell> {
         self.shard(key).peek(key).cloned()
     }
-    /// Keeps a cell that the snapshot published by apply number `apply` has as the newest of its key. Returns it in memory of its
-    /// own: a slice of a block would keep all of the block.
+    /// Caches a cell that is current as of apply number `apply`. Returns a copy: a slice would pin its whole block.
     pub fn add(&self, key: &[u8], cell: &Cell, apply: u64) -> Cell {
         let owned = Cell { version: cell.version, value: Bytes::from(&*cell.value) };
         let mut shard = self.shard(key);
@@ -97,7 +96,7 @@ impl DocumentCache {
     pub fn begin(&self, apply: u64) {
         self.applying.store(apply, Ordering::SeqCst);
     }
-    /// Replaces a cell by a newer one, or forgets it, before the apply is published. Cells that nobody asked for stay out.
+    /// Updates or evicts a cached cell before the apply is published. Uncached keys are not added.
     pub fn replace(&self, key: &[u8], cell: Option<Cell>) {
         let mut shard = self.shard(key);
         match cell {

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_rows_are_on_record() {
+    fn the_row_encoding_is_stable() {
         assert_eq!(encode(Version(0x0102), b"abc"), b"\0\0\0\0\0\0\x01\x02abc");
         assert_eq!(history_key(b"a\0b", Version(3)), b"a\0\xFFb\0\0\0\0\0\0\0\0\0\x03");
         let cell = Cell::decode(&Bytes::from(&b"\0\0\0\0\0\0\x01\x02abc"[..])).unwrap();

@@ -9,8 +9,8 @@ use super::chunks::{
 };
 use super::fjall::{Rows, Table};
 use super::snapshot::Snapshot;
-use super::store::{Making, Store, encode_position, put_origin};
-use super::{META_OWN_END, Position, StoreOptions};
+use super::store::{StagedTables, Store, encode_position, put_position};
+use super::{META_INTERNAL_END, Position, StoreOptions};
 use crate::runtime::{buggify, mutant};
 use crate::{Error, Result, Version};
 use std::path::{Path, PathBuf};
@@ -33,7 +33,7 @@ pub struct Export {
     count: u64,
 }
 
-/// What the next chunk tells of.
+/// The content of the next chunk.
 #[derive(Clone, Copy)]
 enum Next {
     Begin,
@@ -48,7 +48,7 @@ impl Snapshot {
         let watermark = self.watermark();
         Export { snapshot: self, watermark, next: Next::Begin, rows: None, number: 0, chain: 0, count: 0 }
     }
-    /// All that this snapshot sees, and nothing that came before it, as chunks: only its own version can be read of them.
+    /// Exports the snapshot without history: only its own version is readable after a restore.
     pub fn export_newest(self: Arc<Snapshot>) -> Export {
         let watermark = self.watermark().max(self.version());
         Export { watermark, ..self.export() }
@@ -87,7 +87,7 @@ impl Export {
                         continue;
                     };
                     if table.holds_history() && self.watermark >= self.snapshot.version() {
-                        // All of it has ended.
+                        // All history is at or below the watermark.
                         self.next = Next::Table(nth + 1);
                         continue;
                     }
@@ -115,9 +115,9 @@ impl Export {
         while body.len() < enough {
             let Some(row) = rows.next() else { break };
             let (key, value) = row?;
-            // What the store says of itself is in the first chunk. History that ended is gone, whether or not a
-            // compaction has come by: the stream depends on the log alone.
-            let own = table == Table::Meta && *key < META_OWN_END[..];
+            // The store's own metadata is in the first chunk. Expired history is skipped whether or not it was
+            // compacted, so the stream depends on the log alone.
+            let own = table == Table::Meta && *key < META_INTERNAL_END[..];
             let ended = table.holds_history() && history_end(&key).is_some_and(|end| end <= self.watermark);
             if own || ended {
                 continue;
@@ -147,10 +147,10 @@ impl Export {
     }
 }
 
-/// A store that is being made from the chunks of an [`Export`], one by one. Dropped, it leaves nothing that counts.
+/// Builds a store from the chunks of an [`Export`]. Dropping it leaves only a staging folder, which is never opened.
 pub struct Restore {
     dir: PathBuf,
-    making: Making,
+    staged: StagedTables,
     chunks: Chunks,
     watermark: Version,
     /// Rows of one table that are not written yet.
@@ -188,7 +188,7 @@ impl Store {
         }
         Ok(Restore {
             dir: dir.into(),
-            making: Making::begin(dir, options)?,
+            staged: StagedTables::begin(dir, options)?,
             chunks: Chunks::new(dir),
             watermark: Version::default(),
             rows: Vec::new(),
@@ -203,7 +203,7 @@ impl Restore {
     pub fn next_number(&self) -> u32 {
         self.chunks.next_number()
     }
-    /// The place in the log that the store will be at, once the first chunk is there.
+    /// The store's log position, known after the first chunk.
     pub fn position(&self) -> Option<Position> {
         self.chunks.position()
     }
@@ -211,7 +211,7 @@ impl Restore {
     pub fn is_whole(&self) -> bool {
         self.chunks.is_whole()
     }
-    /// Takes the next chunk in.
+    /// Adds the next chunk.
     ///
     /// # Errors
     /// [`Error::Corrupt`] for a chunk that is damaged or not the next one: nothing has changed, and the right one may
@@ -246,16 +246,16 @@ impl Restore {
         let Some(position) = self.position().filter(|_| self.is_whole()) else {
             return Err(self.chunks.corrupt("the stream ends before it"));
         };
-        put_origin(&self.making.tables, position, self.watermark)?;
-        self.making.finish(&self.dir)?;
+        put_position(&self.staged.tables, position, self.watermark)?;
+        self.staged.finish(&self.dir)?;
         Ok(position)
     }
-    /// Writes the rows that gathered.
+    /// Writes the buffered rows.
     fn write(&mut self) -> Result<()> {
         let rows = std::mem::take(&mut self.rows);
         self.rows_bytes = 0;
         if let Some(table) = self.table.filter(|_| !rows.is_empty()) {
-            self.making.tables.fill(table, &mut rows.into_iter())?;
+            self.staged.tables.fill(table, &mut rows.into_iter())?;
         }
         Ok(())
     }
@@ -313,7 +313,7 @@ mod tests {
             drop(copy);
             let copy = open(copy_dir.path());
             assert_eq!(all(&copy), all(&store));
-            // Both go on alike.
+            // Both stores evolve identically.
             applied(&copy, seed + 100, 20);
             applied(&store, seed + 100, 20);
             assert_eq!(all(&copy), all(&store));
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_alone_is_the_same_at_its_version_and_nothing_before() {
+    fn an_export_without_history_has_only_its_own_version() {
         let dir = scratch();
         let store = open(dir.path());
         applied(&store, 5, 60);
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_larger_than_is_written_at_once_is_restored_too() {
+    fn a_store_larger_than_the_write_buffer_is_restored() {
         let dir = scratch();
         let store = open(dir.path());
         for index in 1..=40 {

@@ -1,6 +1,6 @@
-//! Reading a checkpoint: every chunk is checked before anything of it counts.
+//! Decodes a checkpoint stream. Each chunk is fully validated before it changes any state.
 //!
-//! Invariant: what was taken is the beginning of one stream, without a gap, its keys ascending within each table.
+//! Invariant: the accepted chunks are a gapless prefix of one stream, with ascending keys in each table.
 
 use super::fjall::Table;
 use super::store::decode_position;
@@ -33,11 +33,11 @@ pub struct Chunks {
     last_key: Option<(u8, Vec<u8>)>,
 }
 
-/// What a chunk says.
+/// A decoded chunk.
 pub enum Chunk {
     /// The first one.
     Begin {
-        /// The place in the log of all that follows.
+        /// The stream's log position.
         position: Position,
         /// The oldest version that can be read.
         watermark: Version,
@@ -61,7 +61,7 @@ impl TableRows {
             .into_iter()
             .find(|space| space.newest() == self.table)
     }
-    /// Keys and what is under them, without the version that wrote it.
+    /// Keys and values, without versions.
     pub fn cells(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         self.rows.iter().map(|(key, cell)| (&key[..], cell.get(VERSION..).unwrap_or_default()))
     }
@@ -76,7 +76,7 @@ impl Chunks {
     pub fn next_number(&self) -> u32 {
         self.number
     }
-    /// The place in the log that they are of, once the first one is there.
+    /// The stream's log position, known after the first chunk.
     pub fn position(&self) -> Option<Position> {
         self.position
     }
@@ -107,7 +107,7 @@ impl Chunks {
         let detail = format!("chunk {}: {detail}", self.number);
         Error::Corrupt { what: "checkpoint", path: self.place.clone(), detail }
     }
-    /// What a chunk is, when it is whole and the next one.
+    /// Decodes a chunk if it is intact and next in sequence.
     fn check(&self, chunk: &[u8]) -> Result<Chunk> {
         let whole = chunk.len() >= HEADER && chunk.len() <= CHUNK_BYTES_MAX && number(chunk, 0) as usize == chunk.len();
         if !whole || number(chunk, 4) != chunk_crc(self.chain, chunk) {
@@ -162,7 +162,7 @@ impl Chunks {
     }
 }
 
-/// What a chunk's checksum must be after that of the chunk before.
+/// A chunk's checksum, chained to the previous one.
 pub(super) fn chunk_crc(previous: u32, chunk: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c_append(previous, &chunk[..4]), &chunk[8..])
 }

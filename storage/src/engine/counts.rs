@@ -1,7 +1,7 @@
-//! How many documents collections have, without counting them again and again.
+//! Exact document counts per collection, maintained incrementally.
 //!
-//! What commits add and take away is known from the opening of the store on. How many there were then is known once somebody
-//! has counted them at any later snapshot.
+//! Each snapshot has the deltas since the store was opened. The base count follows from the first full count at any
+//! snapshot.
 
 use super::Snapshot;
 use crate::runtime::mutant;
@@ -14,15 +14,15 @@ type Prefix = [u8; 8];
 
 /// By how much each collection has grown since the store was opened: as of one snapshot, ascending by prefix.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Growth(Arc<Vec<(Prefix, i64)>>);
+pub(super) struct CountDeltas(Arc<Vec<(Prefix, i64)>>);
 
-/// How many documents there were when the store was opened, of the collections of which that is known.
+/// Document counts at the time of opening, where known.
 #[derive(Debug, Default)]
-pub(super) struct Opened(Mutex<BTreeMap<Prefix, i64>>);
+pub(super) struct BaseCounts(Mutex<BTreeMap<Prefix, i64>>);
 
-impl Growth {
-    /// Takes in what the write of one document does. Keys that are too short for a document's count for nothing.
-    pub fn note(&mut self, key: &[u8], was_there: bool, is_there: bool) {
+impl CountDeltas {
+    /// Accounts for one document write. Keys too short for a document are ignored.
+    pub fn record(&mut self, key: &[u8], was_there: bool, is_there: bool) {
         let Some(prefix) = key.first_chunk::<8>().filter(|_| was_there != is_there) else { return };
         // A planted bug: what is removed still counts.
         if was_there && mutant("count-01") {
@@ -42,19 +42,20 @@ impl Growth {
 }
 
 impl Snapshot {
-    /// How many documents a collection has as of the newest commit that this sees, where that is known.
+    /// A collection's document count at this snapshot, if known.
     pub fn known_count(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
         let prefix = prefix(database, collection);
-        let opened = self.engine.opened.0.lock().unwrap_or_else(PoisonError::into_inner).get(&prefix).copied()?;
-        u64::try_from(opened + self.growth.of(&prefix)).ok()
+        let base_counts =
+            self.engine.base_counts.0.lock().unwrap_or_else(PoisonError::into_inner).get(&prefix).copied()?;
+        u64::try_from(base_counts + self.count_deltas.of(&prefix)).ok()
     }
 
-    /// Remembers how many documents a collection has: all that this sees were counted.
+    /// Records the result of a full count at this snapshot.
     pub fn remember_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
         let prefix = prefix(database, collection);
         let Ok(count) = i64::try_from(count) else { return };
-        let opened = count - self.growth.of(&prefix);
-        self.engine.opened.0.lock().unwrap_or_else(PoisonError::into_inner).insert(prefix, opened);
+        let base_counts = count - self.count_deltas.of(&prefix);
+        self.engine.base_counts.0.lock().unwrap_or_else(PoisonError::into_inner).insert(prefix, base_counts);
     }
 }
 

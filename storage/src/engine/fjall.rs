@@ -1,9 +1,10 @@
-//! The only file that knows fjall: six keyspaces, batches, snapshots, flushes.
+//! The only file that calls fjall: six keyspaces, batches, snapshots, flushes. `journal_repair` and `keyspaces` parse
+//! its private file formats, which is why its version is pinned.
 //!
 //! A batch is atomic but not durable until [`Tables::persist`]; a table is never flushed ahead of the journal.
 
-use super::damage::Damage;
-use super::{doctor, keyspaces};
+use super::corruption::CorruptionFlag;
+use super::{journal_repair, keyspaces};
 use crate::runtime::{StallGuard, buggify, mutant, sometimes};
 use crate::{Error, Result};
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
@@ -16,7 +17,7 @@ use std::sync::{Arc, Mutex};
 
 /// Rotations that fjall can queue without workers before it blocks; see [`Tables::maintain`].
 const ROTATIONS_MAX: u64 = 900;
-/// Bytes of journals, which opening reads again: a second of it.
+/// Bounds the journal replay at startup to about a second.
 const JOURNAL_BYTES_MAX: u64 = 128 << 20;
 /// Files that fjall wants to keep open at least.
 const FILES_MIN: usize = 10;
@@ -103,7 +104,7 @@ impl Table {
             Table::KeyValue => "kv",
         }
     }
-    /// How checkpoints name it. For ever: docs/format.md.
+    /// The table's tag in checkpoints. Part of the format: docs/format.md.
     pub fn tag(self) -> u8 {
         self as u8 + 1
     }
@@ -122,8 +123,8 @@ pub(super) struct TableOptions {
 }
 
 pub(super) struct Tables {
-    /// What reads found damaged.
-    pub damage: Damage,
+    /// Corruption found by reads.
+    pub corruption: CorruptionFlag,
     dir: Arc<Path>,
     keyspaces: Vec<Keyspace>,
     database: Database,
@@ -136,7 +137,7 @@ pub(super) struct Tables {
     stalls: StallGuard,
 }
 
-/// The last time that all of a history table was rewritten without what may be dropped.
+/// A history table's size and watermark at its last major compaction.
 struct Sweep {
     table: Table,
     bytes: u64,
@@ -152,18 +153,19 @@ pub(super) struct Batch(OwnedWriteBatch);
 /// Rows of a range, from both ends.
 pub(super) struct Rows {
     rows: fjall::Iter,
-    damage: Damage,
+    corruption: CorruptionFlag,
     dir: Arc<Path>,
 }
 
 impl Tables {
     /// Opens or creates the tables in `dir`.
     pub fn open(dir: &Path, options: TableOptions) -> Result<Tables> {
-        let keyspaces = keyspaces::settle(dir)?;
-        let journal = if mutant("doctor-01") { doctor::Journal::default() } else { doctor::repair(dir)? };
+        let keyspaces = keyspaces::sync_folders(dir)?;
+        let journal =
+            if mutant("doctor-01") { journal_repair::Journal::default() } else { journal_repair::repair(dir)? };
         keyspaces::check(&keyspaces)?;
         let droppable = Arc::new(AtomicU64::new(0));
-        let filter = Arc::new(DropEnded { droppable: droppable.clone() });
+        let filter = Arc::new(ExpiredHistory { droppable: droppable.clone() });
         let database = Database::builder(dir)
             .worker_threads_unchecked(options.workers)
             .cache_size(options.block_cache_bytes)
@@ -183,7 +185,7 @@ impl Tables {
         let keyspaces = Table::ALL.iter().map(open).collect::<Result<Vec<_>>>()?;
         let sweeps = [Table::DocumentHistory, Table::IndexHistory].map(|table| Sweep { table, bytes: 0, version: 0 });
         let tables = Tables {
-            damage: Damage::none(),
+            corruption: CorruptionFlag::none(),
             dir: dir.into(),
             keyspaces,
             database,
@@ -226,11 +228,11 @@ impl Tables {
         self.rows(self.stalls.run(|| view.0.iter(self.keyspace(table))))
     }
     fn rows(&self, rows: fjall::Iter) -> Rows {
-        Rows { rows, damage: self.damage.clone(), dir: self.dir.clone() }
+        Rows { rows, corruption: self.corruption.clone(), dir: self.dir.clone() }
     }
     fn translate(&self, error: fjall::Error) -> Error {
         let error = translate(error, &self.dir);
-        self.damage.note(&error);
+        self.corruption.record(&error);
         error
     }
     pub fn batch(&self) -> Batch {
@@ -247,8 +249,7 @@ impl Tables {
         batch.0.commit().map_err(|error| self.translate(error))?;
         self.rotate_full_memtables()
     }
-    /// Hands memtables over to the workers at the size that is set today. The one that fjall looks at is kept with a keyspace
-    /// from its creation on.
+    /// Rotates memtables at the configured size. fjall's own limit is fixed when a keyspace is created.
     fn rotate_full_memtables(&self) -> Result<()> {
         if self.options.workers == 0 {
             return Ok(());
@@ -263,12 +264,12 @@ impl Tables {
     pub fn persist(&self) -> Result<()> {
         self.database.persist(PersistMode::SyncAll).map_err(|error| self.translate(error))
     }
-    /// Allows history that ended at or before `version` to be dropped. The caller has made durable that it is not read.
+    /// Allows history that ended at or before `version` to be dropped. The caller has made that watermark durable.
     pub fn allow_dropping(&self, version: u64) {
         self.droppable.fetch_max(version, Ordering::Release);
     }
-    /// Rewrites history tables that have doubled since the last time, without what may be dropped. Ordinary
-    /// compactions drop it too, but only where something new comes in between.
+    /// Runs a major compaction on history tables that have doubled since the last one. Regular compactions drop expired
+    /// history only where new rows overlap it.
     pub fn sweep(&self) -> Result<()> {
         let droppable = self.droppable.load(Ordering::Acquire);
         for sweep in self.sweeps.lock().expect("nothing panics while it sweeps").iter_mut() {
@@ -340,7 +341,7 @@ impl Rows {
     }
     fn translate(&self, error: fjall::Error) -> Error {
         let error = translate(error, &self.dir);
-        self.damage.note(&error);
+        self.corruption.record(&error);
         error
     }
 }
@@ -360,24 +361,24 @@ impl DoubleEndedIterator for Rows {
     }
 }
 
-/// Drops history rows that ended at or before a version. Their keys end with the version at which they ended,
-/// and each is written once, so that nothing older can come to light.
-struct DropEnded {
+/// Drops history rows that ended at or before a version. Each key ends with that version and is written once, so
+/// dropping it cannot resurrect an older value.
+struct ExpiredHistory {
     droppable: Arc<AtomicU64>,
 }
 
-impl Factory for DropEnded {
+impl Factory for ExpiredHistory {
     fn name(&self) -> &str {
         "ended history"
     }
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(DropEndedBefore(self.droppable.load(Ordering::Acquire)))
+        Box::new(ExpiredHistoryFilter(self.droppable.load(Ordering::Acquire)))
     }
 }
 
-struct DropEndedBefore(u64);
+struct ExpiredHistoryFilter(u64);
 
-impl CompactionFilter for DropEndedBefore {
+impl CompactionFilter for ExpiredHistoryFilter {
     fn filter_item(
         &mut self,
         item: ItemAccessor<'_>,

@@ -1,4 +1,4 @@
-//! Looks at the files of fjall's keyspaces before fjall does, which takes for durable and whole what it finds.
+//! Syncs and validates fjall's keyspace files before opening: fjall assumes that they are durable and intact.
 
 use crate::disk::{io, sync_folder};
 use crate::{Error, Result};
@@ -6,23 +6,23 @@ use std::fs::File;
 use std::io::{Cursor, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-/// How a table ends: magic, format, kind of checksum, checksum, place and length of its contents.
+/// A table's trailer: magic, format, checksum type, checksum, offset and length of the table of contents.
 const TABLE_TRAILER_BYTES: u64 = 38;
 const TABLE_MAGIC: &[u8; 4] = b"SFA!";
 /// Magic and number of sections, with which its contents begin.
 const CONTENTS_HEADER_BYTES: u64 = 8;
-/// Place, length and length of the name of a section.
+/// A section's offset, length and name length.
 const SECTION_BYTES_MIN: u64 = 18;
-/// A table in a list of them.
+/// A table's entry in a manifest.
 const LISTED_BYTES: usize = 33;
 
-/// Makes the names in `dir` durable. A process that was killed may have renamed `current` of a keyspace and not synced
-/// that: opening deletes the tables of the list before, and a power failure could bring that list back without them.
-/// Returns the folders of the keyspaces.
+/// Syncs the directories in `dir` and returns those of the keyspaces. A killed process may have renamed `current`
+/// without a sync: opening deletes the previous manifest's tables, and a power failure could bring that manifest back
+/// without them.
 ///
 /// # Errors
 /// Those of reading folders and of fsync.
-pub(super) fn settle(dir: &Path) -> Result<Vec<PathBuf>> {
+pub(super) fn sync_folders(dir: &Path) -> Result<Vec<PathBuf>> {
     if !dir.exists() {
         return Ok(Vec::new());
     }
@@ -54,8 +54,7 @@ fn keyspaces(dir: &Path) -> Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Checks in the folders of keyspaces what fjall believes before it looks at checksums: the list of tables, and how many
-/// sections a table says it has.
+/// Validates what fjall trusts before verifying checksums: the manifest, and each table's section count.
 ///
 /// # Errors
 /// [`Error::Corrupt`].
@@ -113,9 +112,9 @@ fn tables_of(manifest: &[u8]) -> Option<Vec<u64>> {
     Some(listed)
 }
 
-/// A table that says it has far more sections than there is room for would end the process: memory for all of them is
-/// asked for before their checksum is looked at. Whatever else is wrong with a table fjall finds. Those that no list
-/// names it deletes unread: a power failure may have left anything in them.
+/// An absurd section count would abort the process, because fjall allocates before it verifies the checksum. fjall
+/// detects all other table corruption. Tables outside the manifest may hold anything after a power failure; fjall
+/// deletes them unread.
 fn check_tables(keyspace: &Path, listed: &[u64]) -> Result<()> {
     for number in listed {
         let path = keyspace.join("tables").join(number.to_string());
@@ -131,7 +130,7 @@ fn check_tables(keyspace: &Path, listed: &[u64]) -> Result<()> {
     Ok(())
 }
 
-/// How many sections a table says it has, and its bytes. `None` when it was never finished.
+/// A table's declared section count and its size. `None` for an unfinished table.
 fn claimed_sections(path: &Path) -> std::io::Result<Option<(u64, u64)>> {
     let mut table = File::open(path)?;
     let bytes = table.metadata()?.len();

@@ -6,10 +6,10 @@ mod cache;
 mod cell;
 mod checkpoint;
 mod chunks;
+mod corruption;
 mod counts;
-mod damage;
-mod doctor;
 mod fjall;
+mod journal_repair;
 mod keyspaces;
 mod ranges;
 mod snapshot;
@@ -32,7 +32,7 @@ pub use store::Store;
 pub use verify::{TableVerification, Verification};
 
 /// Where keys of [`Space::Meta`] begin; what sorts before is the store's own.
-const META_OWN_END: &[u8] = &[1];
+const META_INTERNAL_END: &[u8] = &[1];
 /// What the key of a catalog begins with.
 const CATALOG: u8 = 1;
 
@@ -67,7 +67,7 @@ impl Space {
     }
 }
 
-/// A place in the log, as the store remembers it.
+/// A log position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
     /// The index of the last entry that is applied.
@@ -81,9 +81,9 @@ pub struct Position {
 /// One unconditional write of a committed entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mutation {
-    /// Where.
+    /// The key's space.
     pub space: Space,
-    /// Which key.
+    /// The key.
     pub key: Key,
     /// The new value; `None` removes the key.
     pub value: Option<Box<[u8]>>,
@@ -117,7 +117,7 @@ impl Default for StoreOptions {
     }
 }
 
-/// What a store takes up.
+/// A store's size and cache statistics.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Usage {
     /// Bytes on disk.
@@ -139,7 +139,7 @@ pub struct Scan {
     pub range: KeyRange,
     /// From the end backwards.
     pub reverse: bool,
-    /// At most so many rows.
+    /// The most rows to return.
     pub limit: usize,
 }
 

@@ -7,7 +7,7 @@ use super::snapshot::Snapshot;
 use super::{Cell, Scan, Space};
 use crate::{KeyRange, Result, Version};
 
-/// Rows that are skipped before a new iterator is begun. Half as many after each time that it was in vain.
+/// Rows to skip before seeking instead. Halved whenever skipping fails to reach the next range.
 const SKIP_MAX: usize = 16;
 
 impl Snapshot {
@@ -16,7 +16,7 @@ impl Snapshot {
     /// # Errors
     /// As [`Snapshot::get_many`].
     pub fn scan_many(&self, space: Space, scans: &[Scan], at: Version) -> Result<Vec<Vec<(Bytes, Cell)>>> {
-        // Rows of the store's own lie before those of meta.
+        // The store's internal rows precede those of the meta space.
         let newest = space != Space::Meta && (at >= self.version() || space.history().is_none());
         let order = if newest && scans.len() > 1 { disjoint(scans) } else { None };
         let Some(order) = order else {
@@ -25,15 +25,15 @@ impl Snapshot {
         self.check(at)?;
         let reverse = scans[order[0]].reverse;
         let last = &scans[order[order.len() - 1]].range;
-        let mut walk = Walk {
+        let mut walk = RangeCursor {
             snapshot: self,
             space,
             reverse,
             edge: last,
             rows: None,
-            waiting: None,
+            lookahead: None,
             finished: false,
-            patience: SKIP_MAX,
+            skip_budget: SKIP_MAX,
         };
         let mut found: Vec<Vec<(Bytes, Cell)>> = vec![Vec::new(); scans.len()];
         for nth in order {
@@ -58,23 +58,23 @@ fn disjoint(scans: &[Scan]) -> Option<Vec<usize>> {
     Some(order)
 }
 
-/// One way through a table, from the first range to the last.
-struct Walk<'a> {
+/// A single pass over a table, from the first range to the last.
+struct RangeCursor<'a> {
     snapshot: &'a Snapshot,
     space: Space,
     reverse: bool,
     /// The range that comes last.
     edge: &'a KeyRange,
     rows: Option<Rows>,
-    /// The row that was read last and belongs to no range so far; all before it have been passed.
-    waiting: Option<(Bytes, Bytes)>,
+    /// A row that was read ahead and belongs to no range yet.
+    lookahead: Option<(Bytes, Bytes)>,
     /// Nothing lies between here and the end of the last range.
     finished: bool,
     /// Rows that may be skipped to reach the next range.
-    patience: usize,
+    skip_budget: usize,
 }
 
-impl Walk<'_> {
+impl RangeCursor<'_> {
     fn take(&mut self, scan: &Scan, found: &mut Vec<(Bytes, Cell)>) -> Result<()> {
         let mut skipped = 0;
         while found.len() < scan.limit {
@@ -85,17 +85,17 @@ impl Walk<'_> {
             };
             if before {
                 skipped += 1;
-                if skipped > self.patience {
+                if skipped > self.skip_budget {
                     self.rows = None;
-                    self.patience /= 2;
+                    self.skip_budget /= 2;
                 }
             } else if within {
-                if (1..=self.patience).contains(&skipped) {
-                    self.patience = SKIP_MAX;
+                if (1..=self.skip_budget).contains(&skipped) {
+                    self.skip_budget = SKIP_MAX;
                 }
                 found.push((key, Cell::decode(&row)?));
             } else {
-                self.waiting = Some((key, row));
+                self.lookahead = Some((key, row));
                 return Ok(());
             }
         }
@@ -103,8 +103,8 @@ impl Walk<'_> {
     }
     /// The next row; the first of `range` when there is no iterator.
     fn next(&mut self, range: &KeyRange) -> Result<Option<(Bytes, Bytes)>> {
-        if let Some(waiting) = self.waiting.take() {
-            return Ok(Some(waiting));
+        if let Some(lookahead) = self.lookahead.take() {
+            return Ok(Some(lookahead));
         }
         if self.finished {
             return Ok(None);

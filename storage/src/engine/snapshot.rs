@@ -2,9 +2,9 @@
 
 use super::cache::DocumentCache;
 use super::cell::{Cell, history_end, history_key, history_range, split_history_key};
-use super::counts::{Growth, Opened};
+use super::counts::{BaseCounts, CountDeltas};
 use super::fjall::{Bytes, Rows, Table, Tables, View};
-use super::{META_OWN_END, Position, Scan, Space};
+use super::{META_INTERNAL_END, Position, Scan, Space};
 use crate::{DatabaseId, Document, Error, Key, KeyRange, Result, Version};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use tokio::sync::watch;
 pub(super) struct Engine {
     pub tables: Tables,
     pub documents: DocumentCache,
-    pub opened: Opened,
-    /// Last, so that it goes when the tables are closed: see [`super::Store::closed`].
-    pub life: watch::Sender<()>,
+    pub base_counts: BaseCounts,
+    /// Declared last, so that it drops after the tables close: see [`super::Store::closed`].
+    pub closed: watch::Sender<()>,
 }
 
 /// The rows of a scan: keys and cells, read as it goes.
@@ -29,7 +29,7 @@ pub struct Snapshot {
     pub(super) position: Position,
     pub(super) watermark: Version,
     pub(super) catalogs: Arc<BTreeMap<DatabaseId, Version>>,
-    pub(super) growth: Growth,
+    pub(super) count_deltas: CountDeltas,
     /// The number of the apply that published it.
     pub(super) apply: u64,
 }
@@ -71,8 +71,8 @@ impl Snapshot {
     pub fn scan<'a>(&'a self, space: Space, scan: &Scan, at: Version) -> Result<ScanRows<'a>> {
         self.check(at)?;
         let mut range = scan.range.clone();
-        if space == Space::Meta && *range.start < *META_OWN_END {
-            range.start = META_OWN_END.into();
+        if space == Space::Meta && *range.start < *META_INTERNAL_END {
+            range.start = META_INTERNAL_END.into();
         }
         if range.is_empty() || scan.limit == 0 {
             return Ok(Box::new(std::iter::empty()));
@@ -84,14 +84,14 @@ impl Snapshot {
                 let newest = newest.filter(move |row| row.as_ref().map_or(true, |(_, cell)| cell.version <= at));
                 let (start, end) = history_range(&range);
                 let rows = self.engine.tables.range(&self.view, table, &start, &end);
-                let earlier = Earlier { rows: Directed { rows, reverse: scan.reverse }, at };
+                let earlier = HistoryRows { rows: Directed { rows, reverse: scan.reverse }, at };
                 let merged = Merged { newest: newest.peekable(), earlier: earlier.peekable(), reverse: scan.reverse };
                 Ok(Box::new(merged.take(scan.limit)))
             }
         }
     }
-    /// Calls `visit` with the key of each row of a scan as of version `at`, in its order. Gives the last one when the
-    /// scan ended at its limit. Several times as fast as a scan where values say nothing.
+    /// Calls `visit` with each key of a scan as of version `at`. Returns the last key if the scan hit its limit.
+    /// Several times faster than a scan that decodes values.
     ///
     /// # Errors
     /// As [`Snapshot::get_many`].
@@ -155,7 +155,7 @@ impl Snapshot {
         Document::open(&cell.value)?;
         Ok(Some(self.engine.documents.add(key, &cell, self.apply)))
     }
-    /// The newest cell, for an apply that overwrites it. Leaves no trace in the cache: nobody asked for the document.
+    /// The newest cell, for an apply that overwrites it. Does not fill the cache, since no client read it.
     pub(super) fn newest_for_apply(&self, space: Space, key: &[u8]) -> Result<Option<Cell>> {
         let cached = if space == Space::Document { self.engine.documents.peek(key) } else { None };
         match cached {
@@ -209,12 +209,12 @@ impl Iterator for NewestRows {
 
 /// The cells of a range as of one version that are no longer the newest of their keys. The intervals of one key do
 /// not overlap, so that at most one of its rows is visible.
-struct Earlier {
+struct HistoryRows {
     rows: Directed,
     at: Version,
 }
 
-impl Earlier {
+impl HistoryRows {
     fn visible(&self, (key, row): (Bytes, Bytes)) -> Result<Option<(Bytes, Cell)>> {
         if history_end(&key).is_some_and(|end| end <= self.at) {
             return Ok(None);
@@ -228,7 +228,7 @@ impl Earlier {
     }
 }
 
-impl Iterator for Earlier {
+impl Iterator for HistoryRows {
     type Item = Result<(Bytes, Cell)>;
     fn next(&mut self) -> Option<Self::Item> {
         loop {

@@ -1,12 +1,12 @@
-//! The one way in: applies committed entries, publishes snapshots, keeps the store at an exact position.
+//! The store's write path: applies committed entries, publishes snapshots and tracks the exact log position.
 
 use super::cache::DocumentCache;
 use super::cell::{Cell, encode, history_key};
-use super::counts::{Growth, Opened};
-use super::damage;
+use super::corruption;
+use super::counts::{BaseCounts, CountDeltas};
 use super::fjall::{Bytes, Table, TableOptions, Tables, View};
 use super::snapshot::{Engine, Snapshot};
-use super::{Apply, CATALOG, META_OWN_END, Position, Space, StoreOptions, Usage};
+use super::{Apply, CATALOG, META_INTERNAL_END, Position, Space, StoreOptions, Usage};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
 use crate::runtime::mutant;
 use crate::{DatabaseId, Error, Result, Version};
@@ -17,7 +17,7 @@ use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::watch;
 
-/// What the store writes about itself, in keys of `meta` that begin with 0.
+/// The store's internal metadata, under keys of `meta` that begin with 0.
 const KEY_FORMAT: &[u8] = &[0, 1];
 const KEY_POSITION: &[u8] = &[0, 2];
 const KEY_WATERMARK: &[u8] = &[0, 3];
@@ -32,14 +32,14 @@ pub struct Store {
 struct Inner {
     dir: PathBuf,
     engine: Arc<Engine>,
-    applier: Mutex<Applier>,
+    applier: Mutex<ApplyState>,
     published: Mutex<Arc<Snapshot>>,
     size: Mutex<Size>,
     #[cfg(not(madsim))]
-    sweeper: Option<HistoryGc>,
+    history_gc: Option<HistoryGc>,
 }
 
-/// What was measured last: measuring may wait for an fsync.
+/// Cached sizes: measuring may wait for an fsync.
 #[derive(Clone, Copy)]
 struct Size {
     disk_bytes: u64,
@@ -54,30 +54,31 @@ struct HistoryGc {
     thread: Option<std::thread::JoinHandle<()>>,
 }
 
-/// Who applies, and what that has led to.
-struct Applier {
+/// The write path's state; its lock serializes applies.
+struct ApplyState {
     watermark: Version,
-    /// The watermark as far as it is durable.
+    /// The watermark that the next apply writes.
     watermark_next: Version,
     stopped: Option<String>,
 }
 
 /// The effects of entries that are being applied, by table and key.
 #[derive(Default)]
-struct Pending {
+struct PendingWrites {
     newest: BTreeMap<Table, BTreeMap<Box<[u8]>, Option<Cell>>>,
     history: Vec<(Table, Vec<u8>, Vec<u8>)>,
-    growth: Growth,
+    count_deltas: CountDeltas,
 }
 
 impl Store {
-    /// Opens or creates the store in `dir`: doctor, keyspaces, directory fsyncs, position.
+    /// Opens or creates the store in `dir`: syncs directories, repairs the journal, validates keyspaces, reads the
+    /// position.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] when the journal is damaged in the middle, or the store was condemned: set the store aside with
+    /// [`Error::Corrupt`] when the journal is corrupt before its tail, or the store is quarantined: move it with
     /// [`Store::set_aside`] and rebuild it from a checkpoint and the log.
     pub fn open(dir: &Path, options: StoreOptions) -> Result<Store> {
-        damage::check_condemned(dir)?;
+        corruption::check_quarantine(dir)?;
         let tables = open_tables(dir, &options)?;
         let view = tables.view();
         check_format(dir, &tables, &view)?;
@@ -95,43 +96,43 @@ impl Store {
         tables.allow_dropping(watermark.0);
         let size = Size::of(&tables);
         let documents = DocumentCache::new(options.cache_bytes / 2);
-        let engine = Arc::new(Engine { tables, documents, opened: Opened::default(), life: watch::Sender::new(()) });
-        let (catalogs, growth) = (Arc::new(catalogs), Growth::default());
-        let snapshot = Snapshot { engine: engine.clone(), view, position, watermark, catalogs, growth, apply: 0 };
+        let engine =
+            Arc::new(Engine { tables, documents, base_counts: BaseCounts::default(), closed: watch::Sender::new(()) });
+        let (catalogs, count_deltas) = (Arc::new(catalogs), CountDeltas::default());
+        let snapshot = Snapshot { engine: engine.clone(), view, position, watermark, catalogs, count_deltas, apply: 0 };
         Ok(Store {
             inner: Arc::new(Inner {
                 dir: dir.into(),
                 #[cfg(not(madsim))]
-                sweeper: (options.workers > 0).then(|| HistoryGc::start(engine.clone())),
+                history_gc: (options.workers > 0).then(|| HistoryGc::start(engine.clone())),
                 engine,
-                applier: Mutex::new(Applier { watermark, watermark_next: watermark, stopped: None }),
+                applier: Mutex::new(ApplyState { watermark, watermark_next: watermark, stopped: None }),
                 published: Mutex::new(Arc::new(snapshot)),
                 size: Mutex::new(size),
             }),
         })
     }
-    /// Moves a store that cannot be opened to a name beside it, and says which.
+    /// Renames a store that cannot be opened to a sibling and returns the new path.
     ///
     /// # Errors
     /// [`Error::Io`].
     pub fn set_aside(dir: &Path) -> Result<PathBuf> {
         set_aside(dir)
     }
-    /// Lets no later opening use the store in `dir`, which may be open: it is then refused as corrupt, for this reason.
+    /// Quarantines the store in `dir`, which may be open: later opens fail as corrupt, with `reason`.
     ///
     /// # Errors
     /// [`Error::Io`].
     pub fn mark_corrupt(dir: &Path, reason: &str) -> Result<()> {
-        damage::mark_corrupt(dir, reason)
+        corruption::mark_corrupt(dir, reason)
     }
-    /// What reads found damaged since it was opened: tables are checked as they are read.
+    /// The first corruption that a read has found since opening.
     pub fn damage(&self) -> Option<String> {
-        self.inner.engine.tables.damage.found()
+        self.inner.engine.tables.corruption.found()
     }
-    /// Resolves when reads find something damaged; to nothing when the store is closed before. Does not keep the store
-    /// open itself.
+    /// Resolves on the first corruption, or to `None` if the store closes first. Does not keep the store open.
     pub fn damaged(&self) -> impl Future<Output = Option<String>> + Send + use<> {
-        self.inner.engine.tables.damage.wait()
+        self.inner.engine.tables.corruption.wait()
     }
     /// The position that is applied.
     pub fn position(&self) -> Position {
@@ -159,13 +160,13 @@ impl Store {
     }
     fn apply_fresh(
         &self,
-        applier: &mut Applier,
+        applier: &mut ApplyState,
         before: &Snapshot,
         entries: &[&Apply<'_>],
         position: Position,
     ) -> Result<()> {
         let engine = &self.inner.engine;
-        let mut pending = Pending { growth: before.growth.clone(), ..Pending::default() };
+        let mut pending = PendingWrites { count_deltas: before.count_deltas.clone(), ..PendingWrites::default() };
         let mut catalogs = before.catalogs.clone();
         for entry in entries {
             for mutation in entry.mutations {
@@ -205,8 +206,15 @@ impl Store {
         }
         applier.watermark = watermark;
         let view = engine.tables.view();
-        let snapshot =
-            Snapshot { engine: engine.clone(), view, position, watermark, catalogs, growth: pending.growth, apply };
+        let snapshot = Snapshot {
+            engine: engine.clone(),
+            view,
+            position,
+            watermark,
+            catalogs,
+            count_deltas: pending.count_deltas,
+            apply,
+        };
         *self.published() = Arc::new(snapshot);
         Ok(())
     }
@@ -214,7 +222,7 @@ impl Store {
     pub fn snapshot(&self) -> Arc<Snapshot> {
         self.published().clone()
     }
-    /// How many snapshots somebody holds, the newest one included. Each keeps history from being dropped.
+    /// The number of live snapshots, including the newest. Each pins history.
     pub fn snapshots_held(&self) -> usize {
         // Each holds the engine, and so does the store itself.
         Arc::strong_count(&self.inner.engine) - 1
@@ -236,8 +244,8 @@ impl Store {
         // Only now: history that is dropped must not be asked for again after a crash.
         engine.tables.allow_dropping(watermark.0);
         #[cfg(not(madsim))]
-        if let Some(sweeper) = &self.inner.sweeper {
-            sweeper.wake();
+        if let Some(history_gc) = &self.inner.history_gc {
+            history_gc.wake();
         }
         Ok(position)
     }
@@ -256,7 +264,7 @@ impl Store {
         let mut applier = self.applier();
         applier.watermark_next = applier.watermark_next.max(version);
     }
-    /// Looks up how large the store is, for [`Store::usage`]. Waits while it writes to its disk.
+    /// Refreshes the sizes of [`Store::usage`]. May block on an fsync.
     pub fn measure(&self) {
         let size = Size::of(&self.inner.engine.tables);
         *self.size() = size;
@@ -276,14 +284,14 @@ impl Store {
     /// Resolves when the last handle and the last snapshot are dropped, and nothing uses the store's files any
     /// more. Does not keep the store open itself.
     pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
-        let mut life = self.inner.engine.life.subscribe();
-        async move { while life.changed().await.is_ok() {} }
+        let mut closed = self.inner.engine.closed.subscribe();
+        async move { while closed.changed().await.is_ok() {} }
     }
-    /// Where it is kept.
+    /// The store's folder.
     pub fn dir(&self) -> &Path {
         &self.inner.dir
     }
-    fn applier(&self) -> MutexGuard<'_, Applier> {
+    fn applier(&self) -> MutexGuard<'_, ApplyState> {
         self.inner.applier.lock().expect("an apply that panicked has stopped the node")
     }
     fn published(&self) -> MutexGuard<'_, Arc<Snapshot>> {
@@ -336,12 +344,12 @@ impl Drop for HistoryGc {
     }
 }
 
-impl Pending {
-    /// Takes a write in, on top of those before it.
+impl PendingWrites {
+    /// Adds a write on top of the earlier ones.
     fn take(&mut self, before: &Snapshot, mutation: &super::Mutation, version: Version) -> Result<()> {
         let (space, key) = (mutation.space, &mutation.key);
         assert!(
-            space != Space::Meta || **key >= META_OWN_END[..],
+            space != Space::Meta || **key >= META_INTERNAL_END[..],
             "keys of meta that begin with 0 are the store's own"
         );
         let table = space.newest();
@@ -361,7 +369,7 @@ impl Pending {
         }
         let new = mutation.value.as_deref().map(|value| Cell { version, value: Bytes::from(value) });
         if space == Space::Document {
-            self.growth.note(key, old.is_some(), new.is_some());
+            self.count_deltas.record(key, old.is_some(), new.is_some());
         }
         if old.is_some() || new.is_some() {
             cells.insert(key.clone(), new);
@@ -370,32 +378,32 @@ impl Pending {
     }
 }
 
-/// Tables that are being made beside the place where they belong.
-pub(super) struct Making {
+/// Tables under construction in a sibling folder.
+pub(super) struct StagedTables {
     unfinished: PathBuf,
     pub tables: Tables,
 }
 
-impl Making {
-    /// Begins anew, whatever an earlier try left.
-    pub fn begin(dir: &Path, options: &StoreOptions) -> Result<Making> {
+impl StagedTables {
+    /// Starts from scratch, deleting the leftovers of an earlier attempt.
+    pub fn begin(dir: &Path, options: &StoreOptions) -> Result<StagedTables> {
         let unfinished = dir.with_extension("new");
         if unfinished.exists() {
             std::fs::remove_dir_all(&unfinished).map_err(io("delete", &unfinished))?;
         }
         std::fs::create_dir_all(&unfinished).map_err(io("create", &unfinished))?;
         let tables = Tables::open(&unfinished, table_options(options))?;
-        Ok(Making { unfinished, tables })
+        Ok(StagedTables { unfinished, tables })
     }
     /// Makes everything durable and moves it into place.
     pub fn finish(self, dir: &Path) -> Result<()> {
-        let Making { unfinished, tables } = self;
+        let StagedTables { unfinished, tables } = self;
         let mut batch = tables.batch();
         tables.put(&mut batch, Table::Meta, KEY_FORMAT, &FORMAT_VERSION.to_be_bytes());
         tables.commit(batch)?;
         tables.persist()?;
         drop(tables);
-        // fjall syncs neither: under strict rules whole keyspaces would vanish.
+        // fjall syncs neither folder: under strict POSIX semantics, whole keyspaces could vanish.
         sync_folder(&unfinished.join("keyspaces"))?;
         sync_folder(&unfinished)?;
         std::fs::rename(&unfinished, dir).map_err(io("rename", &unfinished))?;
@@ -415,14 +423,14 @@ fn table_options(options: &StoreOptions) -> TableOptions {
 /// Opens the tables in `dir`. A new folder is made beside it and moved into place when it is whole.
 fn open_tables(dir: &Path, options: &StoreOptions) -> Result<Tables> {
     if !dir.exists() {
-        Making::begin(dir, options)?.finish(dir)?;
+        StagedTables::begin(dir, options)?.finish(dir)?;
     }
     sync_parent(dir)?;
     Tables::open(dir, table_options(options))
 }
 
-/// Says at which place in the log tables that were filled from elsewhere stand.
-pub(super) fn put_origin(tables: &Tables, position: Position, watermark: Version) -> Result<()> {
+/// Records the log position and watermark of restored tables.
+pub(super) fn put_position(tables: &Tables, position: Position, watermark: Version) -> Result<()> {
     let mut batch = tables.batch();
     tables.put(&mut batch, Table::Meta, KEY_POSITION, &encode_position(position));
     tables.put(&mut batch, Table::Meta, KEY_WATERMARK, &watermark.0.to_be_bytes());

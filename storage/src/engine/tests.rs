@@ -265,7 +265,7 @@ pub(super) fn applied(store: &Store, seed: u64, entries: u64) {
 }
 
 #[test]
-fn collections_are_counted_once_and_then_kept_count_of() {
+fn collection_counts_are_maintained_incrementally() {
     let dir = scratch();
     let mut store = open(dir.path());
     let runtime = crate::runtime::Runtime::seeded(3);
@@ -375,7 +375,7 @@ fn the_size_of_memtables_can_be_changed_later() {
 }
 
 #[test]
-fn the_rows_of_all_tables_are_on_record() {
+fn the_layout_of_all_tables_is_stable() {
     let dir = scratch();
     let store = open(dir.path());
     let put = |index: u64, value: Option<&[u8]>| {
@@ -462,7 +462,7 @@ fn the_document_cache_serves_no_stale_and_no_future_cell() {
     assert_eq!((read(&first), store.usage().cache_hits), (Some(1), 1));
     put(2, Some(2));
     let second = store.snapshot();
-    // The reader of an old snapshot must not bring its cell back for those of new ones.
+    // A read at an old snapshot must not put its stale cell back into the cache.
     assert_eq!((read(&first), read(&second), read(&first)), (Some(1), Some(2), Some(1)));
     put(3, None);
     let third = store.snapshot();
@@ -547,7 +547,7 @@ pub(super) fn files(dir: &Path, found: &mut Vec<std::path::PathBuf>) {
     found.sort();
 }
 
-/// What opening a store with one damaged file comes to.
+/// The outcome of opening a store with one corrupt file.
 fn diagnose(dir: &Path, damaged: &Path, bytes: &[u8], whole: &[Vec<u8>]) -> &'static str {
     let copy = scratch();
     let mut all = Vec::new();
@@ -627,7 +627,7 @@ fn ranges_far_and_near_are_walked_through_alike() {
 }
 
 #[tokio::test]
-async fn a_store_is_closed_when_the_last_who_reads_it_is_gone() {
+async fn a_store_closes_when_its_last_snapshot_is_dropped() {
     let dir = scratch();
     let store = open(dir.path());
     applied(&store, 1, 20);
@@ -635,18 +635,18 @@ async fn a_store_is_closed_when_the_last_who_reads_it_is_gone() {
     let mut closed = std::pin::pin!(closed);
     for held in [Box::new(store) as Box<dyn std::any::Any>, Box::new(other), Box::new(snapshot)] {
         let early = crate::runtime::timeout(std::time::Duration::from_millis(5), closed.as_mut()).await;
-        assert!(early.is_err(), "somebody has it still");
+        assert!(early.is_err(), "a handle is still alive");
         drop(held);
     }
     closed.await;
-    // Nothing of it goes on: its folder can be moved and opened elsewhere.
+    // No background work remains: the folder can be moved and opened elsewhere.
     let moved = dir.path().join("moved");
     std::fs::rename(dir.path().join("store"), &moved).unwrap();
     assert_eq!(Store::open(&moved, options()).unwrap().position().index, 20);
 }
 
 #[test]
-fn a_store_that_was_condemned_is_not_opened_any_more() {
+fn a_quarantined_store_does_not_open() {
     let dir = scratch();
     let store = open(dir.path());
     assert_eq!(store.damage(), None);

@@ -1,4 +1,4 @@
-//! Reads every row of a store, so that damage is found before somebody needs the row.
+//! Scrubs a store: reads every row, to find corruption before a query does.
 //!
 //! Blocks of tables carry checksums, documents one of their own; everything that is read here passes both.
 
@@ -10,14 +10,14 @@ use crate::{Document, Result};
 /// Descriptions of damage that are kept; more are only counted.
 const EXAMPLES_MAX: usize = 20;
 
-/// What reading everything showed.
+/// The result of verifying a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verification {
     /// One for each table.
     pub tables: Vec<TableVerification>,
 }
 
-/// What reading one table showed.
+/// The result of verifying one table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TableVerification {
     /// Its name: "doc", "hist", "idx", "hidx", "kv" or "meta".
@@ -33,7 +33,7 @@ pub struct TableVerification {
 }
 
 impl Verification {
-    /// True when everything is as it was written.
+    /// True when no corruption was found.
     pub fn is_whole(&self) -> bool {
         self.tables.iter().all(|table| table.damaged == 0)
     }
@@ -96,7 +96,7 @@ impl TableVerification {
 }
 
 fn verify_row(table: Table, key: &Bytes, value: &Bytes) -> Result<()> {
-    if table == Table::Meta && **key < *super::META_OWN_END {
+    if table == Table::Meta && **key < *super::META_INTERNAL_END {
         return Ok(());
     }
     let cell = Cell::decode(value)?;
@@ -125,7 +125,7 @@ mod tests {
     use std::path::PathBuf;
 
     #[test]
-    fn a_whole_store_is_whole_and_damaged_tables_are_told() {
+    fn verification_passes_an_intact_store_and_reports_corrupt_tables() {
         let dir = scratch();
         let store = open(dir.path());
         applied(&store, 5, 200);
@@ -145,7 +145,7 @@ mod tests {
             let mut damaged = bytes.clone();
             damaged[40] ^= 1;
             std::fs::write(path, &damaged).unwrap();
-            // Damage is either met while opening or told by reading everything.
+            // Corruption is found either by opening or by verification.
             match crate::Store::open(&dir.path().join("store"), super::super::tests::options()) {
                 Ok(store) => {
                     let range = KeyRange { start: [].into(), end: [255].into() };

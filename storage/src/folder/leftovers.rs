@@ -1,9 +1,10 @@
-//! What a folder tells of the node that ran in it, when its log or its identity is gone.
+//! Marker files that distinguish a new folder from one that lost its log or identity.
 //!
-//! Invariant: `started` is written after the log is durable and before the node says a word under its number. Until then an
-//! identity has `card` or `founding` beside it.
+//! Invariant: `started` is written after the log is durable and before the node sends a message under its number. Until
+//! then, `card` or `founding` accompanies the identity.
 
-use super::{CARD_FILE, DataFolder, PEERS_FILE, SECRET_FILE, hex, replacement, with_checksum};
+use super::text_file::{hex, with_checksum};
+use super::{DataFolder, JOIN_ID_FILE, PEERS_FILE, SECRET_FILE, replacement};
 use crate::Result;
 use crate::disk::{io, sync_folder, write_whole};
 use std::path::PathBuf;
@@ -11,10 +12,10 @@ use std::path::PathBuf;
 const STARTED_FILE: &str = "started";
 const FOUNDING_FILE: &str = "founding";
 
-/// What lies in a folder that has no identity.
+/// The contents of a folder without an identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Leftovers {
-    /// What only a node can have left, for one in this place.
+    /// A path that only a node can have created.
     Node(PathBuf),
     /// An attempt to join a cluster that has not ended.
     Joining,
@@ -29,10 +30,10 @@ impl DataFolder {
         if let Some(path) = ran.into_iter().find(|path| path.exists()) {
             return Some(Leftovers::Node(path));
         }
-        if self.dir.join(CARD_FILE).exists() {
+        if self.dir.join(JOIN_ID_FILE).exists() {
             return Some(Leftovers::Joining);
         }
-        // Whoever founds a cluster writes the identity before these.
+        // A founding node writes its identity before these files.
         let met = [SECRET_FILE, PEERS_FILE].map(|file| self.dir.join(file));
         met.into_iter().find(|path| path.exists()).map(Leftovers::Node)
     }
@@ -49,10 +50,10 @@ impl DataFolder {
     }
     /// True when the folder's node has its identity and has not had a log yet: a start that finds none makes the first.
     pub fn awaits_first_log(&self) -> bool {
-        [CARD_FILE, FOUNDING_FILE].iter().any(|file| self.dir.join(file).exists())
+        [JOIN_ID_FILE, FOUNDING_FILE].iter().any(|file| self.dir.join(file).exists())
     }
-    /// Notes, durably, that the node with this number runs in the folder and has a log there. Its attempt to join is over:
-    /// no other node may be given the same number for it.
+    /// Durably records that `node` has a log in this folder. This ends its join attempt, so the join id cannot obtain
+    /// the same number again.
     ///
     /// # Errors
     /// [`crate::Error::Io`].
@@ -60,15 +61,15 @@ impl DataFolder {
         if !self.has_started() {
             write_whole(&self.dir.join(STARTED_FILE), with_checksum(format!("node {node}\n")).as_bytes())?;
         }
-        self.remove_file(CARD_FILE)?;
+        self.remove_file(JOIN_ID_FILE)?;
         self.remove_file(FOUNDING_FILE)
     }
-    /// Lets the node that takes the place of another one make its first log.
+    /// Allows a replacement node to create its first log.
     pub(super) fn expect_first_log(&self, card: &[u8; 16]) -> Result<()> {
-        write_whole(&self.dir.join(CARD_FILE), with_checksum(format!("card {}\n", hex(card))).as_bytes())
+        write_whole(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(card))).as_bytes())
     }
-    /// The node that ran in the folder is not the one that will.
-    pub(super) fn forget_start(&self) -> Result<()> {
+    /// Clears the start marker of a node that is being replaced.
+    pub(super) fn clear_started(&self) -> Result<()> {
         self.remove_file(STARTED_FILE)
     }
     fn remove_file(&self, file: &str) -> Result<()> {
@@ -104,13 +105,13 @@ mod tests {
         crc32c 42f1fe34
         ");
         for _ in 0..2 {
-            folder.forget_start().unwrap();
+            folder.clear_started().unwrap();
             assert!(!folder.has_started());
         }
     }
 
     #[test]
-    fn what_a_folder_without_an_identity_holds_is_told_apart() {
+    fn leftovers_without_an_identity_are_classified() {
         let cases: [(&[&str], Option<Leftovers>); 8] = [
             (&[], None),
             (&["founding"], None),

@@ -1,15 +1,17 @@
-//! A node that cannot go on under its number, and what is on disk of it before it asks for another one.
+//! The on-disk steps by which a node retires its number and takes a new one.
 //!
-//! Invariant: from the note on, nobody uses the folder's log or store under the old number; it goes last.
+//! Invariant: once the marker exists, the log and store are never used under the old number. The marker is deleted
+//! last.
 
-use super::{DataFolder, Identity, hex, unhex, with_checksum};
+use super::text_file::{hex, unhex, with_checksum};
+use super::{DataFolder, Identity};
 use crate::Result;
 use crate::disk::{io, set_aside, sync_folder, write_whole};
 use std::path::PathBuf;
 
 pub(super) const FILE: &str = "replacement";
 
-/// That a node is to be replaced by one with another number, in the same folder.
+/// A pending replacement of the folder's node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replacement {
     /// The number that it gives up.
@@ -19,16 +21,16 @@ pub struct Replacement {
 }
 
 impl DataFolder {
-    /// That the folder's node is to be replaced, if it is.
+    /// The pending replacement, if any.
     ///
     /// # Errors
-    /// [`crate::Error::Corrupt`] when the note of it is not as it was written, [`crate::Error::Io`].
+    /// [`crate::Error::Corrupt`] when the marker is corrupt, [`crate::Error::Io`].
     pub fn replacement(&self) -> Result<Option<Replacement>> {
-        let Some(text) = self.checked(FILE, "replacement")? else { return Ok(None) };
+        let Some(text) = self.read_checked(FILE, "replacement")? else { return Ok(None) };
         let replacement = parse(&text).ok_or_else(|| self.corrupt(FILE, "replacement", "it names no attempt"))?;
         Ok(Some(replacement))
     }
-    /// Notes, durably, that the folder's node is to be replaced. There is no way back.
+    /// Durably marks the node for replacement. Irreversible.
     ///
     /// # Errors
     /// [`crate::Error::Io`].
@@ -37,8 +39,8 @@ impl DataFolder {
         let text = with_checksum(format!("node {node}\ncard {}\n", hex(card)));
         write_whole(&self.dir.join(FILE), text.as_bytes())
     }
-    /// Makes the folder that of the node that takes the place: what the old one had is set aside, and said where. After a
-    /// crash at any point the same call completes it.
+    /// Gives the folder its new identity, and returns where the old data was moved. After a crash at any point, the
+    /// same call completes it.
     ///
     /// # Errors
     /// [`crate::Error::Io`].
@@ -49,13 +51,13 @@ impl DataFolder {
         let begun = self.replacement()?.expect("a replacement is begun before it is completed");
         let mut aside = Vec::new();
         if self.identity()?.is_none_or(|identity| identity.node == begun.node) {
-            // First: under the new number nothing of the old one may be found.
+            // First, so that the new node never finds the old node's data.
             for dir in [self.log(), self.store(), self.incoming(), self.replaced()] {
                 if dir.exists() {
                     aside.push(set_aside(&dir)?);
                 }
             }
-            self.forget_start()?;
+            self.clear_started()?;
             self.expect_first_log(&begun.card)?;
             self.write_identity(new)?;
         }
@@ -109,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_broken_off_anywhere_is_completed() {
+    fn a_replacement_interrupted_at_any_step_completes() {
         // After nothing, after the log, after log and store, after the note of the start, after the new identity.
         for steps in 0..5 {
             let (dir, folder) = damaged();
@@ -120,7 +122,7 @@ mod tests {
                 set_aside(&folder.store()).unwrap();
             }
             if steps > 2 {
-                folder.forget_start().unwrap();
+                folder.clear_started().unwrap();
             }
             if steps > 3 {
                 folder.write_identity(&identity(4)).unwrap();
@@ -141,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_note_is_corruption() {
+    fn a_corrupt_marker_is_an_error() {
         let (dir, folder) = damaged();
         let path = dir.path().join(FILE);
         let text = std::fs::read_to_string(&path).unwrap();

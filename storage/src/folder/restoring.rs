@@ -1,20 +1,20 @@
-//! A data folder that is being made of a backup.
+//! Creates a data folder from a backup, atomically.
 //!
-//! Invariant: until all of it is there and durable it has no `FORMAT`, so nothing takes it for a data folder. An attempt
-//! that was broken off leaves `RESTORING`, and the next one deletes what that made.
+//! Invariant: the folder has no `FORMAT` until it is complete and durable. An interrupted attempt leaves `RESTORING`,
+//! and the next attempt deletes its files.
 
-use super::{DataFolder, FORMAT_FILE, IGNORED, format_text, hold, stranger};
+use super::{DataFolder, FORMAT_FILE, IGNORED, acquire_lock, first_entry, format_text};
 use crate::disk::{io, sync_folder, sync_parent, write_whole};
 use crate::{Error, Result};
 use std::path::Path;
 
 /// Has the text of `FORMAT`, and becomes it at the end.
 const RESTORING_FILE: &str = "RESTORING";
-/// What an attempt makes. Nothing else is ever deleted.
-const MADE: [&str; 9] =
+/// The entries that a restore creates. Nothing else is ever deleted.
+const RESTORED_ENTRIES: [&str; 9] =
     ["founding", "founding.new", "identity", "identity.new", "log", "started", "started.new", "store", "store.new"];
 
-/// A data folder that is being made of a backup. Dropped before its end, it is as it was found.
+/// A restore in progress. Dropping it early returns the folder to its previous state.
 #[derive(Debug)]
 pub struct Restoring {
     folder: DataFolder,
@@ -23,8 +23,8 @@ pub struct Restoring {
     ended: bool,
 }
 
-/// True when a backup is being restored to `dir`, or was until something ended that.
-pub(super) fn is_under_way(dir: &Path) -> bool {
+/// True when a restore to `dir` is running or was interrupted.
+pub(super) fn is_in_progress(dir: &Path) -> bool {
     dir.join(RESTORING_FILE).exists()
 }
 
@@ -39,10 +39,10 @@ impl Restoring {
             std::fs::create_dir_all(dir).map_err(io("create", dir))?;
             sync_parent(dir)?;
         }
-        refuse_others(dir)?;
-        let lock = hold(dir)?;
-        // Whoever held it may have ended meanwhile.
-        refuse_others(dir)?;
+        refuse_foreign_entries(dir)?;
+        let lock = acquire_lock(dir)?;
+        // The previous lock holder may have finished meanwhile.
+        refuse_foreign_entries(dir)?;
         let folder = DataFolder { dir: dir.into(), _lock: Some(lock) };
         clear(dir)?;
         write_whole(&dir.join(RESTORING_FILE), format_text().as_bytes())?;
@@ -76,23 +76,23 @@ impl Drop for Restoring {
         if let Err(error) = cleared {
             tracing::warn!(%error, "what came of a backup could not be deleted; the next attempt does it");
         } else if self.created {
-            // The lock goes with it. Should somebody have put something there, it stays.
+            // Remove the lock and the folder; files added by others keep the folder in place.
             let _ = std::fs::remove_file(dir.join(super::LOCK_FILE));
             let _ = std::fs::remove_dir(dir);
         }
     }
 }
 
-/// Fails when the folder holds what no attempt made.
-fn refuse_others(dir: &Path) -> Result<()> {
-    let found = if is_under_way(dir) {
+/// Fails when the folder has entries that no restore created.
+fn refuse_foreign_entries(dir: &Path) -> Result<()> {
+    let found = if is_in_progress(dir) {
         let names = std::fs::read_dir(dir).map_err(io("list", dir))?;
         let names = names.map(|entry| Ok(entry.map_err(io("list", dir))?.file_name().to_string_lossy().into_owned()));
         let names = names.collect::<Result<Vec<String>>>()?;
-        let own = |name: &str| name == RESTORING_FILE || MADE.contains(&name) || IGNORED.contains(&name);
+        let own = |name: &str| name == RESTORING_FILE || RESTORED_ENTRIES.contains(&name) || IGNORED.contains(&name);
         names.into_iter().find(|name| !own(name))
     } else {
-        stranger(dir)?
+        first_entry(dir)?
     };
     let detail = match found {
         None => return Ok(()),
@@ -104,7 +104,7 @@ fn refuse_others(dir: &Path) -> Result<()> {
 
 /// Deletes what an attempt made.
 fn clear(dir: &Path) -> Result<()> {
-    for path in MADE.map(|name| dir.join(name)) {
+    for path in RESTORED_ENTRIES.map(|name| dir.join(name)) {
         let deleted = match path.symlink_metadata() {
             Err(_) => continue,
             Ok(found) if found.is_dir() => std::fs::remove_dir_all(&path),
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_no_data_folder_before_its_end() {
+    fn an_unfinished_restore_does_not_open() {
         let scratch = scratch();
         let dir = scratch.path().join("new");
         let restoring = Restoring::begin(&dir).unwrap();
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_dropped_leaves_the_folder_as_it_was() {
+    fn a_dropped_restore_leaves_the_folder_unchanged() {
         let scratch = scratch();
         let dir = scratch.path().join("new");
         let restoring = Restoring::begin(&dir).unwrap();
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_killed_is_begun_anew_and_what_is_not_its_own_stays() {
+    fn a_killed_restore_restarts_and_keeps_foreign_files() {
         let scratch = scratch();
         let dir = scratch.path();
         let restoring = Restoring::begin(dir).unwrap();

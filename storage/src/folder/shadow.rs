@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 const WRITTEN_ONCE: [&str; 2] = ["tables", "blobs"];
 
 impl DataFolder {
-    /// Makes such a copy in `to`, an empty folder. What was set aside stays behind.
+    /// Creates the shadow copy in the empty folder `to`. Quarantined logs and stores are skipped.
     ///
     /// # Errors
     /// [`crate::Error::Io`].

@@ -48,7 +48,7 @@ id!(
     FieldId(u16)
 );
 id!(
-    /// The position of a commit in the one order of all: microseconds since 1970, strictly increasing.
+    /// A commit's position in the total order: microseconds since 1970, strictly increasing.
     Version(u64)
 );
 
@@ -86,7 +86,7 @@ impl KeyRange {
         }
         match end.last_mut() {
             Some(last) => *last += 1,
-            // No key sorts past all that begin so: end past the greatest key that the store takes.
+            // The prefix has no successor: end beyond the greatest allowed key.
             None => end = vec![u8::MAX; KEY_BYTES_MAX + 1],
         }
         KeyRange { start: prefix.into(), end: end.into_boxed_slice() }

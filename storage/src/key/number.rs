@@ -47,7 +47,7 @@ pub(super) fn push_int(int: i64, out: &mut Vec<u8>) {
         (ZERO - length, if mutant("idx-02") { doubled } else { !doubled })
     };
     let end = out.len() + 1 + usize::from(length);
-    // All eight bytes and a cut: a copy of known length is a few instructions.
+    // Copy all eight bytes, then truncate: a fixed-length copy is a few instructions.
     let mut element = [tag; 9];
     element[1..].copy_from_slice(&body.checked_shl(8 * skipped).unwrap_or(0).to_be_bytes());
     out.extend_from_slice(&element);
@@ -118,7 +118,7 @@ pub(super) fn short(tag: u8, mask: u8, body: &[u8]) -> Option<(i64, u32)> {
     Some((if negative { -mantissa } else { mantissa }, scale))
 }
 
-/// Passes a number whose tag has been taken.
+/// Skips a number whose tag has been read.
 pub(super) fn skip(tag: u8, reader: &mut Reader<'_>) -> Result<(), Malformed> {
     let negative = tag < ZERO;
     let mut length = tag.abs_diff(ZERO);
@@ -242,7 +242,7 @@ impl Number {
         Number { negative, whole: digits / one, shift: 0, digits: digits % one, places }
     }
 
-    /// Appends the tag, the magnitude doubled, its lowest bit telling of a fraction, and the fraction.
+    /// Appends the tag, the doubled magnitude (its lowest bit flags a fraction), and the fraction.
     fn push(&self, out: &mut Vec<u8>) {
         let fraction = self.digits != 0;
         let doubled = self.shift + 1;

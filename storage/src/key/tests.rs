@@ -1,4 +1,4 @@
-//! Keys sort as values do, come back as what they were, and stay the bytes they have always been.
+//! Keys sort like their values, round-trip, and keep a stable encoding.
 
 use super::*;
 use crate::value::sample::{self, stored, view};
@@ -48,7 +48,7 @@ fn exact_text(number: &Value) -> (bool, String, String) {
     (negative && !(whole.is_empty() && fraction.is_empty()), whole.to_owned(), fraction.to_owned())
 }
 
-/// Exact order of two numbers, by no means that the codec uses.
+/// The exact order of two numbers, computed independently of the codec.
 fn exact_order(a: &Value, b: &Value) -> Ordering {
     let ((a_negative, a_whole, a_fraction), (b_negative, b_whole, b_fraction)) = (exact_text(a), exact_text(b));
     let magnitude = a_whole.len().cmp(&b_whole.len()).then_with(|| (a_whole, a_fraction).cmp(&(b_whole, b_fraction)));
@@ -113,7 +113,7 @@ proptest! {
     }
 
     #[test]
-    fn elements_come_back(value in sample::value(), direction in direction(), after in any::<[u8; 3]>()) {
+    fn elements_round_trip(value in sample::value(), direction in direction(), after in any::<[u8; 3]>()) {
         let mut bytes = encoded(&value, direction);
         bytes.extend_from_slice(&after);
         let mut rest = bytes.as_slice();
@@ -165,7 +165,7 @@ proptest! {
     }
 
     #[test]
-    fn no_element_begins_another((a, b) in pair_of(sample::value().boxed()), direction in direction()) {
+    fn elements_are_prefix_free((a, b) in pair_of(sample::value().boxed()), direction in direction()) {
         let (a_bytes, b_bytes) = (encoded(&a, direction), encoded(&b, direction));
         prop_assert_eq!(b_bytes.starts_with(&a_bytes), a.compare(&b) == Ordering::Equal);
     }
@@ -208,7 +208,7 @@ proptest! {
     }
 
     #[test]
-    fn damaged_elements_are_told_or_read_as_others(value in sample::value(), at in any::<prop::sample::Index>(), byte: u8) {
+    fn corrupt_elements_fail_or_decode_to_other_values(value in sample::value(), at in any::<prop::sample::Index>(), byte: u8) {
         let mut bytes = encoded(&value, Direction::Ascending);
         for end in 0..bytes.len() {
             prop_assert!(decode(&mut &bytes[..end], Direction::Ascending).is_err(), "cut at {}", end);
@@ -245,7 +245,7 @@ fn a_nested_element_is_bounded() {
 }
 
 #[test]
-fn elements_have_the_bytes_that_they_have_always_had() {
+fn the_element_encoding_is_stable() {
     let id = DocumentId([0x11; 16]);
     let decimal = |text: &str| Value::Decimal(text.parse().unwrap());
     let map = vec![("k".to_owned(), Value::Int(1)), ("a".to_owned(), Value::Null)];
@@ -335,7 +335,7 @@ fn elements_have_the_bytes_that_they_have_always_had() {
 }
 
 #[test]
-fn keys_have_the_bytes_that_they_have_always_had() {
+fn the_key_encoding_is_stable() {
     let id = DocumentId([0xAB; 16]);
     assert_snapshot!(hex(&document(DatabaseId(1), CollectionId(0x0203), id)), @"0000000100000203abababababababababababababababab");
     let range = documents(DatabaseId(1), CollectionId(0xFF));

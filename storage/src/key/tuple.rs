@@ -1,7 +1,6 @@
 //! The elements of an index key: one tag byte each, then bytes that sort like the value.
 //!
-//! No element is the beginning of another, so tuples compare element by element. Every tag is an
-//! explicit number that is never reused.
+//! The encoding is prefix-free, so tuples compare element by element. Tags are explicit numbers and are never reused.
 
 use super::{Direction, DocumentId, FieldId, number};
 use crate::value::{DEPTH_MAX, present};
@@ -52,7 +51,7 @@ pub fn encode_value(value: &Value, direction: Direction, out: &mut Vec<u8>) {
     }
 }
 
-/// Appends what the elements of all strings that begin with `prefix` begin with, and no others.
+/// Appends the encoded prefix shared by exactly the strings that start with `prefix`.
 pub fn encode_prefix(prefix: &str, direction: Direction, out: &mut Vec<u8>) {
     let start = out.len();
     out.push(STRING);
@@ -221,10 +220,10 @@ pub(super) fn invert(bytes: &mut [u8]) {
     bytes.iter_mut().for_each(|byte| *byte = !*byte);
 }
 
-/// Why bytes are no element.
+/// Why bytes are not a valid element.
 pub(super) struct Malformed(pub(super) &'static str);
 
-/// Bytes of an element, turned back upright.
+/// Reads an element's bytes, undoing the inversion of descending order.
 pub(super) struct Reader<'a> {
     rest: &'a [u8],
     mask: u8,
@@ -238,13 +237,13 @@ impl Reader<'_> {
         Ok(first ^ self.mask ^ if inverted { 0xFF } else { 0x00 })
     }
 
-    /// Passes so many bytes.
+    /// Skips `bytes` bytes.
     pub(super) fn pass(&mut self, bytes: usize) -> std::result::Result<(), Malformed> {
         self.rest = self.rest.get(bytes..).ok_or(Malformed("the bytes end"))?;
         Ok(())
     }
 
-    /// Passes everything up to a byte and that byte, which is inverted once more where `inverted` says so.
+    /// Skips through the next occurrence of `byte`, inverted once more if `inverted`.
     pub(super) fn pass_through(&mut self, byte: u8, inverted: bool) -> std::result::Result<(), Malformed> {
         let wanted = byte ^ self.mask ^ if inverted { 0xFF } else { 0x00 };
         let at = self.rest.iter().position(|byte| *byte == wanted).ok_or(Malformed("the bytes end"))?;
@@ -284,7 +283,7 @@ fn skip(reader: &mut Reader<'_>) -> std::result::Result<(), Malformed> {
     match reader.byte(false)? {
         NULL | FALSE | TRUE => Ok(()),
         tag @ number::LONG_NEGATIVE..=number::LONG => number::skip(tag, reader),
-        // What is escaped is never the byte that ends a text.
+        // An escape sequence never contains the terminator.
         STRING | BYTES => reader.pass_through(TEXT_END, false),
         DATE_TIME | DATE | DURATION => reader.pass(8),
         UUID => reader.pass(16),

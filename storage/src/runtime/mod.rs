@@ -1,4 +1,4 @@
-//! The one seam to time, chance, tasks and threads. Production and simulation differ here and nowhere else.
+//! The single seam for time, randomness, tasks and threads. Production and simulation differ only here.
 //!
 //! Everything above takes a [`Runtime`] as an argument; clippy refuses the calls that would go round it.
 
@@ -41,21 +41,21 @@ pub use task::{Task, Threads, spawn, spawn_dedicated};
 pub use tokio::time::Instant;
 pub use tokio::time::error::Elapsed;
 
-/// Clock, chance and threads as one argument. Cheap to clone; clones share all.
+/// Clock, random generator and threads. Cheap to clone; clones share state.
 #[derive(Clone)]
 pub struct Runtime {
     inner: Arc<Inner>,
-    prompt: Option<Threads>,
+    priority: Option<Threads>,
 }
 
 struct Inner {
-    /// Where the wall clock stands still, in microseconds since 1970.
+    /// The fixed wall-clock time, in microseconds since 1970.
     frozen_at: Option<u64>,
     skew_micros: AtomicI64,
-    chance: Mutex<Chance>,
+    rng: Mutex<RngState>,
 }
 
-struct Chance {
+struct RngState {
     generator: StdRng,
     /// The millisecond of the newest document id, which may run ahead of the clock.
     millis: u64,
@@ -67,38 +67,38 @@ struct Chance {
 const COUNTER_MAX: u16 = 0x0FFF;
 
 impl Runtime {
-    /// The real thing: the system's clock, entropy from the operating system.
+    /// For production: the system clock and operating-system entropy.
     #[allow(clippy::disallowed_methods)]
     pub fn system() -> Runtime {
         Runtime::of(rand::make_rng(), None)
     }
 
-    /// For simulation and tests: chance from a seed; the clock is the process's own (virtual under madsim).
+    /// For simulation and tests: seeded randomness and the process's clock (virtual under madsim).
     pub fn seeded(seed: u64) -> Runtime {
         Runtime::of(StdRng::seed_from_u64(seed), None)
     }
 
-    /// As [`Runtime::seeded`], with a wall clock that stands still, for tests that run alike whenever they run.
+    /// As [`Runtime::seeded`], with a fixed wall clock, for reproducible tests.
     pub fn frozen_at(micros: u64, seed: u64) -> Runtime {
         Runtime::of(StdRng::seed_from_u64(seed), Some(micros))
     }
 
     fn of(generator: StdRng, frozen_at: Option<u64>) -> Runtime {
-        let chance = Mutex::new(Chance { generator, millis: 0, counter: 0 });
-        Runtime { inner: Arc::new(Inner { frozen_at, skew_micros: AtomicI64::new(0), chance }), prompt: None }
+        let rng = Mutex::new(RngState { generator, millis: 0, counter: 0 });
+        Runtime { inner: Arc::new(Inner { frozen_at, skew_micros: AtomicI64::new(0), rng }), priority: None }
     }
 
-    /// The same with threads for tasks that others wait for, and that themselves never wait for a disk or a long computation.
+    /// Adds threads for latency-critical tasks, which must never block on a disk or a long computation.
     pub fn with_priority_threads(self, threads: Threads) -> Runtime {
-        Runtime { prompt: Some(threads), ..self }
+        Runtime { priority: Some(threads), ..self }
     }
 
-    /// Where tasks run that must answer in time whatever the others do; where the caller runs when there is no such place.
+    /// The threads for latency-critical tasks; the caller's threads if none were set.
     ///
     /// # Panics
     /// When there is none and the caller is outside a runtime.
     pub fn priority_threads(&self) -> Threads {
-        self.prompt.clone().unwrap_or_else(Threads::here)
+        self.priority.clone().unwrap_or_else(Threads::here)
     }
 
     /// The wall clock, in microseconds since 1970. It may jump; nothing correct depends on it.
@@ -116,28 +116,28 @@ impl Runtime {
         self.inner.skew_micros.store(micros, Ordering::Relaxed);
     }
 
-    /// 64 bits of chance.
+    /// 64 random bits.
     pub fn random(&self) -> u64 {
-        self.with_locked(|chance| chance.generator.next_u64())
+        self.with_rng(|rng| rng.generator.next_u64())
     }
 
-    /// A new UUIDv7 of this clock and this chance. Strictly ascending within one runtime, also when
-    /// the clock steps back: a counter follows the millisecond (RFC 9562 section 6.2, method 1).
+    /// A new UUIDv7. Strictly ascending within one runtime, even if the clock steps back: a counter follows the
+    /// millisecond (RFC 9562 section 6.2, method 1).
     pub fn document_id(&self) -> DocumentId {
         let now_millis = self.now_micros() / 1000;
-        let (millis, counter, random) = self.with_locked(|chance| {
-            let random = chance.generator.next_u64();
-            if now_millis > chance.millis {
-                chance.millis = now_millis;
+        let (millis, counter, random) = self.with_rng(|rng| {
+            let random = rng.generator.next_u64();
+            if now_millis > rng.millis {
+                rng.millis = now_millis;
                 // The upper half stays free, so that a burst does not run ahead of the clock at once.
-                chance.counter = (chance.generator.next_u64() as u16) & (COUNTER_MAX >> 1);
-            } else if chance.counter < COUNTER_MAX {
-                chance.counter += 1;
+                rng.counter = (rng.generator.next_u64() as u16) & (COUNTER_MAX >> 1);
+            } else if rng.counter < COUNTER_MAX {
+                rng.counter += 1;
             } else {
-                chance.millis += 1;
-                chance.counter = 0;
+                rng.millis += 1;
+                rng.counter = 0;
             }
-            (chance.millis, chance.counter, random)
+            (rng.millis, rng.counter, random)
         });
         let upper = (millis << 16) | 0x7000 | u64::from(counter);
         let lower = (random >> 2) | (0b10 << 62);
@@ -147,9 +147,9 @@ impl Runtime {
         DocumentId(id)
     }
 
-    fn with_locked<T>(&self, act: impl FnOnce(&mut Chance) -> T) -> T {
-        // Chance is whole after every step, also when another holder of the lock panicked.
-        act(&mut self.inner.chance.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with_rng<T>(&self, act: impl FnOnce(&mut RngState) -> T) -> T {
+        // The state stays consistent even if a lock holder panics.
+        act(&mut self.inner.rng.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 

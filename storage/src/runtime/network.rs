@@ -1,16 +1,16 @@
-//! Where simulation decides what becomes of a message between nodes. Outside simulation every message goes its way.
+//! Fault injection for messages between nodes. Outside simulation every message is delivered.
 //!
-//! A simulator installs one closure for each question, for the whole process, before anything starts.
+//! The simulator installs process-wide callbacks before any node starts.
 
 #[cfg(madsim)]
 pub use simulated::{message_fault, reset_due, set_network};
 
 use std::time::Duration;
 
-/// What becomes of one Raft message.
+/// The fault injected into one Raft message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageFault {
-    /// It goes its way.
+    /// It is delivered normally.
     Deliver,
     /// It is lost.
     Drop,
@@ -20,15 +20,15 @@ pub enum MessageFault {
     Delay(Duration),
 }
 
-/// What becomes of a Raft message of node `from` to node `to`. Asked once for each, before it waits to be written.
+/// The fault for a Raft message from `from` to `to`. Called once per message, before it is queued.
 #[cfg(not(madsim))]
 #[inline(always)]
 pub const fn message_fault(_from: u64, _to: u64) -> MessageFault {
     MessageFault::Deliver
 }
 
-/// True when the connection breaks now. Asked by `from` before each write to `to`: what it writes is then lost, and
-/// requests or answers with it.
+/// Whether to reset the connection now. Called before each write; the write and pending requests or responses are then
+/// lost.
 #[cfg(not(madsim))]
 #[inline(always)]
 pub const fn reset_due(_from: u64, _to: u64) -> bool {
@@ -40,10 +40,10 @@ mod simulated {
     use super::MessageFault;
     use std::sync::{Arc, Mutex, PoisonError};
 
-    type Fates = dyn Fn(u64, u64) -> MessageFault + Send + Sync;
-    type Resets = dyn Fn(u64, u64) -> bool + Send + Sync;
+    type FaultFn = dyn Fn(u64, u64) -> MessageFault + Send + Sync;
+    type ResetFn = dyn Fn(u64, u64) -> bool + Send + Sync;
 
-    static NETWORK: Mutex<Option<(Arc<Fates>, Arc<Resets>)>> = Mutex::new(None);
+    static NETWORK: Mutex<Option<(Arc<FaultFn>, Arc<ResetFn>)>> = Mutex::new(None);
 
     /// Asks these closures from now on: `message_fault(from, to)` for each Raft message, `reset_due(from, to)` before each write.
     pub fn set_network(
@@ -53,17 +53,17 @@ mod simulated {
         *NETWORK.lock().unwrap_or_else(PoisonError::into_inner) = Some((Arc::new(message_fault), Arc::new(reset_due)));
     }
 
-    fn network() -> Option<(Arc<Fates>, Arc<Resets>)> {
+    fn network() -> Option<(Arc<FaultFn>, Arc<ResetFn>)> {
         NETWORK.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// What becomes of a Raft message of node `from` to node `to`. Asked once for each, before it waits to be written.
+    /// The fault for a Raft message from `from` to `to`. Called once per message, before it is queued.
     pub fn message_fault(from: u64, to: u64) -> MessageFault {
         network().map_or(MessageFault::Deliver, |(message_fault, _)| message_fault(from, to))
     }
 
-    /// True when the connection breaks now. Asked by `from` before each write to `to`: what it writes is then lost,
-    /// and requests or answers with it.
+    /// Whether to reset the connection now. Called before each write; the write and pending requests or responses are
+    /// then lost.
     pub fn reset_due(from: u64, to: u64) -> bool {
         network().is_some_and(|(_, reset_due)| reset_due(from, to))
     }

@@ -1,6 +1,6 @@
-//! Threads for requests that take long, beside those that answer the network.
+//! Moves long requests from the network threads to a separate pool.
 //!
-//! Invariant: a request works on the thread that it came to for a moment only. Simulation has one thread, and all run there.
+//! Invariant: a request occupies its original thread only briefly. In simulation everything runs on one thread.
 
 #[cfg(not(madsim))]
 pub use threads::offload;
@@ -29,9 +29,9 @@ mod threads {
     /// Work after which a request counts as long. Most take less, and going to another thread costs them a tenth of their time.
     const SHORT: Duration = Duration::from_millis(1);
 
-    /// Runs a request to its end: on the caller's thread while it is short, then on threads that all long ones share. It has to
-    /// suspend itself every so often, so that others have their turn. `first`: how long it is thought to work before it does that
-    /// for the first time. Dropping this future ends it at its next suspension.
+    /// Runs a request on the caller's thread while it is short, then on the pool for long requests. The request must
+    /// yield regularly; `first` estimates its work before the first yield. Dropping this future cancels it at its next
+    /// suspension.
     ///
     /// # Panics
     /// When the request panics.
@@ -66,7 +66,7 @@ mod threads {
         })
     }
 
-    /// A request on those threads. It ends with its owner.
+    /// A request on the pool; aborted on drop.
     struct Offloaded<T>(JoinHandle<T>);
 
     impl<T> Future for Offloaded<T> {

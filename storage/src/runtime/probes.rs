@@ -1,7 +1,6 @@
-//! Sites where simulation plants bugs, makes rare things common, and counts rare paths. Outside simulation none costs
-//! anything.
+//! Simulation hooks: planted bugs, `buggify` sites and coverage marks. All compile to nothing in production.
 //!
-//! A planted bug is on for a whole process; which ones, the plan of the run says before anything starts.
+//! The run's plan enables planted bugs process-wide, before any node starts.
 
 /// True when the planted bug `id` is on in this process. Always false outside simulation.
 #[cfg(not(madsim))]
@@ -10,12 +9,12 @@ pub const fn mutant(_id: &str) -> bool {
     false
 }
 
-/// Marks that a rare path was taken: what good simulated runs must meet. Nothing outside simulation.
+/// Marks a rare path that simulation should cover. A no-op outside simulation.
 #[cfg(not(madsim))]
 #[inline(always)]
 pub const fn sometimes(_name: &str) {}
 
-/// True when something that is allowed and rare is to happen here, now. Always false outside simulation.
+/// Whether to take a legal but rare path now. Always false outside simulation.
 #[cfg(not(madsim))]
 #[inline(always)]
 pub const fn buggify(_name: &str) -> bool {
@@ -35,13 +34,13 @@ mod planted {
         planted: BTreeSet<String>,
         reached: BTreeMap<String, u64>,
         marks: BTreeMap<&'static str, u64>,
-        /// The seed of what happens at sites of [`buggify`]; nothing does without one.
+        /// The seed of [`buggify`]; `None` disables it.
         buggify_seed: Option<u64>,
         /// How often each of these sites was passed.
         passed: BTreeMap<&'static str, u64>,
     }
 
-    /// A site is active in one of so many runs, and happens then in one of so many passes.
+    /// A site is active in one of this many runs, and then fires in one of this many passes.
     const ONE_IN: u64 = 4;
 
     static PROBES: Mutex<Option<Probes>> = Mutex::new(None);
@@ -72,17 +71,17 @@ mod planted {
         with(|probes| *probes.marks.entry(name).or_default() += 1);
     }
 
-    /// Lets rare things happen from now on, as a seed says: each site in a quarter of all runs.
+    /// Enables [`buggify`]; the seed activates each site in a quarter of all runs.
     pub fn enable_buggify(seed: u64) {
         with(|probes| probes.buggify_seed = Some(seed));
     }
 
-    /// From now on nothing happens that is not asked for.
+    /// Disables [`buggify`].
     pub fn disable_buggify() {
         with(|probes| probes.buggify_seed = None);
     }
 
-    /// True when something that is allowed and rare is to happen here, now.
+    /// Whether to take a legal but rare path now.
     pub fn buggify(name: &'static str) -> bool {
         with(|probes| {
             let Some(seed) = probes.buggify_seed else { return false };
@@ -100,7 +99,7 @@ mod planted {
         })
     }
 
-    /// Spreads what differs in few bits over all of them (the end of splitmix64).
+    /// The finalizer of splitmix64.
     fn mixed(value: u64) -> u64 {
         let value = value.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let value = (value ^ (value >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -108,7 +107,7 @@ mod planted {
         value ^ (value >> 31)
     }
 
-    /// How often each planted bug was asked for while it was on.
+    /// How often each enabled planted bug was reached.
     pub fn reached() -> BTreeMap<String, u64> {
         with(|probes| probes.reached.clone())
     }

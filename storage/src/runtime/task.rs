@@ -1,4 +1,4 @@
-//! Tasks that have an owner, the threads that they run on, and the few that a node has beside them.
+//! Owned tasks, thread pools and dedicated threads.
 
 use std::future::Future;
 use tokio::task::JoinHandle;
@@ -20,8 +20,8 @@ pub fn spawn(name: &'static str, future: impl Future<Output = ()> + Send + 'stat
     Task::of(name, tokio::spawn(future))
 }
 
-/// Starts a task that may wait for the disk, or for locks that are held while others do: no other task waits with it. Dropping the
-/// handle waits until all that the task held is dropped.
+/// Starts a task on its own thread, where it may block on the disk or on locks. Dropping the handle waits until the
+/// task's resources are released.
 ///
 /// # Panics
 /// When the operating system refuses the thread.
@@ -31,11 +31,11 @@ pub fn spawn_dedicated(name: &'static str, future: impl Future<Output = ()> + Se
     let runtime = runtime.expect("a runtime without a network needs memory only");
     let (running, ended) = tokio::sync::oneshot::channel::<()>();
     let handle = runtime.spawn(async move {
-        // Goes with the task, however that ends.
+        // Dropped with the task, however it ends.
         let _running = running;
         future.await;
     });
-    // Nothing is ever sent: the other end goes.
+    // Nothing is ever sent: `ended` resolves when the sender drops.
     let mut task = Task::of(name, handle);
     task.thread = Some(thread(name, move || drop(runtime.block_on(ended))));
     task
@@ -74,7 +74,7 @@ impl Threads {
         Task::of(name, self.handle.spawn(future))
     }
 
-    /// Runs `make` where what it makes belongs to these threads: sockets do to those that they are made on.
+    /// Runs `make` in this runtime's context, so that sockets register with its I/O driver.
     pub fn within<T>(&self, make: impl FnOnce() -> T) -> T {
         let _entered = self.handle.enter();
         make()
@@ -141,7 +141,7 @@ impl Task {
     pub async fn end(mut self) {
         if let Some(handle) = self.handle.as_mut() {
             handle.abort();
-            // It was told to end, so how it did is no news.
+            // The task was aborted, so its result is irrelevant.
             let _ = handle.await;
         }
     }
@@ -154,7 +154,7 @@ impl Drop for Task {
         }
         #[cfg(not(madsim))]
         if let Some(thread) = self.thread.take().filter(|thread| thread.thread().id() != std::thread::current().id()) {
-            // How the task ended says its own handle.
+            // The task's own handle reports panics.
             let _ = thread.join();
         }
     }

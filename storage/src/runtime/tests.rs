@@ -1,10 +1,10 @@
-//! Chance repeats from its seed, ids ascend whatever the clock does, and tasks end with their owner.
+//! Randomness is reproducible, ids ascend regardless of the clock, and tasks end with their owner.
 
 use super::*;
 use std::sync::atomic::AtomicU32;
 
 #[test]
-fn chance_repeats_from_its_seed() {
+fn randomness_repeats_from_its_seed() {
     let draw = |seed| {
         let runtime = Runtime::seeded(seed);
         [runtime.random(), runtime.random(), runtime.clone().random()]
@@ -29,7 +29,7 @@ fn ids_ascend_whatever_the_clock_does() {
 }
 
 #[test]
-fn an_id_tells_its_time() {
+fn an_id_contains_its_timestamp() {
     let runtime = Runtime::seeded(1);
     let before = runtime.now_micros() / 1000;
     let (seconds, nanos) = uuid::Uuid::from_bytes(runtime.document_id().0).get_timestamp().unwrap().to_unix();
@@ -75,7 +75,7 @@ async fn a_task_ends_with_its_owner() {
 }
 
 #[tokio::test]
-async fn a_task_is_joined_or_let_go() {
+async fn a_task_is_joined_or_detached() {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     spawn("sender", async move { sender.send(7).unwrap() }).detach();
     assert_eq!(receiver.await.unwrap(), 7);
@@ -105,7 +105,7 @@ async fn a_task_that_is_ended_is_gone_with_all_that_it_held() {
 }
 
 #[tokio::test]
-async fn what_is_late_is_dropped() {
+async fn a_timeout_drops_its_future() {
     assert_eq!(timeout(Duration::from_secs(10), async { 7 }).await.unwrap(), 7);
     let before = now();
     let late = timeout(Duration::from_millis(1), sleep(Duration::from_secs(3600))).await;
@@ -123,10 +123,10 @@ fn a_thread_carries_its_name() {
 
 #[cfg(not(madsim))]
 #[tokio::test]
-async fn a_task_apart_may_block_and_ends_like_any_other() {
+async fn a_dedicated_task_may_block_and_ends_like_any_other() {
     let (go, wait) = std::sync::mpsc::channel::<()>();
     let blocked = spawn_dedicated("blocked", async move { wait.recv().unwrap() });
-    // On the only thread of this test's runtime it would keep this from being said.
+    // If the task blocked this test's only runtime thread, this line would never run.
     go.send(()).unwrap();
     blocked.join().await;
     let ended = Arc::new(AtomicU32::new(0));
@@ -146,13 +146,13 @@ async fn a_task_apart_may_block_and_ends_like_any_other() {
 
 #[cfg(not(madsim))]
 #[test]
-fn prompt_threads_go_on_while_all_others_are_blocked() {
+fn priority_threads_run_while_all_others_are_blocked() {
     let build = |name: &str| {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         builder.worker_threads(1).thread_name(name).enable_all().build().unwrap()
     };
-    let (common, prompt) = (build("common"), build("prompt"));
-    let runtime = Runtime::seeded(1).with_priority_threads(Threads::of(&prompt));
+    let (common, priority) = (build("common"), build("prompt"));
+    let runtime = Runtime::seeded(1).with_priority_threads(Threads::of(&priority));
     let (asks, asked) = std::sync::mpsc::channel();
     let blocked = common.spawn(async move {
         runtime.priority_threads().spawn("prompt", async move { asks.send(()).unwrap() }).detach();
@@ -221,7 +221,7 @@ mod offloaded {
 
     #[tokio::test]
     #[should_panic(expected = "a reason")]
-    async fn a_panic_is_handed_on() {
+    async fn a_panic_propagates() {
         offload(Duration::ZERO, async {
             work(Duration::from_millis(2));
             tokio::task::yield_now().await;

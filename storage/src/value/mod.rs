@@ -1,4 +1,4 @@
-//! The values that documents, keys and plans speak of, owned and borrowed.
+//! The values of documents, keys and plans, owned and borrowed.
 //!
 //! Their one order is that of the key codec; here it is computed without encoding anything.
 
@@ -11,8 +11,7 @@ use std::cmp::Ordering;
 pub use crate::document::{ListRef, MapRef, RecordRef};
 pub use rust_decimal::Decimal;
 
-/// How deep lists, records and maps may stand in each other. Deeper ones are refused where they
-/// are written, so that nothing that walks a value can run out of stack.
+/// The deepest nesting of lists, records and maps. Enforced on write, so that no traversal can overflow the stack.
 pub const DEPTH_MAX: usize = 64;
 
 /// One value of a field, an element of a list, or a part of a JSON document.
@@ -126,7 +125,7 @@ impl ValueRef<'_> {
             _ => compare_scalars(*self, *other),
         }
     }
-    /// Where the type stands among the others. Numbers share one place.
+    /// The type's rank in the sort order. All numbers share one rank.
     fn rank(&self) -> u8 {
         match self {
             ValueRef::Null => 0,

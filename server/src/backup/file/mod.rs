@@ -1,7 +1,7 @@
-//! The file that a backup is: lines of text that say what it is of, then the chunks of a checkpoint, compressed one by one.
+//! The backup file format: a text header, then a checkpoint's chunks, each compressed separately.
 //!
-//! Invariant: every byte lies under a checksum that goes on from the one before, so that damage is found where it is, and a
-//! length is known to be right before it is used. Drawn in docs/format.md.
+//! Invariant: chained checksums cover every byte, so corruption is located precisely and a length is verified before it
+//! is used. See docs/format.md.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,11 +9,11 @@ use std::io::{self, BufReader, Read};
 use zstd::bulk::{Compressor, Decompressor};
 use zstd::zstd_safe::get_frame_content_size;
 
-/// What every backup of every release begins with.
+/// The magic line, the same in every release.
 const FIRST_LINE: &str = "vivarium backup\n";
 const FORMAT_VERSION: &str = "1";
 const CHECKSUM: &str = "crc32c ";
-/// What files begin with that other programs made of a backup, and the command that makes a backup of them again.
+/// Magic bytes of compressed or encrypted files, with a description and the command that unwraps them.
 const WRAPPED: [(&[u8], &str, &str); 8] = [
     (b"\xfd7zXZ", "packed with xz", "xz -dc"),
     (b"BZh", "packed with bzip2", "bzip2 -dc"),
@@ -24,50 +24,50 @@ const WRAPPED: [(&[u8], &str, &str); 8] = [
     (b"-----BEGIN PGP", "encrypted with gpg", "gpg -d"),
     (b"Salted__", "encrypted with openssl", "openssl enc -d"),
 ];
-/// The text at the beginning is a few short lines.
+/// The header is a few short lines.
 const HEAD_BYTES_MAX: usize = 4096;
 /// `[bytes u32][kind u8][crc32c u32]`
 const PART_HEADER: usize = 9;
 const CHECKSUM_BYTES: usize = 4;
 /// A chunk of the checkpoint, compressed.
 const KIND_CHUNK: u8 = 1;
-/// As that; nothing follows.
+/// The final chunk, compressed.
 const KIND_LAST: u8 = 2;
 /// The longest chunk of a checkpoint; a compressed one is hardly longer when there is nothing to compress.
 const CHUNK_BYTES_MAX: usize = 32 << 20;
 const PART_BYTES_MAX: usize = CHUNK_BYTES_MAX + (1 << 20);
-/// The fastest of the ordinary ones: the disk and the network are to be what a backup waits for.
+/// The fastest regular zstd level: disk and network should be the bottleneck.
 const LEVEL: i32 = 1;
 
-/// What a backup says of itself, by name: `made`, `release`, `cluster`. A release may add more.
+/// Header fields by name: `made`, `release`, `cluster`. A release may add more.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Head(pub BTreeMap<String, String>);
+pub struct Header(pub BTreeMap<String, String>);
 
-impl Head {
+impl Header {
     fn text(&self) -> String {
         let lines: String = self.0.iter().map(|(name, value)| format!("{name} {value}\n")).collect();
         let text = format!("{FIRST_LINE}format {FORMAT_VERSION}\n{lines}");
         let checksum = crc32c::crc32c(text.as_bytes());
         format!("{text}{CHECKSUM}{checksum:08x}\n")
     }
-    /// What a backup says under a name.
+    /// The value of a header field.
     pub fn get(&self, name: &str) -> &str {
         self.0.get(name).map_or("", String::as_str)
     }
 }
 
-/// Makes the bytes of a backup, part by part.
+/// Encodes a backup part by part.
 pub struct Encoder {
     chain: u32,
     compressor: Compressor<'static>,
 }
 
 impl Encoder {
-    /// The first bytes, and what makes the others.
+    /// Returns the header's bytes and an encoder for the rest.
     ///
     /// # Errors
-    /// When there is no memory for it.
-    pub fn begin(head: &Head) -> io::Result<(Vec<u8>, Encoder)> {
+    /// When the compressor cannot allocate.
+    pub fn begin(head: &Header) -> io::Result<(Vec<u8>, Encoder)> {
         let text = head.text().into_bytes();
         let encoder = Encoder { chain: crc32c::crc32c(&text), compressor: Compressor::new(LEVEL)? };
         Ok((text, encoder))
@@ -75,7 +75,7 @@ impl Encoder {
     /// The bytes of the next chunk of the checkpoint.
     ///
     /// # Errors
-    /// When there is no memory for it.
+    /// When the compressor cannot allocate.
     pub fn part(&mut self, chunk: &[u8], is_last: bool) -> io::Result<Vec<u8>> {
         let body = self.compressor.compress(chunk)?;
         let bytes = u32::try_from(body.len()).expect("a chunk is far below 4 GiB");
@@ -93,47 +93,47 @@ impl Encoder {
 
 /// Why a backup cannot be read to its end.
 #[derive(Debug)]
-pub enum Fault {
-    /// It is something else.
+pub enum DecodeError {
+    /// The file is not a backup.
     Foreign,
     /// Another program packed or encrypted it.
     Wrapped {
-        /// What it is.
+        /// A description of the wrapping.
         how: &'static str,
         /// The command that undoes it.
         undo: &'static str,
     },
     /// Only a later release reads it.
     Newer(String),
-    /// It ends too early.
-    CutShort {
+    /// The file is truncated.
+    Truncated {
         /// How many bytes there are.
         bytes: u64,
     },
-    /// It is not as it was written.
+    /// The file is corrupt.
     Damaged {
-        /// Where the damage lies, or begins: the first byte of the part that it is in.
+        /// The offset of the corrupt part.
         at: u64,
         /// What was found.
         detail: String,
     },
-    /// The operating system, or what sends it.
+    /// An I/O error of the file or the connection.
     Unreadable(io::Error),
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Fault::Foreign => f.write_str("it is not a backup that Vivarium made"),
-            Fault::Wrapped { how, undo } => {
+            DecodeError::Foreign => f.write_str("it is not a backup that Vivarium made"),
+            DecodeError::Wrapped { how, undo } => {
                 write!(f, "it is {how}. Undo that first, as in `{undo} FILE > shop.backup`")
             }
-            Fault::Newer(what) => write!(f, "it was made by a newer release ({what}): restore it with that one"),
-            Fault::CutShort { bytes } => {
+            DecodeError::Newer(what) => write!(f, "it was made by a newer release ({what}): restore it with that one"),
+            DecodeError::Truncated { bytes } => {
                 write!(f, "it is cut short: it ends after {bytes} bytes, and more must follow")
             }
-            Fault::Damaged { at, detail } => write!(f, "it is damaged at byte {at}: {detail}"),
-            Fault::Unreadable(error) => write!(f, "it cannot be read: {error}"),
+            DecodeError::Damaged { at, detail } => write!(f, "it is damaged at byte {at}: {detail}"),
+            DecodeError::Unreadable(error) => write!(f, "it cannot be read: {error}"),
         }
     }
 }
@@ -144,38 +144,38 @@ pub struct Decoder<R> {
     chain: u32,
     /// Bytes before the part that is being read.
     at: u64,
-    /// What was read last, as it lies in the file.
+    /// The raw bytes of the last header or part.
     raw: Vec<u8>,
     ended: bool,
     decompressor: Decompressor<'static>,
 }
 
 impl<R: Read> Decoder<R> {
-    /// Reads what the backup says of itself.
+    /// Reads the header.
     ///
     /// # Errors
-    /// [`Fault`].
-    pub fn begin(from: R) -> Result<(Head, Decoder<R>), Fault> {
+    /// [`DecodeError`].
+    pub fn begin(from: R) -> Result<(Header, Decoder<R>), DecodeError> {
         let mut decoder = Decoder {
             from: BufReader::new(from),
             chain: 0,
             at: 0,
             raw: Vec::new(),
             ended: false,
-            decompressor: Decompressor::new().map_err(Fault::Unreadable)?,
+            decompressor: Decompressor::new().map_err(DecodeError::Unreadable)?,
         };
         let head = decoder.head()?;
         Ok((head, decoder))
     }
-    /// What was read last, as it lies in the file: the beginning, then part after part.
+    /// The raw bytes that were read last: first the header, then each part.
     pub fn raw(&self) -> &[u8] {
         &self.raw
     }
-    /// The next chunk of the checkpoint; `None` when the backup has ended as it must.
+    /// The next chunk of the checkpoint; `None` after a clean end.
     ///
     /// # Errors
-    /// [`Fault`]. Nothing more can be read then.
-    pub fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, Fault> {
+    /// [`DecodeError`]. Nothing more can be read then.
+    pub fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, DecodeError> {
         self.at += self.raw.len() as u64;
         self.raw.clear();
         if self.ended {
@@ -193,12 +193,12 @@ impl<R: Read> Decoder<R> {
         match kind {
             KIND_CHUNK => {}
             KIND_LAST => self.ended = true,
-            _ => return Err(Fault::Newer(format!("a part of kind {kind}"))),
+            _ => return Err(DecodeError::Newer(format!("a part of kind {kind}"))),
         }
         self.decompress(PART_HEADER..PART_HEADER + bytes).map(Some)
     }
 
-    fn decompress(&mut self, range: std::ops::Range<usize>) -> Result<Vec<u8>, Fault> {
+    fn decompress(&mut self, range: std::ops::Range<usize>) -> Result<Vec<u8>, DecodeError> {
         let body = &self.raw[range];
         let bytes = get_frame_content_size(body).ok().flatten().and_then(|bytes| usize::try_from(bytes).ok());
         let Some(bytes) = bytes.filter(|bytes| *bytes <= CHUNK_BYTES_MAX) else {
@@ -208,14 +208,14 @@ impl<R: Read> Decoder<R> {
         chunk.map_err(|error| self.damaged(&format!("a part cannot be decompressed: {error}")))
     }
     /// Reads the lines at the beginning, the last of which is their checksum.
-    fn head(&mut self) -> Result<Head, Fault> {
+    fn head(&mut self) -> Result<Header, DecodeError> {
         self.fill(FIRST_LINE.len())?;
         if self.raw != FIRST_LINE.as_bytes() {
             let wrapped = WRAPPED.iter().find(|(mark, ..)| self.raw.starts_with(mark));
             return Err(match wrapped {
-                _ if FIRST_LINE.as_bytes().starts_with(&self.raw) => self.cut_short(),
-                Some((_, how, undo)) => Fault::Wrapped { how, undo },
-                None => Fault::Foreign,
+                _ if FIRST_LINE.as_bytes().starts_with(&self.raw) => self.truncated(),
+                Some((_, how, undo)) => DecodeError::Wrapped { how, undo },
+                None => DecodeError::Foreign,
             });
         }
         let lines = loop {
@@ -225,7 +225,7 @@ impl<R: Read> Decoder<R> {
                     return Err(self.damaged("the text at its beginning does not end"));
                 }
                 self.take(1)?;
-                // Else damage to the last line would lead far into what follows it.
+                // Otherwise a corrupt last line would make the parser run on into binary data.
                 if !matches!(self.raw.last(), Some(b' '..=b'~' | b'\n')) {
                     return Err(self.damaged("the text at its beginning is none"));
                 }
@@ -244,36 +244,36 @@ impl<R: Read> Decoder<R> {
             said.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         match said.remove("format") {
             Some(format) if format == FORMAT_VERSION => {}
-            format => return Err(Fault::Newer(format!("format {}", format.unwrap_or_default()))),
+            format => return Err(DecodeError::Newer(format!("format {}", format.unwrap_or_default()))),
         }
         self.chain = crc32c::crc32c(&self.raw);
-        Ok(Head(said))
+        Ok(Header(said))
     }
-    /// Compares the checksum that stands at `end` with what goes on from the one before, over all since `begin`.
-    fn check(&mut self, begin: usize, end: usize) -> Result<(), Fault> {
+    /// Verifies the chained checksum stored at `end`, which covers `begin..end`.
+    fn check(&mut self, begin: usize, end: usize) -> Result<(), DecodeError> {
         self.chain = crc32c::crc32c_append(self.chain, &self.raw[begin..end]);
         if number(&self.raw, end) == self.chain { Ok(()) } else { Err(self.damaged("a checksum does not fit")) }
     }
-    /// Reads so many bytes more.
-    fn take(&mut self, bytes: usize) -> Result<(), Fault> {
+    /// Reads exactly `bytes` more.
+    fn take(&mut self, bytes: usize) -> Result<(), DecodeError> {
         let end = self.raw.len() + bytes;
         self.fill(bytes)?;
-        if self.raw.len() == end { Ok(()) } else { Err(self.cut_short()) }
+        if self.raw.len() == end { Ok(()) } else { Err(self.truncated()) }
     }
-    /// Reads so many bytes more, or all that there are.
-    fn fill(&mut self, bytes: usize) -> Result<(), Fault> {
+    /// Reads up to `bytes` more.
+    fn fill(&mut self, bytes: usize) -> Result<(), DecodeError> {
         let read = self.from.by_ref().take(bytes as u64).read_to_end(&mut self.raw);
         read.map(drop).map_err(|error| match error.kind() {
-            io::ErrorKind::UnexpectedEof => self.cut_short(),
+            io::ErrorKind::UnexpectedEof => self.truncated(),
             io::ErrorKind::InvalidData => self.damaged(&error.to_string()),
-            _ => Fault::Unreadable(error),
+            _ => DecodeError::Unreadable(error),
         })
     }
-    fn cut_short(&self) -> Fault {
-        Fault::CutShort { bytes: self.at + self.raw.len() as u64 }
+    fn truncated(&self) -> DecodeError {
+        DecodeError::Truncated { bytes: self.at + self.raw.len() as u64 }
     }
-    fn damaged(&self, detail: &str) -> Fault {
-        Fault::Damaged { at: self.at, detail: detail.to_owned() }
+    fn damaged(&self, detail: &str) -> DecodeError {
+        DecodeError::Damaged { at: self.at, detail: detail.to_owned() }
     }
 }
 

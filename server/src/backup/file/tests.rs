@@ -1,11 +1,11 @@
-//! What was written is read, and nothing else is.
+//! Backups round-trip, and any other input is rejected.
 
 use super::*;
 use proptest::prelude::*;
 
-fn head() -> Head {
+fn head() -> Header {
     let said = [("cluster", "c"), ("made", "2026-12-18T17:00:00Z"), ("release", "0.1.0")];
-    Head(said.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+    Header(said.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
 }
 
 fn encode(chunks: &[Vec<u8>]) -> Vec<u8> {
@@ -16,7 +16,7 @@ fn encode(chunks: &[Vec<u8>]) -> Vec<u8> {
     bytes
 }
 
-fn decode(bytes: &[u8]) -> Result<(Head, Vec<Vec<u8>>), Fault> {
+fn decode(bytes: &[u8]) -> Result<(Header, Vec<Vec<u8>>), DecodeError> {
     let (head, mut decoder) = Decoder::begin(bytes)?;
     let (mut chunks, mut raw) = (Vec::new(), decoder.raw().to_vec());
     while let Some(chunk) = decoder.next_chunk()? {
@@ -28,7 +28,7 @@ fn decode(bytes: &[u8]) -> Result<(Head, Vec<Vec<u8>>), Fault> {
 }
 
 #[test]
-fn a_backup_on_record_is_read() {
+fn a_golden_backup_is_read() {
     // Another release of zstd may write other bytes for the same chunks.
     let bytes = [
         &b"vivarium backup\nformat 1\ncluster c\nmade 2026-12-18T17:00:00Z\nrelease 0.1.0\ncrc32c bf8ce5a3\n"[..],
@@ -40,7 +40,7 @@ fn a_backup_on_record_is_read() {
 }
 
 #[test]
-fn each_fault_names_its_cause() {
+fn each_decode_error_names_its_cause() {
     let bytes = encode(&[vec![7; 100], vec![8; 100]]);
     let newer = {
         let text = "vivarium backup\nformat 2\nsealed yes\n";
@@ -48,19 +48,19 @@ fn each_fault_names_its_cause() {
     };
     let text = "vivarium backup\nformat 1\n";
     let endless = [text.as_bytes(), &[b'x'; 5000]].concat();
-    let say = |bytes: &[u8]| decode(bytes).unwrap_err().to_string();
+    let print_info = |bytes: &[u8]| decode(bytes).unwrap_err().to_string();
     let mut flipped = bytes.clone();
     flipped[bytes.len() - 1] ^= 1;
     let said = [
-        say(b""),
-        say(b"vivar"),
-        say(b"something else that is long enough"),
-        say(b"PK\x03\x04 a backup that was packed"),
-        say(&newer),
-        say(&endless),
-        say(&bytes[..bytes.len() - 1]),
-        say(&flipped),
-        say(&[&bytes[..], b"x"].concat()),
+        print_info(b""),
+        print_info(b"vivar"),
+        print_info(b"something else that is long enough"),
+        print_info(b"PK\x03\x04 a backup that was packed"),
+        print_info(&newer),
+        print_info(&endless),
+        print_info(&bytes[..bytes.len() - 1]),
+        print_info(&flipped),
+        print_info(&[&bytes[..], b"x"].concat()),
     ];
     insta::assert_snapshot!(said.join("\n"), @r"
     it is cut short: it ends after 0 bytes, and more must follow
@@ -79,7 +79,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_was_written_is_read(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..3000), 1..8)) {
+    fn backups_round_trip(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..3000), 1..8)) {
         let (said, read) = decode(&encode(&chunks)).unwrap();
         prop_assert_eq!(said, head());
         prop_assert_eq!(read, chunks);
@@ -96,16 +96,16 @@ proptest! {
         let mut changed = whole.clone();
         changed[at] ^= change;
         match decode(&changed) {
-            Err(Fault::Damaged { at: found, .. }) => prop_assert!(found <= at as u64, "{found} and not {at}"),
-            Err(Fault::Foreign) => prop_assert!(at < FIRST_LINE.len()),
+            Err(DecodeError::Damaged { at: found, .. }) => prop_assert!(found <= at as u64, "{found} and not {at}"),
+            Err(DecodeError::Foreign) => prop_assert!(at < FIRST_LINE.len()),
             other => prop_assert!(false, "{at}: {other:?}"),
         }
         let cut = decode(&whole[..at]);
-        prop_assert!(matches!(cut, Err(Fault::CutShort { bytes }) if bytes == at as u64), "{at}: {cut:?}");
+        prop_assert!(matches!(cut, Err(DecodeError::Truncated { bytes }) if bytes == at as u64), "{at}: {cut:?}");
     }
 
     #[test]
-    fn parts_that_changed_places_are_found(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 9..40), 3..6)) {
+    fn reordered_parts_are_detected(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 9..40), 3..6)) {
         let (mut bytes, mut encoder) = Encoder::begin(&head()).unwrap();
         let last = chunks.len() - 1;
         let mut parts: Vec<Vec<u8>> =
@@ -113,11 +113,11 @@ proptest! {
         parts.swap(0, 1);
         bytes.extend(parts.concat());
         let found = decode(&bytes);
-        prop_assert!(matches!(found, Err(Fault::Damaged { .. })), "{found:?}");
+        prop_assert!(matches!(found, Err(DecodeError::Damaged { .. })), "{found:?}");
     }
 
     #[test]
-    fn bytes_of_any_kind_end_in_a_fault(bytes in prop::collection::vec(any::<u8>(), 0..300), signed: bool) {
+    fn arbitrary_bytes_are_rejected(bytes in prop::collection::vec(any::<u8>(), 0..300), signed: bool) {
         let bytes = if signed { [encode(&[]), bytes].concat() } else { bytes };
         prop_assert!(decode(&bytes).is_err());
     }

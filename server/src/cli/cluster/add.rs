@@ -1,9 +1,11 @@
 //! `vivarium cluster add`.
 
 use super::failure;
-use super::recipe::{HOST_PORT, Recipe};
-use crate::cli::{Client, Exit, Failure, Server, output};
+use super::node_commands::{HOST_PORT, NodeCommands};
+use crate::cli::server_args::ServerArgs;
+use crate::client::Client;
 use crate::config::PeerTlsFiles;
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -28,14 +30,14 @@ pub struct Add {
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// Print JSON
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Deserialize)]
-struct Told {
+struct ClusterResponse {
     cluster: Cluster,
 }
 
@@ -55,9 +57,9 @@ struct Member {
     part: String,
 }
 
-/// What another program needs to add a node.
+/// The output of `--json`.
 #[derive(Serialize)]
-struct Said<'a> {
+struct AddReport<'a> {
     cluster: &'a str,
     token: Option<String>,
     member: &'a str,
@@ -71,9 +73,9 @@ impl Add {
     /// Prints the token on standard output, and the commands beside it. Changes nothing: the node joins when they are run.
     ///
     /// # Errors
-    /// No server, a server that meets no others, a cluster that is full, a folder without a token.
+    /// When the server is unreachable or has no cluster address, the cluster is full, or the folder has no token.
     pub fn run(self) -> Result<(), Failure> {
-        let Told { cluster } = Client::new(&self.server.url)?.admin(CLUSTER, &json!({}))?;
+        let ClusterResponse { cluster } = Client::new(&self.server.url)?.admin(CLUSTER, &json!({}))?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
                 "The server meets no other nodes. Serve it with --cluster-listen HOST:PORT, and run this again.";
@@ -88,21 +90,22 @@ impl Add {
         let token = self.data.as_deref().map(|data| token(data, &cluster.id)).transpose()?;
         let tls = self.certificates(cluster.peer_tls)?;
         let folder = self.folder.clone().unwrap_or_else(|| format!("./node-{}", cluster.next_number()).into());
-        let recipe = Recipe {
+        let commands = NodeCommands {
             data: &folder,
             cluster_listen: self.address.as_deref().unwrap_or(HOST_PORT),
             advertise: self.advertise.as_deref(),
             tls: &tls,
         };
         if self.json {
-            let said = Said { cluster: &cluster.id, token, member, join: recipe.join(member), serve: recipe.serve() };
-            return output::json(&said);
+            let printed =
+                AddReport { cluster: &cluster.id, token, member, join: commands.join(member), serve: commands.serve() };
+            return output::json(&printed);
         }
-        output::say(&words(&cluster, &recipe, member, token.is_some()));
+        output::print_info(&instructions(&cluster, &commands, member, token.is_some()));
         token.map_or(Ok(()), |token| output::data(&token))
     }
 
-    /// The files that the commands name: those given, or what stands for them when the cluster has TLS.
+    /// The certificate paths for the commands: those given, or placeholders if the cluster uses TLS.
     fn certificates(&self, has_tls: bool) -> Result<PeerTlsFiles, Failure> {
         let given = [&self.tls.certificate, &self.tls.key, &self.tls.authority].into_iter().flatten().count();
         match (has_tls, given) {
@@ -140,7 +143,7 @@ fn token(data: &Path, cluster: &str) -> Result<String, Failure> {
 }
 
 impl Cluster {
-    /// Whom the new node asks: the leader, or else a voter.
+    /// The member that the new node should contact: the leader, or else a voter.
     fn contact(&self) -> Option<&str> {
         let leads = |member: &&Member| Some(&member.node) == self.leader.as_ref();
         let votes = |member: &&Member| member.part == "VOTER";
@@ -160,7 +163,7 @@ impl Cluster {
     }
 }
 
-fn words(cluster: &Cluster, recipe: &Recipe<'_>, member: &str, has_token: bool) -> String {
+fn instructions(cluster: &Cluster, commands: &NodeCommands<'_>, member: &str, has_token: bool) -> String {
     let token = if has_token {
         "The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put \
          it into a file `token` on the machine of the new node"
@@ -168,12 +171,12 @@ fn words(cluster: &Cluster, recipe: &Recipe<'_>, member: &str, has_token: bool) 
         "Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file \
          `token` on the machine of the new node"
     };
-    let placeholder = if recipe.cluster_listen == HOST_PORT {
+    let placeholder = if commands.cluster_listen == HOST_PORT {
         format!(", put for {HOST_PORT} the address on which the others reach the new node,")
     } else {
         String::new()
     };
-    let files = if recipe.tls.certificate.as_deref() == Some(Path::new("CERTIFICATE.pem")) {
+    let files = if commands.tls.certificate.as_deref() == Some(Path::new("CERTIFICATE.pem")) {
         "The cluster has TLS: the new node needs a certificate for that host, signed by the same authority. "
     } else {
         ""
@@ -183,8 +186,8 @@ fn words(cluster: &Cluster, recipe: &Recipe<'_>, member: &str, has_token: bool) 
          learns from the others first, and votes when it has caught up: look with `vivarium cluster status`.\n",
         cluster.id,
         cluster.present(),
-        recipe.join(member),
-        recipe.serve()
+        commands.join(member),
+        commands.serve()
     )
 }
 
@@ -214,17 +217,18 @@ mod tests {
     #[test]
     fn the_new_node_asks_the_leader_or_a_voter_that_can_be_reached() {
         assert_eq!(cluster(Some("3")).contact(), Some("three:1"));
-        assert_eq!(cluster(Some("1")).contact(), Some("four:1"), "nobody knows where the leader is");
+        assert_eq!(cluster(Some("1")).contact(), Some("four:1"), "the leader has no address");
         assert_eq!(cluster(None).contact(), Some("four:1"));
         assert_eq!((cluster(None).next_number(), cluster(None).present()), (6, 3));
         assert_eq!(Cluster { members: Vec::new(), ..cluster(None) }.contact(), None);
     }
 
     #[test]
-    fn what_is_missing_is_said() {
+    fn instructions_name_missing_arguments() {
         let tls = PeerTlsFiles::default();
-        let recipe = Recipe { data: Path::new("./node-6"), cluster_listen: HOST_PORT, advertise: None, tls: &tls };
-        insta::assert_snapshot!(words(&cluster(None), &recipe, "four:1", false), @r"
+        let commands =
+            NodeCommands { data: Path::new("./node-6"), cluster_listen: HOST_PORT, advertise: None, tls: &tls };
+        insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", false), @r"
         Cluster c has 3 nodes of at most 7. Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file `token` on the machine of the new node, put for HOST:PORT the address on which the others reach the new node, and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen HOST:PORT --member four:1 --token-file token
@@ -232,8 +236,8 @@ mod tests {
 
         The node learns from the others first, and votes when it has caught up: look with `vivarium cluster status`.
         ");
-        let recipe = Recipe { cluster_listen: "six:1", ..recipe };
-        insta::assert_snapshot!(words(&cluster(None), &recipe, "four:1", true), @r"
+        let commands = NodeCommands { cluster_listen: "six:1", ..commands };
+        insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", true), @r"
         Cluster c has 3 nodes of at most 7. The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put it into a file `token` on the machine of the new node and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen six:1 --member four:1 --token-file token

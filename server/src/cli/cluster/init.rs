@@ -1,15 +1,15 @@
 //! `vivarium cluster init`.
 
 use super::failure;
-use super::recipe::{HOST_PORT, Recipe};
-use crate::cli::{Failure, output};
+use super::node_commands::{HOST_PORT, NodeCommands};
 use crate::config::PeerTlsFiles;
+use crate::terminal::{Failure, output};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::initialise;
 use vivarium_storage::runtime::Runtime;
 
-/// Where the first node listens, unless it is said.
+/// The first node's default cluster address.
 const LISTEN: &str = "127.0.0.1:4100";
 
 /// Make a folder the first node of a cluster, and print what others need to join.
@@ -29,8 +29,8 @@ pub struct Init {
 }
 
 impl Init {
-    /// Prints the join token. Repeated, it prints the same one. Addresses and certificates are not kept: they are those
-    /// of the commands that it prints.
+    /// Prints the join token; idempotent. Addresses and certificates only appear in the printed commands and are not
+    /// stored.
     ///
     /// # Errors
     /// Those of the folder; certificates that cannot be read.
@@ -38,10 +38,15 @@ impl Init {
         self.tls.read()?;
         let token = initialise(&self.data, &Runtime::system()).map_err(|error| failure(&self.data, &error))?;
         let listen = self.cluster_listen.as_deref().unwrap_or(LISTEN);
-        let first =
-            Recipe { data: &self.data, cluster_listen: listen, advertise: self.advertise.as_deref(), tls: &self.tls };
-        let other = Recipe { data: Path::new("./node-2"), cluster_listen: HOST_PORT, advertise: None, tls: &self.tls };
-        output::say(&format!(
+        let first = NodeCommands {
+            data: &self.data,
+            cluster_listen: listen,
+            advertise: self.advertise.as_deref(),
+            tls: &self.tls,
+        };
+        let other =
+            NodeCommands { data: Path::new("./node-2"), cluster_listen: HOST_PORT, advertise: None, tls: &self.tls };
+        output::print_info(&format!(
             "The folder {dir} is the first node of a cluster. The line below is its join token. Whoever has it can join \
              and read everything: keep it as you keep a password. Start this node:\n\n    {serve}\n\nand then make each \
              other node, with a folder, {files} of its own, and the token in a file:\n\n    {join}\n    \

@@ -1,16 +1,16 @@
 //! `vivarium cluster join`.
 
 use super::failure;
-use super::recipe::Recipe;
-use crate::cli::{Exit, Failure, output};
+use super::node_commands::NodeCommands;
 use crate::config;
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Token, join};
 use vivarium_storage::runtime::{Runtime, now};
 
-/// How long a member may take to answer: it asks its leader, which may first have to be elected.
+/// The join timeout: the member forwards to its leader, which may have to be elected first.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Make a new folder a node of a cluster that is there.
@@ -39,7 +39,7 @@ pub struct Join {
 }
 
 impl Join {
-    /// Prints the node's number. Repeated, it is the same node.
+    /// Prints the assigned node number; idempotent.
     ///
     /// # Errors
     /// A wrong token, a member that cannot be reached or refuses, a folder that holds something.
@@ -60,16 +60,16 @@ impl Join {
         let system = Runtime::system();
         let joining = async { join(&self.data, &options, &token, &self.member, &system, now() + JOIN_TIME_MAX).await };
         let node = runtime.block_on(joining).map_err(|error| failure(&self.data, &error))?;
-        let recipe = Recipe {
+        let commands = NodeCommands {
             data: &self.data,
             cluster_listen: &self.cluster_listen,
             advertise: self.advertise.as_deref(),
             tls: &self.tls,
         };
-        output::say(&format!(
+        output::print_info(&format!(
             "The folder {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt catches up first, and votes when it has.\n",
             dir = self.data.display(),
-            serve = recipe.serve()
+            serve = commands.serve()
         ));
         output::data(&node.to_string())
     }

@@ -4,15 +4,15 @@
 mod add;
 mod init;
 mod join;
-mod recipe;
+mod node_commands;
 mod recover;
 mod remove;
 mod status;
 mod token;
 mod transfer;
 
-use super::{Exit, Failure, sentence};
 use crate::serve::folder_failure;
+use crate::terminal::{Exit, Failure, sentence};
 use clap::Subcommand;
 use std::path::Path;
 use vivarium_consensus::Error;
@@ -42,7 +42,7 @@ impl Cluster {
     /// Runs the command.
     ///
     /// # Errors
-    /// Those of each.
+    /// Those of the subcommand.
     pub fn run(self) -> Result<(), Failure> {
         match self {
             Cluster::Init(init) => init.run(),
@@ -57,7 +57,7 @@ impl Cluster {
     }
 }
 
-/// What a person should do about a folder, or about a cluster that it cannot join.
+/// Converts a folder or join error to a failure with advice.
 pub fn failure(dir: &Path, error: &Error) -> Failure {
     match error {
         Error::Refused(reason) => Failure::new(Exit::Refused, sentence(reason)),

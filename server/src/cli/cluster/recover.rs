@@ -1,8 +1,8 @@
 //! `vivarium cluster recover`: for a majority that is lost, and for a log that is damaged where no other node can help.
 
 use super::failure;
-use crate::cli::{Exit, Failure, output};
 use crate::config::{Flags, Settings};
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use std::path::PathBuf;
 use vivarium_consensus::{RecoveryReport, recover};
@@ -23,7 +23,7 @@ pub struct Recover {
 }
 
 impl Recover {
-    /// Says what a forced recovery costs, and does it when it is forced.
+    /// Reports what a recovery would lose, and performs it with `--force`.
     ///
     /// # Errors
     /// A folder that is in use or damaged, or a node that needs no recovery.
@@ -43,23 +43,23 @@ impl Recover {
         if self.json {
             output::json(&report)?;
         }
-        output::say(&self.words(&report));
+        output::print_info(&self.describe(&report));
         Ok(())
     }
 
-    fn words(&self, report: &RecoveryReport) -> String {
+    fn describe(&self, report: &RecoveryReport) -> String {
         if let Some(damage) = &report.damage {
-            let damage = self.words_of_damage(report, damage);
+            let damage = self.describe_corrupt_log(report, damage);
             return match report.others.is_empty() {
                 true => damage,
-                false => format!("{damage}\n{}", self.words_of_majority(report)),
+                false => format!("{damage}\n{}", self.describe_lost_majority(report)),
             };
         }
-        self.words_of_majority(report)
+        self.describe_lost_majority(report)
     }
 
-    /// What is left of a node whose log is damaged.
-    fn words_of_damage(&self, report: &RecoveryReport, damage: &str) -> String {
+    /// Describes what survives of a node with a corrupt log.
+    fn describe_corrupt_log(&self, report: &RecoveryReport, damage: &str) -> String {
         let RecoveryReport { node, applied_index, last_index, version, .. } = report;
         let dir = self.data.display();
         let instant = crate::cli::schema::instant(&version.0.to_string());
@@ -88,8 +88,8 @@ impl Recover {
         )
     }
 
-    /// What it means to give a majority up.
-    fn words_of_majority(&self, report: &RecoveryReport) -> String {
+    /// Describes the consequences of abandoning the lost majority.
+    fn describe_lost_majority(&self, report: &RecoveryReport) -> String {
         let RecoveryReport { cluster, node, applied_index, last_index, version, .. } = report;
         let (voters, others) = (list(&report.voters), list(&report.others));
         let dir = self.data.display();

@@ -1,6 +1,8 @@
 //! `vivarium cluster remove`.
 
-use crate::cli::{Client, Exit, Failure, Server, output};
+use crate::cli::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
@@ -12,12 +14,12 @@ pub struct Remove {
     #[arg(value_name = "NODE")]
     node: u64,
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Told {
+struct RemoveResponse {
     remove_member: Outcome,
 }
 
@@ -32,18 +34,19 @@ const REMOVE: &str = "mutation ($node: BigInt!) { removeMember(node: $node) {
   ... on RemovedMember { voters } ... on RefusedChange { reason } } }";
 
 impl Remove {
-    /// Waits until the cluster does without the node.
+    /// Waits until the node is removed.
     ///
     /// # Errors
-    /// No server, or a cluster that cannot do without it.
+    /// When the server is unreachable or refuses the removal.
     pub fn run(self) -> Result<(), Failure> {
         let node = self.node;
-        let told: Told = Client::new(&self.server.url)?.admin(REMOVE, &json!({ "node": node.to_string() }))?;
-        let Outcome { reason, voters } = told.remove_member;
+        let response: RemoveResponse =
+            Client::new(&self.server.url)?.admin(REMOVE, &json!({ "node": node.to_string() }))?;
+        let Outcome { reason, voters } = response.remove_member;
         if let Some(reason) = reason {
             return Err(Failure::new(Exit::Refused, reason));
         }
-        output::say(&format!(
+        output::print_info(&format!(
             "Node {node} is removed, and its number is never given again. Who votes now: {}. Stop its process and delete \
              its folder, unless it stopped by itself and said to keep that. To put another in its place, run `vivarium cluster join` with a new folder.",
             voters.join(", ")

@@ -1,6 +1,8 @@
 //! `vivarium cluster status`.
 
-use crate::cli::{Client, Failure, Server, output};
+use crate::cli::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Failure, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -9,14 +11,14 @@ use serde_json::json;
 #[derive(Args)]
 pub struct Status {
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
     /// Print JSON
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Deserialize)]
-struct Told {
+struct ClusterResponse {
     cluster: Cluster,
 }
 
@@ -50,14 +52,14 @@ impl Status {
     /// Prints a row for each node.
     ///
     /// # Errors
-    /// No server.
+    /// When the server is unreachable.
     pub fn run(self) -> Result<(), Failure> {
-        let Told { cluster } = Client::new(&self.server.url)?.admin(CLUSTER, &json!({}))?;
+        let ClusterResponse { cluster } = Client::new(&self.server.url)?.admin(CLUSTER, &json!({}))?;
         if self.json {
             return output::json(&cluster);
         }
         output::data(&table(&cluster))?;
-        output::say(&summary(&cluster));
+        output::print_info(&summary(&cluster));
         Ok(())
     }
 }

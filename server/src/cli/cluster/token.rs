@@ -1,7 +1,7 @@
 //! `vivarium cluster token`.
 
 use super::failure;
-use crate::cli::{Exit, Failure, output};
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use std::path::PathBuf;
 

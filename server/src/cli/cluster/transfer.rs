@@ -1,6 +1,8 @@
 //! `vivarium cluster transfer-leader`.
 
-use crate::cli::{Client, Exit, Failure, Server, output};
+use crate::cli::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
@@ -12,12 +14,12 @@ pub struct Transfer {
     #[arg(value_name = "NODE")]
     node: Option<u64>,
     #[command(flatten)]
-    server: Server,
+    server: ServerArgs,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Told {
+struct TransferResponse {
     transfer_leadership: Outcome,
 }
 
@@ -37,12 +39,12 @@ impl Transfer {
     /// No server, or a node that does not take over.
     pub fn run(self) -> Result<(), Failure> {
         let to = self.node.map(|node| node.to_string());
-        let told: Told = Client::new(&self.server.url)?.admin(TRANSFER, &json!({ "to": to }))?;
-        let Outcome { reason, leader } = told.transfer_leadership;
+        let response: TransferResponse = Client::new(&self.server.url)?.admin(TRANSFER, &json!({ "to": to }))?;
+        let Outcome { reason, leader } = response.transfer_leadership;
         if let Some(reason) = reason {
             return Err(Failure::new(Exit::Refused, reason));
         }
-        output::say(&match leader {
+        output::print_info(&match leader {
             Some(leader) => format!("Node {leader} leads now."),
             None => "Another node leads now; the node that was asked has not heard from it yet.".to_owned(),
         });

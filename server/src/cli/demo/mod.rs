@@ -3,18 +3,19 @@
 mod cluster;
 mod process;
 
-use super::{Client, Exit, Failure};
+use crate::client::Client;
 use crate::config::{Flags, Settings};
-use crate::import::{Ended, Identity, Job, Options, Source, Way, import};
+use crate::import::{Destination, ImportError, Job, Options, Source, SourceIdentity, import};
 use crate::schema_file::SchemaFile;
 use crate::serve;
+use crate::terminal::{Exit, Failure};
 use clap::Args;
 use serde_json::{Value, json};
 use std::io::Cursor;
 use std::net::SocketAddr;
 use vivarium_schema::sdl;
 
-/// The shop keeps to itself: a `serve` in the same place has its own folder.
+/// Differs from the default of `serve`, so that both can run in one directory.
 const DATA_DEFAULT: &str = "./vivarium-demo";
 /// Several nodes have a folder each in this one.
 const CLUSTER_DATA_DEFAULT: &str = "./vivarium-demo-cluster";
@@ -74,13 +75,13 @@ impl Demo {
             only_first: true,
             accept: Vec::new(),
         };
-        serve::run(settings, Some(schema), Some(Box::new(fill)))
+        serve::run(settings, Some(schema), Some(Box::new(load_shop)))
     }
 }
 
-/// Imports the shop's records, unless they are there. A start that was cut short is finished by the next one: the import
-/// knows the lines that are in.
-fn fill(address: SocketAddr) -> Result<(), Failure> {
+/// Imports the shop's records if they are missing. Imports are idempotent, so the next start completes an interrupted
+/// one.
+fn load_shop(address: SocketAddr) -> Result<(), Failure> {
     let client = Client::new(&format!("http://{address}"))?;
     let catalog = sdl::declare(SCHEMA, None).expect("the shop's schema is tested");
     let Some((last, _)) = RECORDS.last() else { return Ok(()) };
@@ -92,19 +93,23 @@ fn fill(address: SocketAddr) -> Result<(), Failure> {
         let collection = catalog.collection_named(name).expect("the shop's files are named after its collections");
         let source = Source {
             name: format!("{name}.jsonl"),
-            identity: Identity::of(format!("demo {name}")),
+            identity: SourceIdentity::of(format!("demo {name}")),
             reader: Box::new(Cursor::new(lines.as_bytes())),
             bytes: Some(lines.len() as u64),
         };
         Job { collection: collection.id, source, rejects: None }
     };
     let jobs = RECORDS.iter().map(job).collect();
-    import(&Way::Server(client), &catalog, jobs, &Options::default(), |_, _| Ok(())).map_err(|(ended, _)| match ended {
-        Ended::Fatal(failure) => failure,
-        Ended::Row(problem, name, _) => {
-            Failure::new(Exit::Refused, format!("{name}, line {}: {}", problem.line, problem.reason))
+    import(&Destination::Server(client), &catalog, jobs, &Options::default(), |_, _| Ok(())).map_err(|(ended, _)| {
+        match ended {
+            ImportError::Fatal(failure) => failure,
+            ImportError::Row(problem, name, _) => {
+                Failure::new(Exit::Refused, format!("{name}, line {}: {}", problem.line, problem.reason))
+            }
+            ImportError::InputError(input_error, name) => {
+                Failure::new(Exit::Refused, format!("{name}: {}", input_error.reason))
+            }
         }
-        Ended::Doubt(doubt, name) => Failure::new(Exit::Refused, format!("{name}: {}", doubt.reason)),
     })
 }
 

@@ -1,8 +1,8 @@
-//! One node of the demo's cluster as a process of its own: started, listened to, stopped.
+//! A demo node as a child process.
 //!
-//! It stops when its standard input ends, so that none is left behind, however this process goes.
+//! A node stops when its standard input closes, so none is orphaned, however the parent exits.
 
-use crate::cli::{Exit, Failure, output};
+use crate::terminal::{Exit, Failure, output};
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
@@ -12,16 +12,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
 
-/// Elections and changes of the cluster are worth a look; that a killed node cannot be reached is not.
+/// Shows elections and membership changes, but not connection errors caused by a killed node.
 const LOG_FILTER: &str = "warn,vivarium_consensus::driver=info,vivarium_consensus::transport=error";
 
-/// What a command that fails begins its last words with.
+/// The prefix of a failing command's final message.
 const FAILURE: &str = "error:";
 
-/// Where a node of the demo is.
+/// The folder and addresses of a demo node.
 #[derive(Clone)]
-pub struct Place {
-    /// Its place among the nodes, from 1.
+pub struct NodeSpec {
+    /// Its position among the nodes, from 1.
     pub number: u16,
     /// Its data folder.
     pub data: PathBuf,
@@ -33,28 +33,28 @@ pub struct Place {
 
 /// A node that runs.
 pub struct Process {
-    /// Where it is.
-    pub place: Place,
+    /// Its folder and addresses.
+    pub spec: NodeSpec,
     /// Its process id.
     pub id: u32,
-    /// Dropped, it tells the node to stop.
+    /// Dropping it stops the node.
     input: Option<ChildStdin>,
-    /// Set when it was told to: from then on its words are kept from the person.
+    /// Set once a stop was requested; suppresses the node's further log output.
     stopping: Arc<AtomicBool>,
 }
 
 /// What the demo waits for.
 pub enum Event {
-    /// The process of this node ended, as the text says.
+    /// This node's process exited with the described status.
     Ended(u16, String),
     /// A signal came.
     Signal,
 }
 
-impl Place {
-    /// What a person types to start the node.
+impl NodeSpec {
+    /// The command-line arguments that start the node.
     pub fn arguments(&self) -> Vec<String> {
-        let Place { data, listen, cluster_listen, .. } = self;
+        let NodeSpec { data, listen, cluster_listen, .. } = self;
         vec![
             "serve".to_owned(),
             "--data".to_owned(),
@@ -73,18 +73,18 @@ impl Place {
 }
 
 impl Process {
-    /// Starts a node and waits until it listens. Its words are shown with its number before them; its end is told to
+    /// Starts a node and waits until it listens. Its log is forwarded with its number as prefix; its exit is sent to
     /// `events`.
     ///
     /// # Errors
     /// With the exit code of a process that ended instead.
-    pub fn start(place: Place, events: Sender<Event>) -> Result<Process, Failure> {
+    pub fn start(spec: NodeSpec, events: Sender<Event>) -> Result<Process, Failure> {
         let failed = |error: std::io::Error| Failure::new(Exit::File, format!("Cannot start a node: {error}."));
         let program = std::env::current_exe().map_err(failed)?;
         let mut child = Command::new(program)
-            .args(place.arguments())
+            .args(spec.arguments())
             .args(["--until-input-ends", "--log-filter", LOG_FILTER])
-            // What this process was told is meant for one node, not for each.
+            // The parent's environment applies to one node, not to each child.
             .env_remove("VIVARIUM_ADVERTISE")
             .env_remove("VIVARIUM_CLUSTER_AUTHORITY")
             .env_remove("VIVARIUM_CLUSTER_CERTIFICATE")
@@ -99,18 +99,18 @@ impl Process {
             .spawn()
             .map_err(failed)?;
         let (id, input) = (child.id(), child.stdin.take());
-        let number = place.number;
-        let words = child.stderr.take().expect("it was asked for");
+        let number = spec.number;
+        let log = child.stderr.take().expect("it was asked for");
         let stopping = Arc::new(AtomicBool::new(false));
         let quiet = stopping.clone();
-        let telling = std::thread::spawn(move || tell(number, words, &quiet));
-        let mut said = String::new();
+        let forwarder = std::thread::spawn(move || forward_log(number, log, &quiet));
+        let mut printed = String::new();
         let mut out = BufReader::new(child.stdout.take().expect("it was asked for"));
-        out.read_line(&mut said).map_err(failed)?;
-        if said.is_empty() {
+        out.read_line(&mut printed).map_err(failed)?;
+        if printed.is_empty() {
             let status = child.wait().map_err(failed)?;
-            // So that its reason stands before ours. A thread that panicked has nothing more to say.
-            let _ = telling.join();
+            // Prints the child's error before ours. A panic of that thread changes nothing here.
+            let _ = forwarder.join();
             let exit = match status.code() {
                 Some(2) => Exit::Usage,
                 Some(6) => Exit::Address,
@@ -119,28 +119,28 @@ impl Process {
             return Err(Failure::new(exit, format!("Node {number} did not start; its own words are above.")));
         }
         std::thread::spawn(move || {
-            // It says nothing more there; reading keeps the pipe open.
+            // No more output is expected; reading keeps the pipe open.
             let _ = out.read_to_end(&mut Vec::new());
             let ended = child.wait().map_or_else(|error| error.to_string(), |status| status.to_string());
-            // Nobody listens any more when the demo ended first.
+            // The receiver may be dropped.
             let _ = events.send(Event::Ended(number, ended));
         });
-        Ok(Process { place, id, input, stopping })
+        Ok(Process { spec, id, input, stopping })
     }
 
     /// Tells the node to stop.
     pub fn stop(&mut self) {
-        // Nodes that stop together miss each other, and say so.
+        // Nodes that stop together log the loss of their peers.
         self.stopping.store(true, Ordering::Relaxed);
         self.input = None;
     }
 }
 
-fn tell(number: u16, words: impl Read, stopping: &AtomicBool) {
-    for line in BufReader::new(words).lines() {
+fn forward_log(number: u16, log: impl Read, stopping: &AtomicBool) {
+    for line in BufReader::new(log).lines() {
         let Ok(line) = line else { return };
         if !stopping.load(Ordering::Relaxed) || line.starts_with(FAILURE) {
-            output::say(&format!("[{number}] {line}"));
+            output::print_info(&format!("[{number}] {line}"));
         }
     }
 }

@@ -1,9 +1,9 @@
-//! How a table is written: what stands between its cells, and which line is its header.
+//! Detects a table's delimiter and header line.
 //!
-//! The collection decides: a header is a line whose cells are its fields. What that leaves open is asked.
+//! The header is the line whose cells match the collection's fields. Remaining ambiguities are reported.
 
-use super::cells::{self, Form, Record};
 use super::columns::Targets;
+use super::delimited::{self, Record, Syntax};
 use super::lines::Lines;
 use super::open::SAMPLE_BYTES;
 use super::options::{Format, ReadOptions};
@@ -11,8 +11,8 @@ use std::io::Cursor;
 
 /// Lines that may stand above a header: a title, an empty line, a note.
 const ABOVE_MAX: usize = 10;
-/// Records that are looked at to tell how numbers are written, and what a column without a name holds.
-const ROWS_LOOKED_AT: usize = 1_000;
+/// Records sampled to detect the decimal separator and the meaning of unnamed columns.
+const SAMPLE_ROWS: usize = 1_000;
 
 /// How a table is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,21 +25,21 @@ pub struct Dialect {
     pub rows: Vec<Record>,
 }
 
-/// Finds out how the table is written that begins with `sample`.
+/// Detects the dialect from the first bytes of a table.
 pub fn find(sample: &[u8], targets: &Targets, options: &ReadOptions) -> Dialect {
-    let said = options.delimiter.and_then(|delimiter| u8::try_from(delimiter).ok());
+    let explicit = options.delimiter.and_then(|delimiter| u8::try_from(delimiter).ok());
     let first = sample.split(|byte| matches!(byte, b'\n' | b'\r')).next().unwrap_or_default();
-    // Spreadsheets that understand it write this line themselves.
+    // Some spreadsheets declare the delimiter in a `sep=` line.
     let named = first.strip_prefix(b"sep=").and_then(|rest| rest.first().copied());
     let escaped = options.format == Some(Format::Copy);
-    let candidates = match said.or(named).or(escaped.then_some(b'\t')) {
+    let candidates = match explicit.or(named).or(escaped.then_some(b'\t')) {
         Some(delimiter) => vec![delimiter],
         None => vec![b',', b';', b'\t', b'|'],
     };
     let first_row = usize::from(named.is_some());
     let mut best: Option<((usize, usize), Dialect)> = None;
     for delimiter in candidates {
-        let rows = rows(sample, Form { delimiter, spaced: false, escaped }, options.skip.unwrap_or(0));
+        let rows = rows(sample, Syntax { delimiter, spaced: false, escaped }, options.skip.unwrap_or(0));
         let from = options.skip.map_or(first_row, |_| 0);
         let headers = if options.skip.is_some() { 1 } else { ABOVE_MAX };
         for above in from..(from + headers).min(rows.len()) {
@@ -50,7 +50,7 @@ pub fn find(sample: &[u8], targets: &Targets, options: &ReadOptions) -> Dialect 
                 (targets.known(titles), if above == from { rows[above].len() } else { 0 })
             };
             if best.as_ref().is_none_or(|(highest, _)| score > *highest) {
-                let rows = rows[above..].iter().take(ROWS_LOOKED_AT).cloned().collect();
+                let rows = rows[above..].iter().take(SAMPLE_ROWS).cloned().collect();
                 best = Some((score, Dialect { delimiter, above, rows }));
             }
         }
@@ -58,22 +58,22 @@ pub fn find(sample: &[u8], targets: &Targets, options: &ReadOptions) -> Dialect 
     best.map_or(Dialect { delimiter: b',', above: first_row, rows: Vec::new() }, |(_, dialect)| dialect)
 }
 
-fn rows(sample: &[u8], form: Form, skip: u64) -> Vec<Record> {
+fn rows(sample: &[u8], syntax: Syntax, skip: u64) -> Vec<Record> {
     let mut lines = Lines::new(Box::new(Cursor::new(sample.to_vec())));
     for _ in 0..skip {
-        // A sample in memory can be read.
+        // Reading from memory cannot fail.
         let _ = lines.next(&mut Vec::new());
     }
     let mut rows = Vec::new();
-    while rows.len() < ABOVE_MAX + ROWS_LOOKED_AT {
-        match cells::next(&mut lines, form) {
+    while rows.len() < ABOVE_MAX + SAMPLE_ROWS {
+        match delimited::next(&mut lines, syntax) {
             Ok(Some(record)) => rows.push(record),
-            // What is wrong is told when the table is read.
-            Err(cells::CellError::Wrong(..)) => {}
+            // The error is reported when the table is read.
+            Err(delimited::CellError::Invalid(..)) => {}
             _ => break,
         }
     }
-    // The last one may go on behind the sample.
+    // The sample may cut the last record short.
     if sample.len() == SAMPLE_BYTES && rows.len() > 1 {
         rows.pop();
     }

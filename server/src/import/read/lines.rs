@@ -5,20 +5,20 @@ use std::io::{self, BufRead, BufReader, Read};
 /// The longest record that is read: the server takes none that is larger.
 pub const RECORD_BYTES_MAX: usize = 64 << 20;
 
-/// Lines, read as they are asked for.
+/// A streaming line reader.
 pub struct Lines {
     reader: BufReader<Box<dyn Read + Send>>,
     line: u64,
-    /// A line had letters beyond ASCII, and all of them were right.
-    has_letters: bool,
+    /// Some line had valid non-ASCII characters.
+    has_valid_non_ascii: bool,
 }
 
-/// What a text in UTF-8 may begin with. In the middle of one, another file begins.
-pub const MARK: &str = "\u{feff}";
+/// The byte order mark. In the middle of a text it indicates a concatenated file.
+pub const BOM: &str = "\u{feff}";
 
 /// What ended a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum LineEnding {
     /// `\n`
     Lf,
     /// `\r\n`
@@ -29,14 +29,14 @@ pub enum End {
     Text,
 }
 
-impl End {
-    /// Its bytes, for a cell that goes on behind it.
+impl LineEnding {
+    /// Its bytes, for a cell that spans lines.
     pub fn bytes(self) -> &'static [u8] {
         match self {
-            End::Lf => b"\n",
-            End::CrLf => b"\r\n",
-            End::Cr => b"\r",
-            End::Text => b"",
+            LineEnding::Lf => b"\n",
+            LineEnding::CrLf => b"\r\n",
+            LineEnding::Cr => b"\r",
+            LineEnding::Text => b"",
         }
     }
 }
@@ -44,7 +44,7 @@ impl End {
 impl Lines {
     /// Lines of a text in UTF-8.
     pub fn new(reader: Box<dyn Read + Send>) -> Lines {
-        Lines { reader: BufReader::with_capacity(1 << 16, reader), line: 0, has_letters: false }
+        Lines { reader: BufReader::with_capacity(1 << 16, reader), line: 0, has_valid_non_ascii: false }
     }
 
     /// The number of the line that was read last, from 1.
@@ -52,14 +52,14 @@ impl Lines {
         self.line
     }
 
-    /// Notes the text of a line, which shows how the others are written.
+    /// Records whether a line has valid non-ASCII text, as evidence of the file's encoding.
     pub fn note(&mut self, text: &[u8]) {
-        self.has_letters |= !text.is_ascii();
+        self.has_valid_non_ascii |= !text.is_ascii();
     }
 
-    /// Why a line is refused that is not UTF-8, or holds what the encoding of its file does not have.
-    pub fn no_letters(&self) -> String {
-        let way_out = if self.has_letters {
+    /// The message for a line that is invalid in the file's encoding.
+    pub fn encoding_error(&self) -> String {
+        let way_out = if self.has_valid_non_ascii {
             "Lines before it are right, so that only this one is in another encoding: correct it"
         } else {
             "Correct them, or say another --encoding"
@@ -71,14 +71,14 @@ impl Lines {
     ///
     /// # Errors
     /// Those of the source, and a line that is longer than any record.
-    pub fn next(&mut self, out: &mut Vec<u8>) -> io::Result<Option<End>> {
+    pub fn next(&mut self, out: &mut Vec<u8>) -> io::Result<Option<LineEnding>> {
         let begin = out.len();
         loop {
             let buffer = self.reader.fill_buf()?;
             if buffer.is_empty() {
                 let is_line = out.len() > begin;
                 self.line += u64::from(is_line);
-                return Ok(is_line.then_some(End::Text));
+                return Ok(is_line.then_some(LineEnding::Text));
             }
             let at = buffer.iter().position(|byte| matches!(byte, b'\n' | b'\r'));
             out.extend_from_slice(&buffer[..at.unwrap_or(buffer.len())]);
@@ -95,11 +95,11 @@ impl Lines {
             self.reader.consume(at + 1);
             self.line += 1;
             if end == b'\n' {
-                return Ok(Some(End::Lf));
+                return Ok(Some(LineEnding::Lf));
             }
             let follows = self.reader.fill_buf()?.first() == Some(&b'\n');
             self.reader.consume(usize::from(follows));
-            return Ok(Some(if follows { End::CrLf } else { End::Cr }));
+            return Ok(Some(if follows { LineEnding::CrLf } else { LineEnding::Cr }));
         }
     }
 }

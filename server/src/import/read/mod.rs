@@ -1,13 +1,14 @@
-//! Files that people have, read as rows of one collection: the same for the command line and for the playground.
+//! Reads CSV and JSON files as rows of one collection, for the command line and the playground alike.
 //!
-//! What can be meant in several ways ends the reading with a question that names the option; nothing is guessed.
+//! Nothing is guessed: an ambiguity stops the reader with a question that names the option to resolve it.
 
 mod cell;
-mod cells;
 mod columns;
+mod datetime;
+mod delimited;
 mod dialect;
 mod lines;
-mod moment;
+mod number;
 mod objects;
 mod open;
 mod options;
@@ -17,8 +18,8 @@ mod tagged;
 mod tests;
 
 pub use open::format;
-pub use options::{Doubt, Format, ReadOptions};
-pub use table::{Column, NULL, To};
+pub use options::{Format, InputError, ReadOptions};
+pub use table::{Column, ColumnMapping, NULL};
 
 use columns::Targets;
 use objects::Objects;
@@ -29,23 +30,23 @@ use table::Table;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::Collection;
 
-/// A record and where it stands.
+/// A record and its line number.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
     /// The line that it begins on, from 1.
     pub line: u64,
     /// Its fields, as an export writes them.
     pub record: Map<String, Value>,
-    /// A hash of what stands in the file: the same whatever options and schema make of it.
+    /// A hash of the raw content, independent of options and schema.
     pub content: [u8; 16],
 }
 
-/// Makes the hash of what stands in a row.
+/// Hashes a row's raw content.
 #[derive(Default)]
-struct Content(Sha256);
+struct ContentHasher(Sha256);
 
-impl Content {
-    /// Adds a value under its name in the file. Their order counts, and not the zeros that a spreadsheet writes behind decimals.
+impl ContentHasher {
+    /// Adds a value under its name in the file. Order matters; trailing decimal zeros, which spreadsheets add, do not.
     fn add(&mut self, name: &str, value: &str) {
         let value = value.trim();
         let is_number = |text: &str| text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b'-'));
@@ -92,14 +93,14 @@ pub type Next = Result<Row, RowError>;
 pub enum RowError {
     /// The file cannot be read further.
     Unreadable(io::Error),
-    /// This row does not fit; the next may. The text is what stood there.
-    Wrong(Problem, String),
-    /// It can be meant in several ways, and so can what follows. With the option that says how.
+    /// An invalid row and its raw text; reading can continue.
+    Invalid(Problem, String),
+    /// An ambiguity that affects later rows too, and the option that resolves it.
     Ambiguous(Problem, Option<&'static str>),
 }
 
-/// The first of several questions, with the others in its words: one answer each, and the file is read.
-fn ask(open: Vec<(Problem, Option<&'static str>)>) -> RowError {
+/// Merges several ambiguities into one error, so that the user can resolve them in a single run.
+fn merge_ambiguities(open: Vec<(Problem, Option<&'static str>)>) -> RowError {
     let mut open = open.into_iter();
     let (mut first, option) = open.next().expect("a question led here");
     for (Problem { line, field, reason }, _) in open {
@@ -108,7 +109,7 @@ fn ask(open: Vec<(Problem, Option<&'static str>)>) -> RowError {
     RowError::Ambiguous(first, option)
 }
 
-/// Rows of a file, read as they are asked for.
+/// A streaming row reader.
 pub enum Rows {
     /// Of a table.
     Table(Box<Table>),
@@ -120,23 +121,23 @@ impl Rows {
     /// Begins to read the bytes of a file with this name.
     ///
     /// # Errors
-    /// Those of the source; inside, why the file cannot be read as it is.
+    /// The outer error is from I/O, the inner one from detecting the format.
     pub fn begin(
         bytes: Box<dyn Read + Send>,
         name: &str,
         (catalog, collection): (&Catalog, &Collection),
         options: &ReadOptions,
-    ) -> io::Result<Result<Rows, Doubt>> {
+    ) -> io::Result<Result<Rows, InputError>> {
         let format = match format(name, options) {
             Ok(format) => format,
-            Err(doubt) => return Ok(Err(doubt)),
+            Err(input_error) => return Ok(Err(input_error)),
         };
         let text = match open::text(bytes, options)? {
             Ok(text) => text,
-            Err(doubt) => return Ok(Err(doubt)),
+            Err(input_error) => return Ok(Err(input_error)),
         };
         let mut options = options.clone();
-        // Without a header, only the name tells what stands between cells that have commas too.
+        // Without a header, only the extension identifies tab-separated cells that also contain commas.
         if options.has_no_header() && open::is_tabbed(name) {
             options.delimiter.get_or_insert('\t');
         }

@@ -1,10 +1,10 @@
 //! JSON objects: one a line, one after the other over several lines, or the elements of one array.
 
 use super::columns::{Target, Targets};
-use super::lines::{Lines, MARK, RECORD_BYTES_MAX};
+use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
 use super::open::Text;
-use super::options::{Doubt, ReadOptions};
-use super::{Content, Next, Problem, Row, RowError, tagged};
+use super::options::{InputError, ReadOptions};
+use super::{ContentHasher, Next, Problem, Row, RowError, tagged};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -14,37 +14,37 @@ use std::{fmt, io};
 pub struct Objects {
     lines: Lines,
     layout: Layout,
-    /// The line that is being read, and how far.
+    /// The current line.
     line: Vec<u8>,
     at: usize,
-    /// Arrays that objects lie in and that have not ended.
+    /// The depth of enclosing arrays.
     open: usize,
     targets: Targets,
-    /// Members that were met, with their fields.
-    members: BTreeMap<String, Result<Option<Target>, Doubt>>,
+    /// A cache from member names to fields.
+    members: BTreeMap<String, Result<Option<Target>, InputError>>,
     options: ReadOptions,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layout {
-    /// Each line stands for itself: one that is wrong spoils no other.
+    /// One object per line: an invalid line does not affect the others.
     Lines,
     /// In an array, or over several lines.
-    Flow,
+    Stream,
 }
 
 /// The text of an object, and the line that it begins on.
-type Found = (u64, Vec<u8>);
+type RawObject = (u64, Vec<u8>);
 
 impl Objects {
-    /// Looks how the objects lie.
+    /// Detects the layout.
     pub fn begin(text: Text, targets: Targets, options: &ReadOptions) -> Objects {
         let mut lines =
             text.sample.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
         let first = lines.next().unwrap_or_default();
         // A line that opens an object and closes none goes on in the next.
         let goes_on = first.starts_with(b"{") && lines.next().is_some_and(|second| !second.starts_with(b"{"));
-        let layout = if first.first() == Some(&b'[') || goes_on { Layout::Flow } else { Layout::Lines };
+        let layout = if first.first() == Some(&b'[') || goes_on { Layout::Stream } else { Layout::Lines };
         Objects {
             lines: Lines::new(text.reader),
             layout,
@@ -59,7 +59,7 @@ impl Objects {
 
     /// The next object as a row.
     pub fn next(&mut self) -> Option<Next> {
-        let found = if self.layout == Layout::Lines { self.next_line() } else { self.next_in_flow() };
+        let found = if self.layout == Layout::Lines { self.next_line() } else { self.next_in_stream() };
         match found {
             Ok(Some((line, text))) => Some(match self.row(line, &text) {
                 Err(RowError::Ambiguous(..)) => Err(self.questions(line, &text)),
@@ -70,15 +70,15 @@ impl Objects {
         }
     }
 
-    fn next_line(&mut self) -> Result<Option<Found>, RowError> {
+    fn next_line(&mut self) -> Result<Option<RawObject>, RowError> {
         loop {
             self.line.clear();
             if self.lines.next(&mut self.line).map_err(RowError::Unreadable)?.is_none() {
                 return Ok(None);
             }
-            // Where files were joined, each may bring its mark.
-            while self.line.starts_with(MARK.as_bytes()) {
-                self.line.drain(..MARK.len());
+            // Each of several concatenated files may have a byte order mark.
+            while self.line.starts_with(BOM.as_bytes()) {
+                self.line.drain(..BOM.len());
             }
             if !self.line.trim_ascii().is_empty() {
                 return Ok(Some((self.lines.line(), std::mem::take(&mut self.line))));
@@ -86,7 +86,7 @@ impl Objects {
         }
     }
 
-    fn next_in_flow(&mut self) -> Result<Option<Found>, RowError> {
+    fn next_in_stream(&mut self) -> Result<Option<RawObject>, RowError> {
         loop {
             match self.byte().map_err(RowError::Unreadable)? {
                 None if self.open > 0 => {
@@ -100,7 +100,7 @@ impl Objects {
                 Some(b']') if self.open > 0 => self.open -= 1,
                 Some(b',' | b'\n') => {}
                 Some(byte) if byte.is_ascii_whitespace() => {}
-                Some(_) if self.line[self.at - 1..].starts_with(MARK.as_bytes()) => self.at += MARK.len() - 1,
+                Some(_) if self.line[self.at - 1..].starts_with(BOM.as_bytes()) => self.at += BOM.len() - 1,
                 Some(_) => {
                     let problem = Problem::of_line(self.lines.line(), "Here should stand a JSON object.".to_owned());
                     return Err(RowError::Ambiguous(problem, None));
@@ -129,7 +129,7 @@ impl Objects {
         Ok(Some((begin, text)))
     }
 
-    /// The next byte; a line's end is one.
+    /// The next byte; a line ending counts as one.
     fn byte(&mut self) -> io::Result<Option<u8>> {
         if self.at == self.line.len() {
             (self.at, _) = (0, self.line.clear());
@@ -142,9 +142,9 @@ impl Objects {
         Ok(Some(self.line[self.at - 1]))
     }
 
-    /// All that an object asks.
+    /// Collects all ambiguities of an object.
     fn questions(&mut self, line: u64, text: &[u8]) -> RowError {
-        let said = self.options.clone();
+        let explicit = self.options.clone();
         let mut open = Vec::new();
         while let Err(RowError::Ambiguous(problem, option)) = self.row(line, text) {
             open.push((problem, option));
@@ -152,8 +152,8 @@ impl Objects {
                 break;
             }
         }
-        self.options = said;
-        super::ask(open)
+        self.options = explicit;
+        super::merge_ambiguities(open)
     }
 
     fn row(&mut self, line: u64, text: &[u8]) -> Next {
@@ -161,15 +161,15 @@ impl Objects {
         let members = match serde_json::from_slice(text) {
             Ok(Members(members)) => members,
             Err(_) if std::str::from_utf8(text).is_err() => {
-                return Err(RowError::Wrong(Problem::of_line(line, self.lines.no_letters()), shown()));
+                return Err(RowError::Invalid(Problem::of_line(line, self.lines.encoding_error()), shown()));
             }
             Err(error) => {
-                return Err(RowError::Wrong(Problem::of_line(line, not_json(line, text, &error)), shown()));
+                return Err(RowError::Invalid(Problem::of_line(line, not_json(line, text, &error)), shown()));
             }
         };
         self.lines.note(text);
         let members = tagged::record(members);
-        let mut content = Content::default();
+        let mut content = ContentHasher::default();
         let mut names: Vec<&String> = members.keys().collect();
         names.sort_unstable();
         for name in names.into_iter().filter(|name| !members[*name].is_null()) {
@@ -186,21 +186,24 @@ impl Objects {
             let target = match target {
                 Ok(Some(target)) => target,
                 Ok(None) => continue,
-                Err(doubt) => {
-                    return Err(RowError::Wrong(Problem { line, field: name, reason: doubt.reason.clone() }, shown()));
+                Err(input_error) => {
+                    return Err(RowError::Invalid(
+                        Problem { line, field: name, reason: input_error.reason.clone() },
+                        shown(),
+                    ));
                 }
             };
             if filled.iter().any(|path| path.starts_with(&target.path) || target.path.starts_with(path)) {
                 let reason = format!("Two members are {}. Leave one out.", target.path.join("."));
-                return Err(RowError::Wrong(Problem { line, field: name, reason }, shown()));
+                return Err(RowError::Invalid(Problem { line, field: name, reason }, shown()));
             }
             filled.push(target.path.clone());
             let value = match target.kind.read_json(value, &self.options) {
                 Ok(value) => value,
-                Err(Doubt { reason, option, .. }) => {
+                Err(InputError { reason, option, .. }) => {
                     let problem = Problem { line, field: name, reason };
                     return Err(match option {
-                        None => RowError::Wrong(problem, shown()),
+                        None => RowError::Invalid(problem, shown()),
                         option => RowError::Ambiguous(problem, option),
                     });
                 }
@@ -237,13 +240,13 @@ impl<'de> Deserialize<'de> for Members {
     }
 }
 
-/// Words of programming languages that JSON has no value for.
+/// Literals of programming languages that are not valid JSON.
 const NO_JSON: [&str; 5] = ["NaN", "Infinity", "None", "undefined", "nan"];
 
-/// Why an object that begins on `line` is none, and where.
+/// Describes and locates the syntax error of an object that begins on `line`.
 fn not_json(line: u64, text: &[u8], error: &serde_json::Error) -> String {
-    let said = error.to_string();
-    let what = said.split(" at line ").next().unwrap_or(&said);
+    let explicit = error.to_string();
+    let what = explicit.split(" at line ").next().unwrap_or(&explicit);
     let place = match error.line() {
         0 | 1 => format!("character {}", error.column()),
         lines => format!("line {}, character {}", line + lines as u64 - 1, error.column()),

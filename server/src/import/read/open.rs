@@ -1,12 +1,12 @@
-//! From the bytes of a file to text in UTF-8: packed files are unpacked, other encodings converted, foreign formats named.
+//! Opens a file as UTF-8 text: decompresses, transcodes, and recognizes unsupported formats.
 
-use super::options::{Doubt, Format, ReadOptions};
-use crate::packed::unpacked;
+use super::options::{Format, InputError, ReadOptions};
+use crate::decompress::decompress;
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::io::{self, Cursor, Read};
 use std::path::Path;
 
-/// What is looked at to find out how a file is written.
+/// The size of the sample for format detection.
 pub const SAMPLE_BYTES: usize = 64 << 10;
 
 /// A byte that no text in UTF-8 has.
@@ -23,15 +23,15 @@ pub struct Text {
 /// Opens the bytes of a file as text.
 ///
 /// # Errors
-/// A format that is not read here, with the way out; an encoding that is not known.
-pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Result<Text, Doubt>> {
-    let (sample, bytes) = peek(unpacked(bytes)?)?;
+/// When the format is unsupported or the encoding is unknown.
+pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Result<Text, InputError>> {
+    let (sample, bytes) = peek(decompress(bytes)?)?;
     if let Some(reason) = foreign(&sample) {
-        return Ok(Err(Doubt::wrong(reason)));
+        return Ok(Err(InputError::invalid(reason)));
     }
     let encoding = match encoding(&sample, options) {
         Ok(encoding) => encoding,
-        Err(doubt) => return Ok(Err(doubt)),
+        Err(input_error) => return Ok(Err(input_error)),
     };
     let reader: Box<dyn Read + Send> = if encoding == UTF_8 {
         let mark = if sample.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
@@ -51,33 +51,33 @@ pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Re
     Ok(Ok(Text { reader, sample }))
 }
 
-/// How a file is written, by the end of its name.
+/// A file's format, by its extension.
 ///
 /// # Errors
-/// A name that does not say, or that says what is not read here.
-pub fn format(name: &str, options: &ReadOptions) -> Result<Format, Doubt> {
+/// When the extension is unknown or unsupported.
+pub fn format(name: &str, options: &ReadOptions) -> Result<Format, InputError> {
     if let Some(format) = options.format {
         return Ok(format);
     }
     match ending(name).as_deref() {
         Some("jsonl" | "ndjson" | "json") => Ok(Format::Jsonl),
         Some("csv" | "tsv" | "tab") => Ok(Format::Csv),
-        Some("xlsx" | "xls" | "ods") => Err(Doubt::wrong(SPREADSHEET)),
-        Some("parquet") => Err(Doubt::wrong(PARQUET)),
-        Some("sql" | "dump") => Err(Doubt::wrong(DUMP)),
-        _ => Err(Doubt::open(
+        Some("xlsx" | "xls" | "ods") => Err(InputError::invalid(SPREADSHEET)),
+        Some("parquet") => Err(InputError::invalid(PARQUET)),
+        Some("sql" | "dump") => Err(InputError::invalid(DUMP)),
+        _ => Err(InputError::ambiguous(
             "format",
             format!("Cannot tell how {name} is written. Say --format csv or --format jsonl."),
         )),
     }
 }
 
-/// Whether a name says that tabs stand between cells.
+/// Whether the extension means tab-separated values.
 pub fn is_tabbed(name: &str) -> bool {
     matches!(ending(name).as_deref(), Some("tsv" | "tab"))
 }
 
-/// The end of a file's name, without what a packer put behind it.
+/// A file's extension, ignoring a compression suffix.
 fn ending(name: &str) -> Option<String> {
     let path = Path::new(name);
     let ending = |path: &Path| path.extension().map(|ending| ending.to_string_lossy().to_ascii_lowercase());
@@ -92,7 +92,7 @@ const SPREADSHEET: &str =
 const PARQUET: &str = "This is a Parquet file. Write it as CSV or JSON lines first, as with: duckdb -c \"COPY 'FILE.parquet' TO 'FILE.csv'\".";
 const DUMP: &str = "This is a dump of a database. Write each table as CSV instead, as with: psql -c \"\\copy TABLE to FILE.csv csv header\".";
 
-/// What a file is that is no text.
+/// Recognizes unsupported binary formats.
 fn foreign(sample: &[u8]) -> Option<&'static str> {
     match sample {
         [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => Some(SPREADSHEET),
@@ -105,10 +105,10 @@ fn foreign(sample: &[u8]) -> Option<&'static str> {
     }
 }
 
-fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, Doubt> {
+fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, InputError> {
     if let Some(name) = &options.encoding {
         return Encoding::for_label(name.as_bytes()).ok_or_else(|| {
-            Doubt::open(
+            InputError::ambiguous(
                 "encoding",
                 format!("The encoding {name} is not known. Others are utf-8, utf-16le, windows-1252."),
             )
@@ -122,7 +122,7 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, D
         [0, 1..=255, 0, 1..=255, ..] => return Ok(UTF_16BE),
         _ => {}
     }
-    // Text has no zero bytes, but for every second one of its plain letters in UTF-16.
+    // Zero bytes occur in text only as every second byte of ASCII in UTF-16.
     let zeros = |from: usize| sample.iter().skip(from).step_by(2).filter(|byte| **byte == 0).count();
     let (even, odd) = (zeros(0), zeros(1));
     match () {
@@ -132,7 +132,8 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, D
     }
     let broken = std::str::from_utf8(sample).err().filter(|error| error.error_len().is_some());
     let Some(broken) = broken else { return Ok(UTF_8) };
-    // Letters that are UTF-8 are seldom so by chance: the rest is damaged, and its lines are refused when they are read.
+    // Valid multibyte UTF-8 is rarely an accident: treat the rest as corrupt, and reject those lines when they are
+    // read.
     let (right, wrong) = sample.utf8_chunks().fold((0, 0), |(right, wrong), chunk| {
         let letters = chunk.valid().chars().filter(|letter| !letter.is_ascii()).count();
         (right + letters, wrong + usize::from(!chunk.invalid().is_empty()))
@@ -144,10 +145,10 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, D
     let shown = |line: &[u8]| WINDOWS_1252.decode(&line[..line.len().min(120)]).0.trim().to_owned();
     let mut lines = sample.split(|byte| matches!(byte, b'\n' | b'\r')).filter(|line| !line.is_ascii());
     let wrong_line = lines.clone().find(|line| std::str::from_utf8(line).is_err()).map(shown).unwrap_or_default();
-    // Such a line would be spoilt if only some of the file is in another encoding.
+    // Transcoding would garble this line if the file mixes encodings.
     let right_line = lines.find(|line| std::str::from_utf8(line).is_ok()).map(shown);
     let right_line = right_line.map_or_else(String::new, |line| format!(", and this: {line}"));
-    Err(Doubt::open(
+    Err(InputError::ambiguous(
         "encoding",
         format!(
             "Line {line} is not UTF-8. Is this right: {wrong_line}{right_line}? Then say --encoding windows-1252; else the name of \
@@ -156,7 +157,7 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, D
     ))
 }
 
-/// The beginning of a source, and the source with it.
+/// Reads a sample and returns it with a reader that still yields all bytes.
 fn peek(mut bytes: Box<dyn Read + Send>) -> io::Result<(Vec<u8>, Box<dyn Read + Send>)> {
     let mut sample = Vec::new();
     (&mut bytes).take(SAMPLE_BYTES as u64).read_to_end(&mut sample)?;
@@ -190,7 +191,7 @@ impl Read for Decoded {
             self.input.drain(..read);
             text.truncate(written);
             if let DecoderResult::Malformed(..) = result {
-                // Whoever reads the line finds it, and refuses that line.
+                // The line parser finds this byte and rejects the line.
                 text.push(NO_UTF8);
             }
             self.output = Cursor::new(text);
@@ -203,7 +204,7 @@ mod tests {
     use super::*;
     use std::io::Write;
 
-    fn read(bytes: &[u8], encoding: Option<&str>) -> Result<String, Doubt> {
+    fn read(bytes: &[u8], encoding: Option<&str>) -> Result<String, InputError> {
         let options = ReadOptions { encoding: encoding.map(str::to_owned), ..ReadOptions::default() };
         let mut out = String::new();
         text(Box::new(Cursor::new(bytes.to_vec())), &options).unwrap()?.reader.read_to_string(&mut out).unwrap();
@@ -229,15 +230,15 @@ mod tests {
     #[test]
     fn a_damaged_byte_does_not_make_another_encoding() {
         assert!(text(Box::new(Cursor::new(b"\xc3\xbc\n\xff\n".to_vec())), &ReadOptions::default()).unwrap().is_ok());
-        let doubt = read(b"Z\xc3\xbcrich\nJos\xe9\nRen\xe9\n", None).unwrap_err();
-        assert!(doubt.reason.contains("José, and this: ZÃ¼rich?"), "{}", doubt.reason);
+        let input_error = read(b"Z\xc3\xbcrich\nJos\xe9\nRen\xe9\n", None).unwrap_err();
+        assert!(input_error.reason.contains("José, and this: ZÃ¼rich?"), "{}", input_error.reason);
     }
 
     #[test]
-    fn what_is_not_sure_is_asked_and_what_is_no_text_is_named() {
-        let doubt = read(b"a\nJos\xe9\n", None).unwrap_err();
-        assert_eq!(doubt.option, Some("encoding"));
-        assert!(doubt.reason.contains("Line 2") && doubt.reason.contains("José"), "{}", doubt.reason);
+    fn ambiguous_encodings_and_binary_formats_are_reported() {
+        let input_error = read(b"a\nJos\xe9\n", None).unwrap_err();
+        assert_eq!(input_error.option, Some("encoding"));
+        assert!(input_error.reason.contains("Line 2") && input_error.reason.contains("José"), "{}", input_error.reason);
         assert!(read(b"PK\x03\x04...", None).unwrap_err().reason.contains("CSV UTF-8"));
         let named = |name| format(name, &ReadOptions::default());
         assert_eq!(named("a/b.csv.gz"), Ok(Format::Csv));

@@ -1,9 +1,9 @@
-//! How a file is to be read, where the file itself does not say: the same words on the command line and over HTTP.
+//! Options for reading a file, the same on the command line and over HTTP.
 
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 
-/// What a person says of a file. What is not said is found out, or asked.
+/// The user's options. Missing ones are detected, or reported as ambiguous.
 #[derive(Args, Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 pub struct ReadOptions {
@@ -38,12 +38,12 @@ pub struct ReadOptions {
 }
 
 impl ReadOptions {
-    /// Whether the columns are names without fields: those of a table that has no header.
+    /// Whether `--columns` lists bare field names, as for a table without a header.
     pub fn has_no_header(&self) -> bool {
-        !self.columns.is_empty() && self.columns.iter().all(|said| !said.contains('='))
+        !self.columns.is_empty() && self.columns.iter().all(|explicit| !explicit.contains('='))
     }
 
-    /// Answers a question somehow, to find out what else is open. Returns whether that was possible.
+    /// Sets `option` provisionally, to discover further ambiguities. Returns whether that was possible.
     pub fn assume(&mut self, option: Option<&str>, decimal: char) -> bool {
         match option {
             Some("decimal") if self.decimal.is_none() => self.decimal = Some(decimal),
@@ -82,10 +82,10 @@ pub enum DateOrder {
     Mdy,
 }
 
-/// Why something is not read, as a sentence, and the option that would say how it is meant.
+/// Invalid or ambiguous input, with the option that would resolve it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Doubt {
-    /// What is wrong or open.
+pub struct InputError {
+    /// The message, as a sentence.
     pub reason: String,
     /// The option, without its dashes; `None` when the text is simply wrong.
     pub option: Option<&'static str>,
@@ -95,15 +95,15 @@ pub struct Doubt {
     pub header: Vec<(String, Option<String>)>,
 }
 
-impl Doubt {
-    /// Something that is wrong.
-    pub fn wrong(reason: impl Into<String>) -> Doubt {
-        Doubt { reason: reason.into(), ..Doubt::default() }
+impl InputError {
+    /// Invalid input.
+    pub fn invalid(reason: impl Into<String>) -> InputError {
+        InputError { reason: reason.into(), ..InputError::default() }
     }
 
-    /// Something that can be meant in several ways.
-    pub fn open(option: &'static str, reason: impl Into<String>) -> Doubt {
-        Doubt { reason: reason.into(), option: Some(option), ..Doubt::default() }
+    /// Ambiguous input that `option` resolves.
+    pub fn ambiguous(option: &'static str, reason: impl Into<String>) -> InputError {
+        InputError { reason: reason.into(), option: Some(option), ..InputError::default() }
     }
 }
 

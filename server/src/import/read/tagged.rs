@@ -4,7 +4,7 @@ use base64::Engine;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-/// The same value, as a field here takes it, with all that is in it.
+/// Removes type tags recursively.
 pub fn plain(value: Value) -> Value {
     match untagged(value) {
         Value::Array(items) => Value::Array(items.into_iter().map(plain).collect()),
@@ -15,13 +15,13 @@ pub fn plain(value: Value) -> Value {
     }
 }
 
-/// What a tag stands for, or the value itself. What is within stays as it is.
+/// Removes the outermost type tag only.
 pub fn untagged(value: Value) -> Value {
     let inner = value.as_object().and_then(tag);
     inner.unwrap_or(value)
 }
 
-/// A record as it was exported, without what its database says of it. Its values keep their tags.
+/// Strips the source database's metadata from a record. Values keep their tags.
 pub fn record(mut members: Map<String, Value>) -> Map<String, Value> {
     if members.len() == 1
         && let Some(Value::Object(document)) = members.get_mut("@doc")
@@ -40,7 +40,7 @@ pub fn record(mut members: Map<String, Value>) -> Map<String, Value> {
     }
 }
 
-/// What a tag stands for; `None` for an object that is one.
+/// The value of a tagged object; `None` for an ordinary object.
 fn tag(members: &Map<String, Value>) -> Option<Value> {
     let (name, value) = members.iter().next().filter(|_| members.len() == 1)?;
     Some(match name.as_str() {

@@ -1,4 +1,4 @@
-//! The whole reader over random files: nothing breaks it, no line is lost, and records come back from every dialect.
+//! Property tests of the reader: no panics, no lost lines, and records round-trip in every dialect.
 
 use super::*;
 use flate2::{Compression, write::GzEncoder};
@@ -42,14 +42,14 @@ fn read(bytes: impl Read + Send + 'static, name: &str, options: &ReadOptions, ro
     let mut outcome = Outcome::default();
     let mut rows = match Rows::begin(Box::new(bytes), name, (catalog, probe), options) {
         Ok(Ok(rows)) => rows,
-        Ok(Err(doubt)) => return Outcome { end: Some(doubt.reason), ..outcome },
+        Ok(Err(input_error)) => return Outcome { end: Some(input_error.reason), ..outcome },
         Err(error) => return Outcome { end: Some(error.to_string()), ..outcome },
     };
     while outcome.rows.len() + outcome.refused.len() < rows_max {
         match rows.next() {
             None => return outcome,
             Some(Ok(row)) => outcome.rows.push(row),
-            Some(Err(RowError::Wrong(problem, _))) => outcome.refused.push(problem.line),
+            Some(Err(RowError::Invalid(problem, _))) => outcome.refused.push(problem.line),
             Some(Err(RowError::Ambiguous(problem, _))) => return Outcome { end: Some(problem.reason), ..outcome },
             Some(Err(RowError::Unreadable(error))) => return Outcome { end: Some(error.to_string()), ..outcome },
         }
@@ -58,7 +58,7 @@ fn read(bytes: impl Read + Send + 'static, name: &str, options: &ReadOptions, ro
     outcome
 }
 
-/// Pieces that files are made of, in orders that nobody would write.
+/// Fragments of files in arbitrary order.
 fn pieces() -> impl Strategy<Value = Vec<u8>> {
     let words: Vec<&[u8]> = vec![
         b"need",
@@ -140,7 +140,7 @@ fn options() -> impl Strategy<Value = ReadOptions> {
 
 proptest! {
     #[test]
-    fn any_bytes_end_in_rows_or_in_words(bytes in pieces(), options in options(), name in select(vec!["a.csv", "a.json"])) {
+    fn arbitrary_bytes_yield_rows_or_errors(bytes in pieces(), options in options(), name in select(vec!["a.csv", "a.json"])) {
         let most = bytes.len() + 1;
         let outcome = read(Cursor::new(bytes.clone()), name, &options, most);
         prop_assert!(outcome.end.as_deref() != Some("more rows than were asked for"), "{outcome:?}");
@@ -164,22 +164,22 @@ proptest! {
         if !has_last_end {
             text.truncate(text.len() - end.len());
         }
-        let said = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
-        let outcome = read(Cursor::new(text), "a.csv", &said, usize::MAX);
+        let explicit = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
+        let outcome = read(Cursor::new(text), "a.csv", &explicit, usize::MAX);
         prop_assert_eq!(&outcome.end, &None);
         let there = lines.iter().zip(2..).filter(|((need, n), _)| !need.is_empty() || !n.is_empty());
         prop_assert_eq!(outcome.lines(), there.map(|(_, line)| line).collect::<Vec<u64>>());
 
         let objects = lines.iter().map(|(need, n)| if n.is_empty() { String::new() } else { format!("{{\"need\":\"{need}\",\"n\":{n}}}") });
         let objects: Vec<String> = std::iter::once("{\"need\":\"first\"}".to_owned()).chain(objects).collect();
-        let outcome = read(Cursor::new(objects.join(end)), "a.jsonl", &said, usize::MAX);
+        let outcome = read(Cursor::new(objects.join(end)), "a.jsonl", &explicit, usize::MAX);
         let there = objects.iter().zip(1..).filter(|(line, _)| !line.is_empty());
         prop_assert_eq!(outcome.lines(), there.map(|(_, line)| line).collect::<Vec<u64>>());
     }
 
     #[test]
     fn no_more_is_read_than_the_next_row_needs(rows in 1_usize..100, long in 0_usize..2_000) {
-        /// What is looked at to know a file, once for each layer, and what each layer holds.
+        /// The allowed read-ahead: each layer's sample and buffer.
         const AHEAD: usize = 256 << 10;
         let line = format!("{},1\n", "x".repeat(long));
         let taken = Arc::new(AtomicUsize::new(0));
@@ -211,42 +211,42 @@ impl Read for Endless {
 
 /// A value and the ways in which programs write it in a table.
 #[derive(Clone, Debug)]
-struct Told {
+struct Notations {
     value: Value,
     cells: Vec<String>,
 }
 
-fn told(value: impl Into<Value>, cells: &[&str]) -> Told {
-    Told { value: value.into(), cells: cells.iter().map(|cell| (*cell).to_owned()).collect() }
+fn notations(value: impl Into<Value>, cells: &[&str]) -> Notations {
+    Notations { value: value.into(), cells: cells.iter().map(|cell| (*cell).to_owned()).collect() }
 }
 
 const FIELDS: [&str; 13] =
     ["need", "text", "n", "real", "price", "big", "yes", "day", "at", "level", "tags", "home.city", "team.slug"];
 
 /// The values of a record in the order of [`FIELDS`]; `None` for an empty cell.
-fn record() -> impl Strategy<Value = Vec<Option<Told>>> {
-    let text = || "[a-z é,;|\t\"'\n€😀]{0,8}".prop_map(|text| told(text.clone(), &[&text]));
+fn record() -> impl Strategy<Value = Vec<Option<Notations>>> {
+    let text = || "[a-z é,;|\t\"'\n€😀]{0,8}".prop_map(|text| notations(text.clone(), &[&text]));
     let whole = (-40_000_i64..40_000).prop_map(|n| {
         let number = serde_json::Number::from(n);
-        told(Value::Number(number), &[&n.to_string(), &format!(" {n} ")])
+        notations(Value::Number(number), &[&n.to_string(), &format!(" {n} ")])
     });
     let real = (-4_000_i32..4_000).prop_map(|n| {
         let text = format!("{:?}", f64::from(n) / 8.0);
-        told(serde_json::from_str::<Value>(&text).unwrap(), &[&text])
+        notations(serde_json::from_str::<Value>(&text).unwrap(), &[&text])
     });
     let price = (0_u32..900, 0_u32..100).prop_map(|(whole, rest)| {
         let text = format!("{whole}.{rest:02}");
-        told(text.clone(), &[&text])
+        notations(text.clone(), &[&text])
     });
-    let big = any::<i64>().prop_map(|n| told(n.to_string(), &[&n.to_string(), &format!("{n}.0")]));
+    let big = any::<i64>().prop_map(|n| notations(n.to_string(), &[&n.to_string(), &format!("{n}.0")]));
     let yes = any::<bool>().prop_map(|yes| {
         let cells: &[&str] = if yes { &["true", "T", "yes", "1"] } else { &["FALSE", "f", "No", "0"] };
-        told(yes, cells)
+        notations(yes, cells)
     });
     let day = (1_980..2_030, 1..13, 13..29).prop_map(|(year, month, day)| {
         let date = format!("{year}-{month:02}-{day:02}");
         let cells = [format!("{day}.{month:02}.{year}"), format!("{month}/{day}/{year}"), format!("{date} 00:00:00")];
-        told(date.clone(), &[&date, &cells[0], &cells[1], &cells[2]])
+        notations(date.clone(), &[&date, &cells[0], &cells[1], &cells[2]])
     });
     let at = (1_980..2_030, 10..13, 0..60).prop_map(|(year, month, minute)| {
         let cells = [
@@ -254,18 +254,20 @@ fn record() -> impl Strategy<Value = Vec<Option<Told>>> {
             format!("{year}-{month}-05 07:{minute:02}:09+00"),
             format!("{year}/{month}/05 09:{minute:02}:09 +0200"),
         ];
-        told(cells[0].clone(), &[&cells[0], &cells[1], &cells[2]])
+        notations(cells[0].clone(), &[&cells[0], &cells[1], &cells[2]])
     });
-    let level = select(vec![told("IN_PROGRESS", &["IN_PROGRESS", "in progress"]), told("LOW", &["LOW", "low"])]);
+    let level =
+        select(vec![notations("IN_PROGRESS", &["IN_PROGRESS", "in progress"]), notations("LOW", &["LOW", "low"])]);
     let tags = select(vec![
-        told(serde_json::json!(["red", "b, c"]), &["[\"red\",\"b, c\"]", "{red,\"b, c\"}"]),
-        told(serde_json::json!([]), &["[]", "{}"]),
+        notations(serde_json::json!(["red", "b, c"]), &["[\"red\",\"b, c\"]", "{red,\"b, c\"}"]),
+        notations(serde_json::json!([]), &["[]", "{}"]),
     ]);
-    let key = "[a-z]{1,5}".prop_map(|text| told(text.clone(), &[&text]));
-    fn maybe(told: impl Strategy<Value = Told> + 'static) -> BoxedStrategy<Option<Told>> {
-        prop::option::weighted(0.8, told.prop_filter("empty cells are none", |told| told.value != "")).boxed()
+    let key = "[a-z]{1,5}".prop_map(|text| notations(text.clone(), &[&text]));
+    fn maybe(notations: impl Strategy<Value = Notations> + 'static) -> BoxedStrategy<Option<Notations>> {
+        prop::option::weighted(0.8, notations.prop_filter("empty cells are none", |notations| notations.value != ""))
+            .boxed()
     }
-    let need = "[a-z][a-z é,\"]{0,5}".prop_map(|text| Some(told(text.clone(), &[&text]))).boxed();
+    let need = "[a-z][a-z é,\"]{0,5}".prop_map(|text| Some(notations(text.clone(), &[&text]))).boxed();
     vec![
         need,
         maybe(text()),
@@ -297,10 +299,10 @@ struct Dialect {
     empty_rows: bool,
     empty_column: bool,
     is_upper: bool,
-    /// The first column, from which the others go round.
+    /// The rotation of the columns.
     first: usize,
-    /// Which of its ways each value is written in.
-    way: usize,
+    /// Selects the notation of each value.
+    destination: usize,
 }
 
 fn dialect() -> impl Strategy<Value = Dialect> {
@@ -317,7 +319,7 @@ fn dialect() -> impl Strategy<Value = Dialect> {
             (delimiter, end, (encoding, has_mark), packed),
             [names_delimiter, quotes_all, title, empty_rows, empty_column, is_upper],
             first,
-            way,
+            destination,
         )| {
             Dialect {
                 delimiter,
@@ -332,14 +334,14 @@ fn dialect() -> impl Strategy<Value = Dialect> {
                 empty_column,
                 is_upper,
                 first,
-                way,
+                destination,
             }
         },
     )
 }
 
 impl Dialect {
-    fn write(&self, records: &[Vec<Option<Told>>]) -> Vec<u8> {
+    fn write(&self, records: &[Vec<Option<Notations>>]) -> Vec<u8> {
         let mut text = String::new();
         if self.names_delimiter {
             text += &format!("sep={}{}", self.delimiter, self.end);
@@ -352,7 +354,9 @@ impl Dialect {
         self.row(order.iter().map(name), &mut text);
         for record in records {
             let cell = |at: &usize| {
-                record[*at].as_ref().map_or_else(String::new, |told| told.cells[self.way % told.cells.len()].clone())
+                record[*at].as_ref().map_or_else(String::new, |notations| {
+                    notations.cells[self.destination % notations.cells.len()].clone()
+                })
             };
             self.row(order.iter().map(cell), &mut text);
             if self.empty_rows {
@@ -400,12 +404,12 @@ impl Dialect {
 }
 
 /// A record as an export writes it, without what is absent.
-fn expected(record: &[Option<Told>]) -> Map<String, Value> {
+fn expected(record: &[Option<Notations>]) -> Map<String, Value> {
     let mut tree = Map::new();
-    for (name, told) in FIELDS.iter().zip(record) {
+    for (name, notations) in FIELDS.iter().zip(record) {
         let path: Vec<String> = name.split('.').map(str::to_owned).collect();
-        if let Some(told) = told {
-            table::place(&mut tree, &path, told.value.clone());
+        if let Some(notations) = notations {
+            table::place(&mut tree, &path, notations.value.clone());
         }
     }
     tree
@@ -420,8 +424,8 @@ fn sorted(record: &Map<String, Value>) -> Vec<(&String, &Value)> {
 proptest! {
     #[test]
     fn a_table_of_any_dialect_gives_its_records(records in prop::collection::vec(record(), 1..8), dialect in dialect()) {
-        let said = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
-        let outcome = read(Cursor::new(dialect.write(&records)), &format!("a.csv{}", dialect.packed), &said, usize::MAX);
+        let explicit = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
+        let outcome = read(Cursor::new(dialect.write(&records)), &format!("a.csv{}", dialect.packed), &explicit, usize::MAX);
         prop_assert_eq!((&outcome.end, outcome.refused.len()), (&None, 0), "{:?}", outcome);
         prop_assert_eq!(outcome.rows.len(), records.len());
         for (row, record) in outcome.rows.iter().zip(&records) {
@@ -441,9 +445,9 @@ proptest! {
         if texts {
             // Numbers, dates and the like as texts, which other programs write in many ways.
             for (object, record) in objects.iter_mut().zip(&records) {
-                for (name, told) in FIELDS.iter().zip(record).filter(|(name, _)| !matches!(**name, "tags" | "home.city" | "team.slug")) {
-                    if let Some(told) = told {
-                        object.insert((*name).to_owned(), told.cells[dialect.way % told.cells.len()].clone().into());
+                for (name, notations) in FIELDS.iter().zip(record).filter(|(name, _)| !matches!(**name, "tags" | "home.city" | "team.slug")) {
+                    if let Some(notations) = notations {
+                        object.insert((*name).to_owned(), notations.cells[dialect.destination % notations.cells.len()].clone().into());
                     }
                 }
             }
@@ -461,22 +465,22 @@ proptest! {
     }
 
     #[test]
-    fn what_a_row_is_known_by_does_not_depend_on_how_it_is_read(records in prop::collection::vec(record(), 1..5), dialect in dialect()) {
-        let plain = Dialect { way: dialect.way, delimiter: ',', names_delimiter: false, end: "\n", quotes_all: false, encoding: "utf-8",
+    fn content_hashes_are_independent_of_read_options(records in prop::collection::vec(record(), 1..5), dialect in dialect()) {
+        let plain = Dialect { destination: dialect.destination, delimiter: ',', names_delimiter: false, end: "\n", quotes_all: false, encoding: "utf-8",
             has_mark: false, packed: "", title: false, empty_rows: false, empty_column: false, is_upper: dialect.is_upper, first: 0 };
-        let content = |dialect: &Dialect, said: &ReadOptions| {
-            let outcome = read(Cursor::new(dialect.write(&records)), &format!("a.csv{}", dialect.packed), said, usize::MAX);
+        let content = |dialect: &Dialect, explicit: &ReadOptions| {
+            let outcome = read(Cursor::new(dialect.write(&records)), &format!("a.csv{}", dialect.packed), explicit, usize::MAX);
             outcome.rows.iter().map(|row| row.content).collect::<Vec<_>>()
         };
-        let said = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
-        let other = ReadOptions { null: vec![String::new()], columns: vec!["text=".into()], time_zone: Some("UTC".into()), ..said.clone() };
-        let known = content(&plain, &said);
+        let explicit = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
+        let other = ReadOptions { null: vec![String::new()], columns: vec!["text=".into()], time_zone: Some("UTC".into()), ..explicit.clone() };
+        let known = content(&plain, &explicit);
         prop_assert_eq!(known.len(), records.len());
         prop_assert_eq!(&content(&dialect, &other), &known);
     }
 }
 
-/// What stands before decimals and between thousands, by language.
+/// Decimal and group separators by locale.
 const LANGUAGES: [(char, &str); 5] = [('.', ","), (',', "."), (',', "\u{202f}"), ('.', "\u{2019}"), (',', " ")];
 
 /// An amount as a language writes it; a round one may stand without decimals.
@@ -510,8 +514,8 @@ proptest! {
             (amount, currency) => amount + currency,
         };
         let lines: String = cents.iter().map(|cents| format!("a;{};WAHR\n", cell(cents))).collect();
-        let said = ReadOptions { decimal: says_decimal.then_some(language.0), ..ReadOptions::default() };
-        let outcome = read(Cursor::new(format!("need;price;yes\n{lines}")), "a.csv", &said, usize::MAX);
+        let explicit = ReadOptions { decimal: says_decimal.then_some(language.0), ..ReadOptions::default() };
+        let outcome = read(Cursor::new(format!("need;price;yes\n{lines}")), "a.csv", &explicit, usize::MAX);
         prop_assert_eq!(outcome.refused.len(), 0, "{:?}", outcome);
         match &outcome.end {
             None => prop_assert_eq!(outcome.rows.len(), cents.len()),
@@ -525,7 +529,7 @@ proptest! {
     }
 
     #[test]
-    fn what_a_database_copies_is_read_right_or_asked_about(
+    fn copy_output_is_read_correctly_or_reported_as_ambiguous(
         records in prop::collection::vec(("[a-z]{1,4}", prop::option::of("[a-z,;| \\\\\t\n\r\"é]{0,8}")), 1..12),
         says_format: bool,
     ) {
@@ -534,12 +538,12 @@ proptest! {
         let says_format = says_format || has_quotes;
         let cell = |text: &Option<String>| text.as_ref().map_or_else(|| table::NULL.to_owned(), |text| escaped(text));
         let lines: String = records.iter().map(|(need, text)| format!("{need}\t{}\n", cell(text))).collect();
-        let said = ReadOptions {
+        let explicit = ReadOptions {
             columns: vec!["need".into(), "text".into()],
             format: says_format.then_some(Format::Copy),
             ..ReadOptions::default()
         };
-        let outcome = read(Cursor::new(lines), "a.tsv", &said, usize::MAX);
+        let outcome = read(Cursor::new(lines), "a.tsv", &explicit, usize::MAX);
         prop_assert_eq!(outcome.refused.len(), 0, "{:?}", outcome);
         match &outcome.end {
             None => prop_assert_eq!(outcome.rows.len(), records.len()),
@@ -565,7 +569,7 @@ fn joined_files_give_their_records_once() {
         assert_eq!(rows(&format!("{{\"need\":\"a\"}}\n{mark}{{\"need\":\"b\"}}\n"), "a.jsonl"), found("a b"));
         assert_eq!(rows(&format!("[{{\"need\":\"a\"}}]\n{mark}[{{\"need\":\"b\"}}]"), "a.json"), found("a b"));
     }
-    // A list of words may have the word that it is called.
+    // A single column may contain its own title as a value.
     assert_eq!(rows("need\nwant\nneed\n", "a.csv"), found("want need"));
     assert_eq!(rows("need\na\n\u{feff}need\nb\n", "a.csv"), found("a b"));
     let (needs, end) = rows("need,n\na,1\n\u{feff}n,need\n2,b\n", "a.csv");
@@ -575,24 +579,26 @@ fn joined_files_give_their_records_once() {
 #[test]
 fn all_questions_are_asked_at_once() {
     let end = |text: &str, columns: &[&str]| {
-        let said =
-            ReadOptions { columns: columns.iter().map(|said| (*said).to_owned()).collect(), ..ReadOptions::default() };
-        read(Cursor::new(text.to_owned()), "a.csv", &said, usize::MAX).end.unwrap_or_default()
+        let explicit = ReadOptions {
+            columns: columns.iter().map(|explicit| (*explicit).to_owned()).collect(),
+            ..ReadOptions::default()
+        };
+        read(Cursor::new(text.to_owned()), "a.csv", &explicit, usize::MAX).end.unwrap_or_default()
     };
     let table = "need;price;at;day\na;7;;\nb;1.234;;\nc;;6.5.2024 07:08;\nd;;;3/4/2024\n";
-    let asked = end(table, &[]);
-    assert!(["--decimal", "--time-zone", "--date-order"].iter().all(|option| asked.contains(option)), "{asked}");
-    let asked = end(&table.replace("need;", "need;Who;Why;").replace(";7;", ";;;7;"), &[]);
-    assert!(asked.contains("\"Who=,Why=\""), "{asked}");
-    let asked =
+    let question = end(table, &[]);
+    assert!(["--decimal", "--time-zone", "--date-order"].iter().all(|option| question.contains(option)), "{question}");
+    let question = end(&table.replace("need;", "need;Who;Why;").replace(";7;", ";;;7;"), &[]);
+    assert!(question.contains("\"Who=,Why=\""), "{question}");
+    let question =
         read(Cursor::new(r#"{"need":"a","at":"3/4/2024 07:08"}"#), "a.json", &ReadOptions::default(), 9).end.unwrap();
-    assert!(asked.contains("--date-order") && asked.contains("--time-zone"), "{asked}");
+    assert!(question.contains("--date-order") && question.contains("--time-zone"), "{question}");
 
     let table = "need,text,text\na,b,c\n";
-    let asked = end(table, &[]);
-    assert!(asked.contains("\"text#1=\"") && asked.contains("\"text#2=\""), "{asked}");
-    let said = ReadOptions { columns: vec!["text#1=".into()], ..ReadOptions::default() };
-    assert_eq!(read(Cursor::new(table), "a.csv", &said, 9).rows[0].record["text"], "c");
+    let question = end(table, &[]);
+    assert!(question.contains("\"text#1=\"") && question.contains("\"text#2=\""), "{question}");
+    let explicit = ReadOptions { columns: vec!["text#1=".into()], ..ReadOptions::default() };
+    assert_eq!(read(Cursor::new(table), "a.csv", &explicit, 9).rows[0].record["text"], "c");
 }
 
 #[test]

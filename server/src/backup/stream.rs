@@ -1,0 +1,87 @@
+//! Encodes a backup on demand, so that memory does not grow with the data.
+
+use super::Header;
+use super::file::Encoder;
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Node};
+use vivarium_storage::engine::Export;
+use vivarium_storage::{Snapshot, runtime};
+
+/// Timeout of the initial linearizable read: longer than an election.
+const BEGIN_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// An iterator over the encoded bytes of one snapshot's backup.
+pub struct BackupStream {
+    export: Export,
+    encoder: Encoder,
+    head: Option<Vec<u8>>,
+}
+
+/// A snapshot that contains every commit acknowledged so far by any node.
+///
+/// # Errors
+/// `Unavailable` and `DeadlineExceeded` while no leader can be asked; `Reopened`, `Stopped`.
+pub async fn snapshot(node: &Node) -> vivarium_consensus::Result<Arc<Snapshot>> {
+    // Beginning a strong transaction waits until the local store has caught up.
+    drop(node.begin(Consistency::Strong, runtime::now() + BEGIN_TIME_MAX).await?);
+    Ok(node.store()?.snapshot())
+}
+
+impl BackupStream {
+    /// Starts a backup of `snapshot`.
+    ///
+    /// # Errors
+    /// When the compressor cannot allocate.
+    pub fn begin(node: &Node, snapshot: Arc<Snapshot>) -> io::Result<BackupStream> {
+        let made = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
+        let made = jiff::Timestamp::from_microsecond(made).unwrap_or(jiff::Timestamp::MAX);
+        let said = [
+            ("cluster", node.status().cluster),
+            ("made", made.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()),
+            ("release", env!("CARGO_PKG_VERSION").to_owned()),
+        ];
+        let said: BTreeMap<String, String> = said.map(|(name, value)| (name.to_owned(), value)).into();
+        let (head, encoder) = Encoder::begin(&Header(said))?;
+        Ok(BackupStream { export: snapshot.export_newest(), encoder, head: Some(head) })
+    }
+    /// Adapts the stream to `Read`.
+    pub fn reader(self) -> impl Read {
+        Reader { backup: self, piece: Vec::new(), read: 0 }
+    }
+}
+
+impl Iterator for BackupStream {
+    type Item = io::Result<Vec<u8>>;
+    fn next(&mut self) -> Option<io::Result<Vec<u8>>> {
+        if let Some(head) = self.head.take() {
+            return Some(Ok(head));
+        }
+        let chunk = self.export.next()?.map_err(io::Error::other);
+        Some(chunk.and_then(|chunk| self.encoder.part(&chunk, self.export.is_over())))
+    }
+}
+
+struct Reader {
+    backup: BackupStream,
+    piece: Vec<u8>,
+    /// Bytes of the piece that were read.
+    read: usize,
+}
+
+impl Read for Reader {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.read == self.piece.len() {
+            match self.backup.next() {
+                Some(piece) => (self.piece, self.read) = (piece?, 0),
+                None => return Ok(0),
+            }
+        }
+        let bytes = into.len().min(self.piece.len() - self.read);
+        into[..bytes].copy_from_slice(&self.piece[self.read..self.read + bytes]);
+        self.read += bytes;
+        Ok(bytes)
+    }
+}

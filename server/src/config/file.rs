@@ -1,0 +1,94 @@
+//! The structure of the TOML configuration file.
+
+use super::{HttpSettings, LogFormat, PeerTlsFiles, StorageSettings};
+use crate::terminal::{Exit, Failure};
+use serde::Deserialize;
+use std::path::{Path, PathBuf};
+use vivarium_schema::plan::Limits;
+
+/// The configuration file. Unknown keys are errors, so that a typo does not silently select a default.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct ConfigFile {
+    pub data: Option<PathBuf>,
+    pub listen: Option<String>,
+    pub schema: Option<PathBuf>,
+    pub dev: Option<bool>,
+    pub cluster: ClusterFile,
+    pub log: LogFile,
+    pub http: HttpSettings,
+    pub limits: LimitsFile,
+    pub storage: StorageSettings,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct ClusterFile {
+    pub listen: Option<String>,
+    pub advertise: Option<String>,
+    pub checkpoint_bytes_per_second_max: Option<u64>,
+    pub tls: PeerTlsFiles,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct LogFile {
+    pub format: Option<LogFormat>,
+    pub filter: Option<String>,
+}
+
+impl ConfigFile {
+    pub(super) fn read(path: &Path) -> Result<ConfigFile, Failure> {
+        let text = std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))?;
+        toml::from_str(&text).map_err(|error| {
+            Failure::new(Exit::Usage, format!("The configuration file {} is wrong:\n{error}", path.display()))
+        })
+    }
+}
+
+/// What one request may ask for. Absent: the database's own default.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct LimitsFile {
+    depth_max: Option<usize>,
+    aliases_max: Option<usize>,
+    root_fields_max: Option<usize>,
+    directives_max: Option<usize>,
+    tokens_max: Option<usize>,
+    page_max: Option<usize>,
+    page_default: Option<usize>,
+    cost_max: Option<u64>,
+    timeout_ms: Option<u64>,
+    plans_max: Option<usize>,
+    answer_bytes_max: Option<usize>,
+    rows_read_max: Option<u64>,
+    memory_bytes_max: Option<usize>,
+    gather_max: Option<usize>,
+    refuse_scans: Option<bool>,
+}
+
+impl LimitsFile {
+    pub(super) fn apply_to(self, mut limits: Limits) -> Limits {
+        fn set<T>(place: &mut T, value: Option<T>) {
+            if let Some(value) = value {
+                *place = value;
+            }
+        }
+        set(&mut limits.depth_max, self.depth_max);
+        set(&mut limits.aliases_max, self.aliases_max);
+        set(&mut limits.root_fields_max, self.root_fields_max);
+        set(&mut limits.directives_max, self.directives_max);
+        set(&mut limits.tokens_max, self.tokens_max);
+        set(&mut limits.page_max, self.page_max);
+        set(&mut limits.page_default, self.page_default);
+        set(&mut limits.cost_max, self.cost_max);
+        set(&mut limits.timeout_ms, self.timeout_ms);
+        set(&mut limits.plans_max, self.plans_max);
+        set(&mut limits.answer_bytes_max, self.answer_bytes_max);
+        set(&mut limits.rows_read_max, self.rows_read_max);
+        set(&mut limits.memory_bytes_max, self.memory_bytes_max);
+        set(&mut limits.gather_max, self.gather_max);
+        set(&mut limits.refuse_scans, self.refuse_scans);
+        limits
+    }
+}

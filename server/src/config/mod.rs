@@ -1,0 +1,313 @@
+//! Server settings. Precedence: command line, environment, configuration file, defaults.
+//!
+//! A [`Settings`] that exists is valid.
+
+mod cluster;
+mod file;
+mod flags;
+#[cfg(test)]
+mod tests;
+
+pub use cluster::{PeerTlsFiles, cluster};
+pub use flags::Flags;
+
+use crate::terminal::{Exit, Failure};
+use cluster::{with_rate_limit, with_seeds};
+use file::ConfigFile;
+use serde::Deserialize;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+use vivarium_consensus::{ClusterOptions, NodeOptions};
+use vivarium_schema::plan::Limits;
+use vivarium_storage::runtime::Runtime;
+use vivarium_storage::{StoreOptions, WalOptions};
+
+/// The default client address.
+const LISTEN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4000);
+
+/// Vivarium's own events, and only actionable ones from libraries.
+const LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn";
+
+/// How the log is written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum LogFormat {
+    /// Lines for a person.
+    #[default]
+    Text,
+    /// One JSON object a line.
+    Json,
+}
+
+/// How requests are bounded before they reach the database.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct HttpSettings {
+    /// Bytes of a request's body. 1 MiB holds some thousand records.
+    pub body_bytes_max: usize,
+    /// Connections held open at once: each costs a file and some buffers.
+    pub connections_max: usize,
+    /// Requests executed at once; more wait.
+    pub requests_max: usize,
+    /// Requests that may wait in each admission queue; more get 503.
+    pub requests_waiting_max: usize,
+    /// Long queries executed at once; more wait. Absent: as many as fit in half of the memory.
+    pub long_queries_max: Option<usize>,
+    /// How long a connection may be silent, in milliseconds.
+    pub idle_ms_max: u64,
+    /// How long a request may take to arrive in full, in milliseconds.
+    pub arrival_ms_max: u64,
+    /// How long a stop waits for requests under way, in milliseconds.
+    pub drain_ms_max: u64,
+    /// Requests slower than this are logged as warnings, in milliseconds.
+    pub slow_ms: u64,
+    /// Bytes of buffered responses beyond which large ones are refused. Absent: a quarter of the memory.
+    pub answers_bytes_max: Option<u64>,
+    /// Names besides localhost and loopback addresses that a `Host` header may hold.
+    pub hosts: Vec<String>,
+}
+
+impl Default for HttpSettings {
+    fn default() -> HttpSettings {
+        HttpSettings {
+            body_bytes_max: 1024 * 1024,
+            connections_max: 4096,
+            requests_max: 512,
+            requests_waiting_max: 4096,
+            long_queries_max: None,
+            idle_ms_max: 75_000,
+            arrival_ms_max: 30_000,
+            drain_ms_max: 10_000,
+            slow_ms: 1_000,
+            answers_bytes_max: None,
+            hosts: Vec::new(),
+        }
+    }
+}
+
+/// Memory, threads and file sizes of the store and the log.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct StorageSettings {
+    /// Bytes of documents and blocks kept in memory.
+    pub cache_bytes: u64,
+    /// Bytes that a memtable may hold before it is flushed.
+    pub memtable_bytes: u64,
+    /// Threads for flush and compaction.
+    pub workers: usize,
+    /// Bytes of newest log entries kept in memory.
+    pub log_cache_bytes: usize,
+    /// Bytes of a log segment.
+    pub segment_bytes: u64,
+    /// Newest log segments that are kept for nodes that are behind.
+    pub log_segments_kept: u32,
+    /// Table files kept open between reads; derived from the process's file limit.
+    #[serde(skip)]
+    pub files_max: usize,
+}
+
+impl Default for StorageSettings {
+    fn default() -> StorageSettings {
+        StorageSettings {
+            cache_bytes: 256 * 1024 * 1024,
+            memtable_bytes: 32 * 1024 * 1024,
+            workers: 2,
+            log_cache_bytes: 16 * 1024 * 1024,
+            segment_bytes: 64 * 1024 * 1024,
+            log_segments_kept: 2,
+            files_max: StoreOptions::default().files_max,
+        }
+    }
+}
+
+impl StorageSettings {
+    fn store(&self) -> StoreOptions {
+        StoreOptions {
+            workers: self.workers,
+            cache_bytes: self.cache_bytes,
+            memtable_bytes: self.memtable_bytes,
+            files_max: self.files_max,
+        }
+    }
+
+    fn wal(&self) -> WalOptions {
+        WalOptions {
+            segment_bytes: self.segment_bytes,
+            segments_kept: self.log_segments_kept,
+            cache_bytes: self.log_cache_bytes,
+            queue_bytes_max: LOG_QUEUE_BYTES_MAX,
+        }
+    }
+}
+
+/// Four of the largest commits may wait for the disk before the log applies backpressure.
+const LOG_QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// How the log is written and what is in it.
+#[derive(Clone, Debug)]
+pub struct LogSettings {
+    /// Text or JSON.
+    pub format: LogFormat,
+    /// An `EnvFilter`.
+    pub filter: String,
+}
+
+/// Everything that `serve` needs to know.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The data folder.
+    pub data: PathBuf,
+    /// Where to listen: loopback.
+    pub listen: SocketAddr,
+    /// Cluster networking; `None` for a standalone node.
+    pub cluster: Option<ClusterOptions>,
+    /// A schema to apply before serving.
+    pub schema: Option<PathBuf>,
+    /// Schema coordinates at which the schema may break clients or lose data. Not in the configuration file: what stays
+    /// there would let later changes pass.
+    pub accept: Vec<String>,
+    /// Apply the schema file again whenever it changes.
+    pub dev: bool,
+    /// Stop when standard input ends.
+    pub until_input_ends: bool,
+    /// Logging.
+    pub log: LogSettings,
+    /// Bounds of requests before they reach the database.
+    pub http: HttpSettings,
+    /// Bounds of operations.
+    pub limits: Limits,
+    /// Storage resources.
+    pub storage: StorageSettings,
+}
+
+impl Settings {
+    /// Puts flags before the file before the defaults. `data_default` differs between `serve` and `demo`.
+    ///
+    /// # Errors
+    /// When the file is unreadable or invalid, or the address is invalid or not loopback.
+    pub fn resolve(flags: Flags, data_default: &str) -> Result<Settings, Failure> {
+        let file = flags.config.as_deref().map(ConfigFile::read).transpose()?.unwrap_or_default();
+        let listen = match flags.listen.or(file.listen) {
+            None => LISTEN_DEFAULT,
+            Some(text) => parse_address(&text)?,
+        };
+        refuse_beyond_loopback(listen)?;
+        let cluster = cluster(
+            flags.cluster_listen.or(file.cluster.listen),
+            flags.advertise.or(file.cluster.advertise),
+            &flags.peer_tls.or(file.cluster.tls),
+        )?;
+        let rate = flags.checkpoint_bytes_per_second_max.or(file.cluster.checkpoint_bytes_per_second_max);
+        let settings = Settings {
+            data: expand_home(flags.data.or(file.data).unwrap_or_else(|| PathBuf::from(data_default)))?,
+            listen,
+            cluster: with_seeds(cluster, flags.join)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?,
+            schema: flags.schema.or(file.schema).map(expand_home).transpose()?,
+            accept: flags.accept,
+            dev: flags.dev || file.dev.unwrap_or(false),
+            until_input_ends: flags.until_input_ends,
+            log: LogSettings {
+                format: flags.log.or(file.log.format).unwrap_or_default(),
+                filter: flags.log_filter.or(file.log.filter).unwrap_or_else(|| LOG_FILTER_DEFAULT.to_owned()),
+            },
+            http: file.http,
+            limits: file.limits.apply_to(Limits::default()),
+            storage: file.storage,
+        };
+        settings.check()?;
+        Ok(settings)
+    }
+
+    /// How the node is opened.
+    pub fn node(&self) -> NodeOptions {
+        NodeOptions {
+            dir: self.data.clone(),
+            store: self.storage.store(),
+            wal: self.storage.wal(),
+            runtime: Runtime::system(),
+            cluster: self.cluster.clone(),
+        }
+    }
+
+    fn check(&self) -> Result<(), Failure> {
+        let positive = [
+            ("http.body_bytes_max", self.http.body_bytes_max),
+            ("http.connections_max", self.http.connections_max),
+            ("http.requests_max", self.http.requests_max),
+            ("http.long_queries_max", self.http.long_queries_max.unwrap_or(1)),
+            ("limits.depth_max", self.limits.depth_max),
+            ("limits.page_max", self.limits.page_max),
+            ("limits.page_default", self.limits.page_default),
+            ("limits.plans_max", self.limits.plans_max),
+            ("storage.workers", self.storage.workers),
+        ];
+        if let Some((name, _)) = positive.iter().find(|(_, value)| *value == 0) {
+            return Err(Failure::new(Exit::Usage, format!("The setting {name} is 0. It must be at least 1.")));
+        }
+        if self.limits.page_default > self.limits.page_max {
+            let message = format!(
+                "The setting limits.page_default ({}) is larger than limits.page_max ({}).",
+                self.limits.page_default, self.limits.page_max
+            );
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        if !self.accept.is_empty() && self.schema.is_none() {
+            let message = "--accept speaks of a schema file: name it with --schema FILE.";
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        if self.dev && self.schema.is_none() {
+            let message = "--dev watches a schema file: name it with --schema FILE.";
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        Ok(())
+    }
+}
+
+impl HttpSettings {
+    /// How long a connection may be silent.
+    pub fn idle_max(&self) -> Duration {
+        Duration::from_millis(self.idle_ms_max)
+    }
+    /// How long a request may take to arrive.
+    pub fn arrival_max(&self) -> Duration {
+        Duration::from_millis(self.arrival_ms_max)
+    }
+    /// How long a stop waits.
+    pub fn drain_max(&self) -> Duration {
+        Duration::from_millis(self.drain_ms_max)
+    }
+}
+
+/// Expands a leading `~/`: shells do so, configuration files and service managers do not.
+fn expand_home(path: PathBuf) -> Result<PathBuf, Failure> {
+    let Ok(below) = path.strip_prefix("~") else { return Ok(path) };
+    match std::env::home_dir() {
+        Some(home) => Ok(home.join(below)),
+        None => {
+            let message =
+                format!("Nothing says where {} is, for HOME is not set. Write the whole path.", path.display());
+            Err(Failure::new(Exit::Usage, message))
+        }
+    }
+}
+
+fn parse_address(text: &str) -> Result<SocketAddr, Failure> {
+    let numeric = text.strip_prefix("localhost:").map(|port| format!("127.0.0.1:{port}"));
+    numeric.as_deref().unwrap_or(text).parse().map_err(|_| {
+        let message = format!("\"{text}\" is not an address to listen on. Write it as 127.0.0.1:4000 or [::1]:4000.");
+        Failure::new(Exit::Usage, message)
+    })
+}
+
+fn refuse_beyond_loopback(listen: SocketAddr) -> Result<(), Failure> {
+    if listen.ip().is_loopback() {
+        return Ok(());
+    }
+    let message = format!(
+        "Refusing to listen on {listen}: this release has no access keys yet, so everyone who reaches that address could \
+         read and change all data. Listen on 127.0.0.1, and reach it from elsewhere through an SSH tunnel or a proxy \
+         that authenticates."
+    );
+    Err(Failure::new(Exit::Usage, message))
+}

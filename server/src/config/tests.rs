@@ -1,0 +1,111 @@
+//! Precedence and validation of settings, and agreement with docs/configuration.md.
+
+use super::*;
+use std::io::Write;
+
+fn with_file(text: &str, flags: Flags) -> Result<Settings, Failure> {
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+    Settings::resolve(Flags { config: Some(file.path().to_owned()), ..flags }, "./data")
+}
+
+#[test]
+fn a_flag_wins_over_the_file_and_the_file_over_the_default() {
+    let settings = with_file(
+        "data = \"/from/file\"\nlisten = \"127.0.0.1:1\"\n[limits]\ndepth_max = 3\n[http]\nhosts = [\"db.test\"]",
+        Flags { listen: Some("[::1]:2".into()), ..Flags::default() },
+    )
+    .unwrap();
+    assert_eq!(settings.data, PathBuf::from("/from/file"));
+    assert_eq!(settings.listen, "[::1]:2".parse().unwrap());
+    assert_eq!(settings.limits.depth_max, 3);
+    assert_eq!(settings.http.hosts, ["db.test"]);
+    assert_eq!(settings.http.body_bytes_max, 1024 * 1024);
+}
+
+#[test]
+fn a_wrong_entry_is_named_with_its_place() {
+    let failure = with_file("[http]\nbody_bytes = 1", Flags::default()).unwrap_err();
+    assert_eq!(failure.exit, Exit::Usage);
+    assert!(failure.message.contains("line 2"), "{failure}");
+    assert!(failure.message.contains("body_bytes_max"), "{failure}");
+}
+
+#[test]
+fn the_documented_file_holds_every_setting_and_its_default() {
+    let page = include_str!("../../../docs/configuration.md");
+    let text = page.split("```toml").nth(1).unwrap().split("```").next().unwrap();
+    let documented = with_file(text, Flags::default()).unwrap();
+    let plain = Settings::resolve(Flags::default(), "./vivarium-data").unwrap();
+    assert_eq!(format!("{documented:?}"), format!("{plain:?}"));
+}
+
+#[test]
+fn cluster_addresses_and_tls_files_are_validated() {
+    let flags = |listen: &str, advertise: Option<&str>| Flags {
+        cluster_listen: Some(listen.into()),
+        advertise: advertise.map(str::to_owned),
+        ..Flags::default()
+    };
+    let settings = with_file("[cluster]\nlisten = \"db-1:4100\"", Flags::default()).unwrap();
+    assert_eq!(settings.cluster.unwrap(), ClusterOptions::new("db-1:4100"));
+    let settings = Settings::resolve(flags("0.0.0.0:4100", Some("db-1:4100")), "./data").unwrap();
+    assert_eq!(settings.node().cluster.unwrap().advertise.as_deref(), Some("db-1:4100"));
+    assert!(Settings::resolve(flags("127.0.0.1:0", None), "./data").unwrap().cluster.is_some());
+    for (listen, advertise) in [("0.0.0.0:4100", None), ("4100", None), (":1", None), ("db-1:4100", Some("db-1"))] {
+        let failure = Settings::resolve(flags(listen, advertise), "./data").unwrap_err();
+        assert_eq!(failure.exit, Exit::Usage, "{failure}");
+    }
+    let half = PeerTlsFiles { key: Some("key.pem".into()), ..PeerTlsFiles::default() };
+    let failure = Settings::resolve(Flags { peer_tls: half, ..flags("db-1:4100", None) }, "./data").unwrap_err();
+    assert!(failure.message.contains("needs three files"), "{failure}");
+    let text = "[cluster]\nlisten = \"db-1:4100\"\n[cluster.tls]\ncertificate = \"/none\"\nkey = \"/none\"\nauthority = \"/none\"";
+    let failure = with_file(text, Flags::default()).unwrap_err();
+    assert!(failure.exit == Exit::File && failure.message.contains("/none"), "{failure}");
+    let alone = Flags { advertise: Some("db-1:4100".into()), ..Flags::default() };
+    assert!(Settings::resolve(alone, "./data").unwrap_err().message.contains("--cluster-listen"));
+    let join = |join: &str, flags| Flags { join: vec!["db-2:4100".into(), join.into()], ..flags };
+    let settings = Settings::resolve(join("db-3:4100", flags("db-1:4100", None)), "./data").unwrap();
+    assert_eq!(settings.node().cluster.unwrap().others, ["db-2:4100", "db-3:4100"]);
+    for wrong in [join("db-3", flags("db-1:4100", None)), join("db-3:4100", Flags::default())] {
+        assert_eq!(Settings::resolve(wrong, "./data").unwrap_err().exit, Exit::Usage);
+    }
+}
+
+#[test]
+fn the_state_transfer_rate_has_a_minimum() {
+    let file = |bytes: u64| format!("[cluster]\nlisten = \"db-1:4100\"\ncheckpoint_bytes_per_second_max = {bytes}");
+    let rate = |settings: Settings| settings.node().cluster.unwrap().checkpoint_bytes_per_second_max;
+    assert_eq!(rate(with_file(&file(5 << 20), Flags::default()).unwrap()), 5 << 20);
+    let flags = Flags { checkpoint_bytes_per_second_max: Some(7 << 20), ..Flags::default() };
+    assert_eq!(rate(with_file(&file(5 << 20), flags).unwrap()), 7 << 20);
+    let failure = with_file(&file(1000), Flags::default()).unwrap_err();
+    assert!(failure.exit == Exit::Usage && failure.message.contains("at least 1048576"), "{failure}");
+}
+
+#[test]
+fn a_leading_tilde_is_expanded() {
+    let home = std::env::home_dir().unwrap();
+    let settings = with_file("data = \"~/db\"\nschema = \"~/a~b.graphql\"", Flags::default()).unwrap();
+    assert_eq!((settings.data, settings.schema), (home.join("db"), Some(home.join("a~b.graphql"))));
+}
+
+#[test]
+fn beyond_loopback_is_refused() {
+    for listen in ["0.0.0.0:4000", "[::]:4000", "192.0.2.1:4000"] {
+        let failure =
+            Settings::resolve(Flags { listen: Some(listen.into()), ..Flags::default() }, "./data").unwrap_err();
+        assert_eq!(failure.exit, Exit::Usage);
+        assert!(failure.message.contains("access keys"), "{failure}");
+    }
+    Settings::resolve(Flags { listen: Some("localhost:0".into()), ..Flags::default() }, "./data").unwrap();
+}
+
+#[test]
+fn numbers_that_make_no_sense_are_refused() {
+    for text in
+        ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "[http]\nlong_queries_max = 0", "dev = true"]
+    {
+        assert_eq!(with_file(text, Flags::default()).unwrap_err().exit, Exit::Usage, "{text}");
+    }
+}

@@ -1,0 +1,69 @@
+//! Monitoring endpoints: liveness, readiness and metrics.
+
+use super::service::{HttpService, text};
+use poem::http::{HeaderValue, StatusCode, header};
+use poem::{Request, Response};
+use std::collections::BTreeSet;
+
+/// The liveness probe, which always succeeds.
+pub fn live() -> Response {
+    text(StatusCode::OK, "live\n")
+}
+
+/// The readiness probe.
+pub fn ready(service: &HttpService) -> Response {
+    let not_ready_reason =
+        if service.is_stopping() { Some("stopping".to_owned()) } else { service.state().not_ready_reason() };
+    match not_ready_reason {
+        None => text(StatusCode::OK, "ready\n"),
+        Some(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),
+    }
+}
+
+/// Serves metrics as OpenMetrics if `Accept` names it, otherwise in Prometheus text format 0.0.4.
+pub fn metrics(service: &HttpService, request: &Request) -> Response {
+    let metrics = service.metrics().encode(service.state().node());
+    let mut accepted = request.headers().get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    let (kind, body) = if accepted.any(|kinds| kinds.contains("application/openmetrics-text")) {
+        ("application/openmetrics-text; version=1.0.0; charset=utf-8", metrics)
+    } else {
+        ("text/plain; version=0.0.4; charset=utf-8", to_text_format(&metrics))
+    };
+    let mut response = text(StatusCode::OK, body);
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    response
+}
+
+/// Converts OpenMetrics to text format 0.0.4: counters have `_total` in metadata too, and there is no `UNIT` or `EOF`.
+fn to_text_format(metrics: &str) -> String {
+    let kind = |line: &'_ str| line.strip_prefix("# TYPE ")?.strip_suffix(" counter").map(str::to_owned);
+    let counters: BTreeSet<String> = metrics.lines().filter_map(kind).collect();
+    let mut text = String::with_capacity(metrics.len());
+    for line in metrics.lines().filter(|line| *line != "# EOF" && !line.starts_with("# UNIT ")) {
+        let mut words = line.splitn(4, ' ');
+        match (words.next(), words.next(), words.next(), words.next()) {
+            (Some("#"), Some(what), Some(name), Some(rest)) if counters.contains(name) => {
+                text.push_str(&format!("# {what} {name}_total {rest}\n"));
+            }
+            _ => {
+                text.push_str(line);
+                text.push('\n');
+            }
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counters_have_one_name_in_the_older_format() {
+        let metrics = "# HELP a_errors Errors, by code.\n# TYPE a_errors counter\na_errors_total{code=\"X\"} 2\n\
+                       # HELP a_bytes Bytes.\n# TYPE a_bytes gauge\n# UNIT a_bytes bytes\na_bytes 7\n# EOF\n";
+        let expected = "# HELP a_errors_total Errors, by code.\n# TYPE a_errors_total counter\na_errors_total{code=\"X\"} 2\n\
+                        # HELP a_bytes Bytes.\n# TYPE a_bytes gauge\na_bytes 7\n";
+        assert_eq!(to_text_format(metrics), expected);
+    }
+}

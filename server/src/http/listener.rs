@@ -1,0 +1,156 @@
+//! Accepts connections on the priority threads, which neither requests nor the disk block. Liveness probes are answered
+//! there; all other connections are handed to the request threads.
+//!
+//! Invariant: open connections never exceed `http.connections_max`.
+
+use super::connection::{AcceptedConnection, ConnectionSlot, Connections, IDLE_WHEN_FULL};
+use super::health;
+use super::service::HttpService;
+use crate::config::HttpSettings;
+use crate::metrics::Metrics;
+use poem::endpoint::make_sync;
+use poem::http::{HeaderValue, header};
+use poem::web::LocalAddr;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use vivarium_storage::runtime::{Task, Threads};
+
+/// The backoff after `accept` fails, for example for lack of file descriptors.
+const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+/// The capacity of the hand-off channels.
+const BACKLOG_MAX: usize = 64;
+/// The first bytes of a liveness probe.
+const PROBES: [&[u8]; 2] = [b"GET /health/live ", b"HEAD /health/live "];
+const PROBE_BYTES_MAX: usize = PROBES[1].len();
+
+/// A bound socket with its accept loop.
+pub struct Listener {
+    address: SocketAddr,
+    metrics: Arc<Metrics>,
+    incoming: mpsc::Receiver<AcceptedConnection>,
+    /// Dropping them closes the socket.
+    tasks: [Task; 2],
+}
+
+/// Routes new connections by their first bytes.
+#[derive(Clone)]
+struct Router {
+    probes: mpsc::Sender<AcceptedConnection>,
+    others: mpsc::Sender<AcceptedConnection>,
+    idle_max: Duration,
+}
+
+impl Listener {
+    /// Starts accepting on `threads`. Liveness probes succeed from now on; other connections wait for the HTTP service.
+    ///
+    /// # Errors
+    /// Those of the operating system when the listener cannot be used.
+    pub fn open(listener: TcpListener, settings: &HttpSettings, threads: &Threads) -> io::Result<Listener> {
+        let address = listener.local_addr()?;
+        let listener = listener.into_std()?;
+        let listener = threads.within(|| TcpListener::from_std(listener))?;
+        let metrics = Arc::new(Metrics::default());
+        let (probes, probing) = mpsc::channel(BACKLOG_MAX);
+        let (others, incoming) = mpsc::channel(BACKLOG_MAX);
+        let router = Router { probes, others, idle_max: settings.idle_max() };
+        let permits = Arc::new(Semaphore::new(settings.connections_max));
+        let probing = Connections {
+            incoming: probing,
+            local: LocalAddr(address.into()),
+            idle_max: settings.idle_max(),
+            request_max: settings.arrival_max(),
+            exemptions: Arc::default(),
+        };
+        let tasks = [
+            threads.spawn("listener", accept_loop(listener, router, permits, Arc::clone(&metrics))),
+            threads.spawn("probes", answer_probes(probing)),
+        ];
+        Ok(Listener { address, metrics, incoming, tasks })
+    }
+
+    /// Where it listens.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The server's metrics.
+    pub fn metrics(&self) -> Arc<Metrics> {
+        Arc::clone(&self.metrics)
+    }
+
+    /// Splits into the HTTP service's acceptor and the tasks that feed it.
+    pub(super) fn into_acceptor(self, service: &HttpService) -> (Connections, [Task; 2]) {
+        let options = service.options();
+        let connections = Connections {
+            incoming: self.incoming,
+            local: LocalAddr(self.address.into()),
+            idle_max: options.http.idle_max(),
+            // A request may arrive slowly and then run for as long as an operation may.
+            request_max: options.http.arrival_max() + options.operation_max,
+            exemptions: service.exemptions(),
+        };
+        (connections, self.tasks)
+    }
+}
+
+async fn accept_loop(listener: TcpListener, router: Router, permits: Arc<Semaphore>, metrics: Arc<Metrics>) {
+    let mut arriving = JoinSet::new();
+    loop {
+        let permit = Arc::clone(&permits).acquire_owned().await.expect("the semaphore is never closed");
+        while arriving.try_join_next().is_some() {}
+        match listener.accept().await {
+            Ok((stream, client)) => {
+                // Responses are written in one piece, so Nagle's algorithm would only delay them.
+                let _ = stream.set_nodelay(true);
+                arriving.spawn(router.clone().dispatch(
+                    stream,
+                    client,
+                    ConnectionSlot::new(Arc::clone(&metrics), permit),
+                ));
+            }
+            Err(error) => {
+                tracing::warn!(%error, "connection not accepted");
+                sleep(ACCEPT_RETRY).await;
+            }
+        }
+    }
+}
+
+impl Router {
+    /// Peeks at the first bytes and routes the connection. An idle connection is closed.
+    async fn dispatch(self, stream: TcpStream, client: SocketAddr, slot: ConnectionSlot) {
+        let mut first = [0; PROBE_BYTES_MAX];
+        let since = Instant::now();
+        let read = loop {
+            match timeout(self.idle_max.min(IDLE_WHEN_FULL), stream.peek(&mut first)).await {
+                Ok(Ok(read)) => break read,
+                Ok(Err(_)) => return,
+                Err(_) if slot.is_last() || since.elapsed() >= self.idle_max => return,
+                Err(_) => {}
+            }
+        };
+        let route = if PROBES.iter().any(|probe| first[..read].starts_with(probe)) { self.probes } else { self.others };
+        if let Ok(stream) = stream.into_std() {
+            // The receiver is dropped at shutdown.
+            let _ = route.send(AcceptedConnection { stream, client, slot }).await;
+        }
+    }
+}
+
+/// Answers the first request of each connection, and closes it: what comes next may be a request of another kind.
+async fn answer_probes(connections: Connections) {
+    let live = make_sync(|_| {
+        let mut response = health::live();
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        response
+    });
+    if let Err(error) = poem::Server::new_with_acceptor(connections).run(live).await {
+        tracing::error!(%error, "liveness probes are no longer served");
+    }
+}

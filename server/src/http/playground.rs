@@ -1,0 +1,118 @@
+//! Serves the embedded playground under a same-origin content security policy.
+//!
+//! The HTML carries a fresh nonce. Assets are compressed once and tagged by their hash.
+
+use super::encoding::{Effort, Encoding};
+use poem::http::{HeaderMap, HeaderValue, StatusCode, header};
+use poem::{Request, Response};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::sync::{Mutex, OnceLock};
+use vivarium_playground::{Asset, NONCE};
+
+/// No inline script, no inline style without the nonce, no other origin, no frames: stored strings cannot execute.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-__CSP_NONCE__'; \
+                      img-src 'self' data:; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
+                      frame-ancestors 'none'; require-trusted-types-for 'script'";
+
+/// The HTML for `/`, `/graphql` and client-side routes below `/playground/`. `nonce` must be fresh: knowing it allows
+/// injecting styles.
+pub fn home(nonce: u128) -> Response {
+    let page = vivarium_playground::get("index.html").expect("the page is embedded when this is compiled");
+    let nonce = format!("{nonce:032x}");
+    let text = String::from_utf8_lossy(page.bytes).replace(NONCE, &nonce);
+    let mut response = Response::builder().status(StatusCode::OK).body(text);
+    let headers = response.headers_mut();
+    protect(headers, page.media_type);
+    let policy = HeaderValue::from_str(&POLICY.replace(NONCE, &nonce)).expect("a policy and hexadecimal digits");
+    headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(header::VARY, HeaderValue::from_static("Accept"));
+    response
+}
+
+/// Serves `path` below `/playground/`: an asset, the HTML for a client-side route, or `None`.
+pub fn below(path: &str, request: &Request, nonce: impl FnOnce() -> u128) -> Option<Response> {
+    match vivarium_playground::get(path) {
+        Some(_) if path == "index.html" => Some(home(nonce())),
+        Some(asset) => Some(file(path, asset, request)),
+        None if path.rsplit('/').next().is_some_and(|last| last.contains('.')) => None,
+        None => Some(home(nonce())),
+    }
+}
+
+fn file(path: &str, asset: Asset, request: &Request) -> Response {
+    // Fonts are compressed already.
+    let encoding = if asset.media_type == "font/woff2" { Encoding::Plain } else { Encoding::choose(request.headers()) };
+    let encoded = encoded(path, asset, encoding);
+    let known = request.headers().get(header::IF_NONE_MATCH).and_then(|value| value.to_str().ok());
+    let is_known = known.is_some_and(|known| super::schema::matches_tag(known, encoded.tag));
+    let mut response = if is_known {
+        Response::builder().status(StatusCode::NOT_MODIFIED).finish()
+    } else {
+        Response::builder().status(StatusCode::OK).body(encoded.bytes)
+    };
+    let headers = response.headers_mut();
+    protect(headers, asset.media_type);
+    if let Some(name) = encoding.name() {
+        headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static(name));
+    }
+    headers.insert(header::ETAG, HeaderValue::from_str(encoded.tag).expect("a tag is hexadecimal"));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+    headers.insert(header::VARY, HeaderValue::from_static("Accept-Encoding"));
+    response
+}
+
+fn protect(headers: &mut HeaderMap, media_type: &'static str) {
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(media_type));
+    headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    headers.insert("cross-origin-opener-policy", HeaderValue::from_static("same-origin"));
+}
+
+/// An encoded asset, cached for the life of the process.
+#[derive(Clone, Copy)]
+struct Encoded {
+    bytes: &'static [u8],
+    tag: &'static str,
+}
+
+/// Made once for each file and encoding: there are few of both.
+fn encoded(path: &str, asset: Asset, encoding: Encoding) -> Encoded {
+    static MADE: OnceLock<Mutex<BTreeMap<(String, Encoding), Encoded>>> = OnceLock::new();
+    let mut made = MADE.get_or_init(Mutex::default).lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+    *made.entry((path.to_owned(), encoding)).or_insert_with(|| {
+        let bytes = match encoding {
+            Encoding::Plain => asset.bytes,
+            _ => Vec::leak(encoding.encode(asset.bytes, Effort::Thorough)),
+        };
+        Encoded { bytes, tag: String::leak(entity_tag(bytes)) }
+    })
+}
+
+fn entity_tag(bytes: &[u8]) -> String {
+    let mut tag = String::from("\"");
+    for byte in &Sha256::digest(bytes)[..16] {
+        write!(tag, "{byte:02x}").expect("a string takes everything");
+    }
+    tag.push('"');
+    tag
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_encoded_file_is_smaller_and_has_a_tag_of_its_own() {
+        let asset = vivarium_playground::get("assets/app.js").unwrap();
+        let [plain, gzip, brotli] =
+            [Encoding::Plain, Encoding::Gzip, Encoding::Brotli].map(|one| encoded("assets/app.js", asset, one));
+        assert!(brotli.bytes.len() < gzip.bytes.len() && gzip.bytes.len() < plain.bytes.len());
+        assert!(plain.tag != gzip.tag && gzip.tag != brotli.tag);
+        let mut back = Vec::new();
+        brotli::BrotliDecompress(&mut &brotli.bytes[..], &mut back).unwrap();
+        assert_eq!(back, asset.bytes);
+    }
+}

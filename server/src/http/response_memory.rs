@@ -1,0 +1,117 @@
+//! Accounts for the memory of buffered responses, which slow clients can pin for a long time.
+//!
+//! Invariant: the total size of large query responses is bounded.
+
+use super::response::{self, Refusal};
+use bytes::Bytes;
+use poem::http::{StatusCode, header};
+use poem::{Body, Response};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use vivarium_schema::Code;
+
+/// Smaller responses are not counted: the connection limit bounds their total.
+const COUNTED_BYTES_MIN: usize = 64 << 10;
+/// `Retry-After` when the budget is exhausted: a local client reads a response in this time.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// The memory budget of responses.
+pub struct ResponseMemory {
+    taken: Arc<AtomicU64>,
+    bytes_max: u64,
+}
+
+/// A share of the budget, released on drop.
+struct Reservation {
+    taken: Arc<AtomicU64>,
+    bytes: u64,
+}
+
+/// A clonable reservation, as response extensions require.
+#[derive(Clone)]
+pub struct SharedReservation(#[expect(dead_code, reason = "it is dropped")] Arc<Reservation>);
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.taken.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+impl ResponseMemory {
+    /// A budget of `bytes_max` for all responses together.
+    pub fn new(bytes_max: u64) -> ResponseMemory {
+        ResponseMemory { taken: Arc::default(), bytes_max }
+    }
+
+    /// Reserves memory for a response; small ones are free. A mutation is never refused, because it has already
+    /// committed.
+    ///
+    /// # Errors
+    /// 503 when the budget is exhausted.
+    pub fn reserve(&self, bytes: usize, mutation: bool) -> Result<Option<SharedReservation>, Refusal> {
+        if bytes < COUNTED_BYTES_MIN {
+            return Ok(None);
+        }
+        let bytes = bytes as u64;
+        let before = self.taken.fetch_add(bytes, Ordering::Relaxed);
+        let part = Reservation { taken: Arc::clone(&self.taken), bytes };
+        // A single response always passes: limits.answer_bytes_max bounds it.
+        if before == 0 || mutation || before + bytes <= self.bytes_max {
+            return Ok(Some(SharedReservation(Arc::new(part))));
+        }
+        let message = "Answers that other clients have not taken yet fill the server's memory for them. Try again later, or ask \
+                       for less at once.";
+        let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);
+        Err(refusal.with_header(header::RETRY_AFTER, response::retry_after(RETRY)))
+    }
+}
+
+/// A response body with its reservation.
+struct ReservedBody {
+    bytes: Bytes,
+    _reservation: SharedReservation,
+}
+
+impl AsRef<[u8]> for ReservedBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Attaches the reservation to the body's bytes, so that it is released once the connection has written them.
+pub async fn attach(mut response: Response) -> Response {
+    if let Some(reservation) = response.extensions_mut().remove::<SharedReservation>() {
+        let bytes = response.take_body().into_bytes().await.expect("what is in memory can be read");
+        response.set_body(Body::from(Bytes::from_owner(ReservedBody { bytes, _reservation: reservation })));
+    }
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_answer_holds_memory_until_it_is_written() {
+        let response_memory = ResponseMemory::new(1 << 20);
+        let taken = || response_memory.taken.load(Ordering::Relaxed);
+        let response = |reservation| {
+            let mut response = Response::builder().body(vec![7; 700 << 10]);
+            response.extensions_mut().insert(reservation);
+            response
+        };
+        let first = response_memory.reserve(700 << 10, false).unwrap().unwrap();
+        assert_eq!(response_memory.reserve(700 << 10, false).err().unwrap().status, 503);
+        assert_eq!(taken(), 700 << 10);
+        assert!(response_memory.reserve(100, false).unwrap().is_none());
+        let mutation = response_memory.reserve(700 << 10, true).unwrap();
+        assert_eq!(taken(), 1400 << 10, "what a mutation did is said");
+        drop(mutation);
+        let body = attach(response(first)).await.into_body().into_bytes().await.unwrap();
+        assert_eq!((body.len(), taken()), (700 << 10, 700 << 10));
+        drop(body);
+        assert_eq!(taken(), 0);
+        assert!(response_memory.reserve(5 << 20, false).unwrap().is_some(), "one alone has its own bound");
+    }
+}

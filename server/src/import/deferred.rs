@@ -1,0 +1,54 @@
+//! Rows deferred because of forward references. They spill to a temporary file to bound memory.
+
+use super::batch::BatchRow;
+use crate::terminal::{Exit, Failure};
+use std::io::{BufRead, BufReader, Seek, Write};
+use tempfile::SpooledTempFile;
+
+/// What is kept in memory before a file is made.
+const MEMORY_BYTES: usize = 4 << 20;
+
+/// Rows, in the order in which they came.
+pub struct DeferredRows {
+    rows: SpooledTempFile,
+    /// How many there are.
+    pub count: u64,
+    /// How many of them have had their record created.
+    pub begun: u64,
+}
+
+impl DeferredRows {
+    /// An empty queue.
+    pub fn new() -> DeferredRows {
+        DeferredRows { rows: SpooledTempFile::new(MEMORY_BYTES), count: 0, begun: 0 }
+    }
+
+    /// Adds a row.
+    ///
+    /// # Errors
+    /// A temporary file that cannot be written.
+    pub fn add(&mut self, sent: &BatchRow) -> Result<(), Failure> {
+        self.count += 1;
+        self.begun += u64::from(sent.begun);
+        let mut line = serde_json::to_vec(sent).expect("texts and numbers have a JSON form");
+        line.push(b'\n');
+        self.rows.write_all(&line).map_err(|error| failed(&error))
+    }
+
+    /// All rows, from the first.
+    ///
+    /// # Errors
+    /// A temporary file that cannot be read.
+    pub fn read(mut self) -> Result<impl Iterator<Item = Result<BatchRow, Failure>>, Failure> {
+        self.rows.rewind().map_err(|error| failed(&error))?;
+        let row = |line: std::io::Result<String>| {
+            let line = line.map_err(|error| failed(&error))?;
+            Ok(serde_json::from_str(&line).expect("it was written by `add`"))
+        };
+        Ok(BufReader::new(self.rows).lines().map(row))
+    }
+}
+
+fn failed(error: &std::io::Error) -> Failure {
+    Failure::new(Exit::File, format!("The temporary file for rows that refer to later ones cannot be used: {error}."))
+}

@@ -1,0 +1,343 @@
+//! Parses delimited text (RFC 4180): quoted cells may contain delimiters, line endings and doubled quotes.
+//!
+//! An unclosed or misplaced quote is an error, because later rows would be misread. The backslash-escaped format of
+//! database dumps is supported too.
+
+use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
+use super::table::NULL;
+use std::io;
+
+/// The cells of one record.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Record {
+    /// The line that it begins on, from 1.
+    pub line: u64,
+    text: String,
+    /// Where each cell ends in `text`, and whether it stood in quotes.
+    ends: Vec<(usize, bool)>,
+    /// The record starts a concatenated file.
+    pub begins_file: bool,
+}
+
+impl Record {
+    /// How many cells there are.
+    pub fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    /// The cells, each with whether it stood in quotes.
+    pub fn cells(&self) -> impl Iterator<Item = (&str, bool)> {
+        let begins = std::iter::once(0).chain(self.ends.iter().map(|(end, _)| *end));
+        begins.zip(&self.ends).map(|(begin, (end, quoted))| (&self.text[begin..*end], *quoted))
+    }
+
+    /// Whether a cell stands in quotes.
+    pub fn has_quotes(&self) -> bool {
+        self.ends.iter().any(|(_, quoted)| *quoted)
+    }
+
+    /// Whether no cell holds anything: spreadsheets leave such rows behind.
+    pub fn is_blank(&self) -> bool {
+        self.text.trim().is_empty()
+    }
+}
+
+/// Why there is no record.
+#[derive(Debug)]
+pub enum CellError {
+    /// The source cannot be read further.
+    Io(io::Error),
+    /// An invalid line, with reason and text; parsing can continue.
+    Invalid(u64, String, String),
+    /// Record boundaries are lost from this line on.
+    Open(u64, String),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Begin,
+    Plain,
+    Quoted,
+    /// Behind a quote within quotes: the cell ends, or another quote follows.
+    Closed,
+}
+
+/// The syntax of cells within a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Syntax {
+    /// The delimiter.
+    pub delimiter: u8,
+    /// A space follows each delimiter.
+    pub spaced: bool,
+    /// They have no quotes, but `\n`, `\t` and `\\`, as PostgreSQL's COPY writes them. All but null count as quoted.
+    pub escaped: bool,
+}
+
+impl From<u8> for Syntax {
+    fn from(delimiter: u8) -> Syntax {
+        Syntax { delimiter, spaced: false, escaped: false }
+    }
+}
+
+/// Reads the next record; `None` at the end. Lines without anything are skipped.
+///
+/// # Errors
+/// See [`CellError`].
+pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Record>, CellError> {
+    let Syntax { delimiter, spaced, escaped } = syntax.into();
+    if escaped {
+        return next_escaped(lines, delimiter);
+    }
+    let mut raw = Vec::new();
+    let mut begins_file = false;
+    let (mut text, mut ends) = (Vec::new(), Vec::new());
+    let mut state = State::Begin;
+    let mut is_quoted = false;
+    let mut line = 0;
+    loop {
+        let from = raw.len();
+        let Some(end) = lines.next(&mut raw).map_err(CellError::Io)? else {
+            return if line == 0 { Ok(None) } else { Err(CellError::Open(line, unclosed())) };
+        };
+        if line == 0 {
+            if raw.is_empty() {
+                continue;
+            }
+            line = lines.line();
+            begins_file = raw.starts_with(BOM.as_bytes());
+            raw.drain(..if begins_file { BOM.len() } else { 0 });
+        }
+        for byte in &raw[from..] {
+            state = match (state, *byte) {
+                (State::Begin, b' ') if spaced => State::Begin,
+                (State::Begin, b'"') => {
+                    is_quoted = true;
+                    State::Quoted
+                }
+                (State::Quoted, b'"') => State::Closed,
+                (State::Closed, b'"') => {
+                    text.push(b'"');
+                    State::Quoted
+                }
+                (State::Quoted, byte) => {
+                    text.push(byte);
+                    State::Quoted
+                }
+                (_, byte) if byte == delimiter => {
+                    ends.push((text.len(), std::mem::take(&mut is_quoted)));
+                    State::Begin
+                }
+                (State::Closed, b' ') => State::Closed,
+                (State::Closed, _) => {
+                    let reason = format!(
+                        "Cell {} has text behind its closing quote: write quotes inside quotes twice, as in \"19\"\" monitor\".",
+                        ends.len() + 1
+                    );
+                    return Err(CellError::Invalid(lines.line(), reason, String::from_utf8_lossy(&raw).into_owned()));
+                }
+                (_, byte) => {
+                    text.push(byte);
+                    State::Plain
+                }
+            };
+        }
+        if state != State::Quoted {
+            ends.push((text.len(), is_quoted));
+            return record(lines, line, text, ends).map(|record| Some(Record { begins_file, ..record }));
+        }
+        text.extend_from_slice(end.bytes());
+        raw.extend_from_slice(end.bytes());
+        if raw.len() > RECORD_BYTES_MAX {
+            return Err(CellError::Open(line, unclosed()));
+        }
+    }
+}
+
+/// Validates a record as UTF-8. The transcoder turns undecodable input into invalid UTF-8, so that is caught here too.
+fn record(lines: &mut Lines, line: u64, text: Vec<u8>, ends: Vec<(usize, bool)>) -> Result<Record, CellError> {
+    match String::from_utf8(text) {
+        Ok(text) => {
+            lines.note(text.as_bytes());
+            Ok(Record { line, text, ends, begins_file: false })
+        }
+        Err(error) => {
+            let shown = String::from_utf8_lossy(error.as_bytes()).into_owned();
+            Err(CellError::Invalid(line, lines.encoding_error(), shown))
+        }
+    }
+}
+
+/// PostgreSQL's end-of-data marker.
+const END: &[u8] = b"\\.";
+
+/// A record of a table that has escapes in place of quotes.
+fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, CellError> {
+    let mut raw = Vec::new();
+    if lines.next(&mut raw).map_err(CellError::Io)?.is_none() || raw == END {
+        return Ok(None);
+    }
+    let line = lines.line();
+    let (mut text, mut ends) = (Vec::new(), Vec::new());
+    let (mut at, mut begin, mut is_null) = (0, 0, false);
+    loop {
+        let byte = raw.get(at).copied();
+        at += 1;
+        match byte {
+            Some(b'\\') if at == raw.len() => {
+                // MySQL escapes a newline within a cell as a backslash followed by the newline.
+                text.push(b'\n');
+                let more = lines.next(&mut raw).map_err(CellError::Io)?;
+                if more.is_none() || raw.len() > RECORD_BYTES_MAX {
+                    return Err(CellError::Open(line, "The backslash at its end escapes nothing.".to_owned()));
+                }
+            }
+            Some(b'\\') => {
+                let (letter, bytes) = unescaped(&raw[at..]);
+                is_null = letter == b'N' && text.len() == begin;
+                text.extend_from_slice(if is_null { NULL.as_bytes() } else { std::slice::from_ref(&letter) });
+                at += bytes;
+            }
+            Some(byte) if byte != delimiter => text.push(byte),
+            end => {
+                ends.push((text.len(), !(is_null && text.len() == begin + NULL.len())));
+                (begin, is_null) = (text.len(), false);
+                if end.is_none() {
+                    return record(lines, line, text, ends).map(Some);
+                }
+            }
+        }
+    }
+}
+
+/// Whether all backslashes in `text` form valid COPY escapes; `None` if there are none.
+pub fn has_escapes(text: &str) -> Option<bool> {
+    let mut rest = text;
+    while let Some(at) = rest.find('\\') {
+        match rest[at + 1..].chars().next() {
+            Some('b' | 'f' | 'n' | 'r' | 't' | 'v' | '\\') => rest = &rest[at + 2..],
+            _ => return Some(false),
+        }
+    }
+    (rest.len() < text.len()).then_some(true)
+}
+
+/// The byte that an escape stands for, and how many bytes it has behind its backslash.
+fn unescaped(escape: &[u8]) -> (u8, usize) {
+    let number = |digits: &[u8], radix: u32| {
+        let digits = std::str::from_utf8(digits).ok()?;
+        u32::from_str_radix(digits, radix).ok().and_then(|number| u8::try_from(number).ok())
+    };
+    let digits = |bytes: &[u8], radix: u32, most: usize| {
+        bytes.iter().take(most).take_while(|byte| char::from(**byte).is_digit(radix)).count()
+    };
+    match escape[0] {
+        b'b' => (8, 1),
+        b'f' => (12, 1),
+        b'n' => (b'\n', 1),
+        b'r' => (b'\r', 1),
+        b't' => (b'\t', 1),
+        b'v' => (11, 1),
+        b'0'..=b'7' => {
+            let count = digits(escape, 8, 3);
+            (number(&escape[..count], 8).unwrap_or_default(), count)
+        }
+        b'x' if digits(&escape[1..], 16, 2) > 0 => {
+            let count = 1 + digits(&escape[1..], 16, 2);
+            (number(&escape[1..count], 16).unwrap_or_default(), count)
+        }
+        letter => (letter, 1),
+    }
+}
+
+fn unclosed() -> String {
+    "A quote that opens here is not closed: close it, or write it twice if it belongs to the text.".to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::io::Cursor;
+
+    fn read(text: &str) -> Vec<String> {
+        let mut lines = Lines::new(Box::new(Cursor::new(text.to_owned())));
+        let mut found = Vec::new();
+        loop {
+            match next(&mut lines, b',') {
+                Ok(None) => return found,
+                Ok(Some(record)) => {
+                    let cells: Vec<&str> = record.cells().map(|(text, _)| text).collect();
+                    found.push(format!("{} {}", record.line, cells.join("|")));
+                }
+                Err(CellError::Invalid(line, reason, _)) => found.push(format!("{line}! {}", &reason[..6])),
+                Err(CellError::Open(line, _)) => {
+                    found.push(format!("{line} open"));
+                    return found;
+                }
+                Err(CellError::Io(error)) => panic!("{error}"),
+            }
+        }
+    }
+
+    #[test]
+    fn records_are_split_with_their_line_numbers() {
+        assert_eq!(read("a,b\r\n\r\n\"x\r\ny\",\"\"\"\"\n,\n"), ["1 a|b", "3 x\r\ny|\"", "5 |"]);
+        assert_eq!(read("a\rb\r\"c"), ["1 a", "2 b", "3 open"]);
+        assert_eq!(read("1,\"19\" monitor\"\n2,19\" x\n"), ["1! Cell 2", "2 2|19\" x"]);
+    }
+
+    #[test]
+    fn escapes_are_read_as_copy_writes_them() {
+        let text = "a\\tb\\\\n\t\\N\t\\\\N\t\"x\"\t\n\\101\\x42\\q\\\nz\n\\.\n";
+        let mut lines = Lines::new(Box::new(Cursor::new(text)));
+        let syntax = Syntax { delimiter: b'\t', spaced: false, escaped: true };
+        let mut record = || {
+            next(&mut lines, syntax)
+                .unwrap()
+                .map(|record| record.cells().map(|(text, is_text)| (text.to_owned(), is_text)).collect::<Vec<_>>())
+        };
+        let cell = |text: &str| (text.to_owned(), true);
+        assert_eq!(
+            record(),
+            Some(vec![cell("a\tb\\n"), ("\\N".to_owned(), false), cell("\\N"), cell("\"x\""), cell("")])
+        );
+        assert_eq!(record(), Some(vec![cell("ABq\nz")]));
+        assert_eq!(record(), None);
+    }
+
+    #[test]
+    fn concatenated_files_are_detected() {
+        let mut lines = Lines::new(Box::new(Cursor::new("a\n\u{feff}\"b\"\n")));
+        let mut record = || next(&mut lines, b',').unwrap().map(|record| (record.text.clone(), record.begins_file));
+        assert_eq!([record(), record()], [Some(("a".into(), false)), Some(("b".into(), true))]);
+    }
+
+    proptest! {
+        #[test]
+        fn what_the_csv_library_writes_is_read(rows in prop::collection::vec(prop::collection::vec("[a\",;\r\n é]{0,6}", 2..4), 1..6)) {
+            let mut writer = csv::WriterBuilder::new().flexible(true).from_writer(Vec::new());
+            for row in &rows {
+                writer.write_record(row).unwrap();
+            }
+            let text = String::from_utf8(writer.into_inner().unwrap()).unwrap();
+            let mut lines = Lines::new(Box::new(Cursor::new(text)));
+            for row in &rows {
+                let record = next(&mut lines, b',').unwrap().unwrap();
+                prop_assert_eq!(&record.cells().map(|(text, _)| text.to_owned()).collect::<Vec<_>>(), row);
+            }
+            prop_assert!(next(&mut lines, b',').unwrap().is_none());
+        }
+
+        #[test]
+        fn no_text_is_misread_quietly(text in "[a\",\r\n]{0,24}") {
+            let mut lines = Lines::new(Box::new(Cursor::new(text.clone())));
+            let mut reader = csv::ReaderBuilder::new().has_headers(false).flexible(true).from_reader(text.as_bytes());
+            let mut expected = reader.records().map(|record| record.unwrap().iter().map(str::to_owned).collect::<Vec<_>>());
+            // Both parsers agree up to the first error, after which only the csv crate continues.
+            while let Ok(Some(record)) = next(&mut lines, b',') {
+                let cells: Vec<String> = record.cells().map(|(text, _)| text.to_owned()).collect();
+                prop_assert_eq!(Some(cells), expected.next());
+            }
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! Per-operation statistics of the data plane, keyed by normalized document.
+//!
+//! Literals are stripped, see [`normalize`]. The statistics are bounded, local to the node and not persisted.
+
+mod histogram;
+mod normalize;
+
+use histogram::Histogram;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// The most operations tracked. On overflow, the eighth with the least total time is evicted.
+const OPERATIONS_MAX: usize = 512;
+/// The size of the cache from raw to normalized documents.
+const TEXTS_MAX: usize = 4_096;
+/// Longer documents are truncated.
+const DOCUMENT_BYTES_MAX: usize = 8 * 1024;
+
+/// The operations that this node has executed since it started.
+#[derive(Default)]
+pub struct QueryStats {
+    entries: Mutex<Entries>,
+}
+
+#[derive(Default)]
+struct Entries {
+    /// By the hash of shape and name.
+    operations: BTreeMap<u64, OperationStats>,
+    /// From the hash of a text and a name to that of their shape.
+    shapes: BTreeMap<u64, u64>,
+}
+
+/// One execution.
+pub struct Execution<'a> {
+    /// The text of the document.
+    pub document: &'a str,
+    /// Which of its operations.
+    pub name: Option<&'a str>,
+    /// It writes.
+    pub mutation: bool,
+    /// The answer has errors.
+    pub failed: bool,
+    /// From admission to the finished response.
+    pub elapsed: Duration,
+    /// The answer's size.
+    pub answer_bytes: usize,
+}
+
+/// All executions of one operation.
+#[derive(Clone)]
+pub struct OperationStats {
+    /// The document, with `0` and `""` in place of the numbers and strings in it, without comments.
+    pub document: String,
+    /// Only the beginning of the document is kept.
+    pub cut: bool,
+    /// Which of the document's operations.
+    pub name: Option<String>,
+    /// It writes.
+    pub mutation: bool,
+    /// How often it was executed.
+    pub calls: u64,
+    /// How often its answer had errors.
+    pub failures: u64,
+    /// Total execution time.
+    pub total: Duration,
+    /// The longest execution time.
+    pub longest: Duration,
+    /// Bytes of all answers.
+    pub answer_bytes: u64,
+    durations: Histogram,
+}
+
+impl QueryStats {
+    /// Records an execution.
+    pub fn record(&self, call: &Execution<'_>) {
+        let text = hash(call.document, call.name);
+        if let Some(operation) = self.lock().lookup(text) {
+            return operation.add(call);
+        }
+        // Normalized outside the lock, which every request takes.
+        let document = normalize::strip_literals(call.document);
+        let shape = hash(&document, call.name);
+        let operation = OperationStats::new(document, call);
+        self.lock().insert(text, shape, operation).add(call);
+    }
+
+    /// The operations that took the most time, the costliest first.
+    pub fn costliest(&self, limit: usize) -> Vec<OperationStats> {
+        let entries = self.lock();
+        let mut all: Vec<&OperationStats> = entries.operations.values().collect();
+        all.sort_by_key(|operation| std::cmp::Reverse(operation.total));
+        all.into_iter().take(limit).cloned().collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Entries> {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Entries {
+    /// Looks an operation up by the hash of its raw text.
+    fn lookup(&mut self, text: u64) -> Option<&mut OperationStats> {
+        self.operations.get_mut(self.shapes.get(&text)?)
+    }
+
+    /// Caches a text's shape. Inserts `new` unless another text or a concurrent request has added the operation.
+    fn insert(&mut self, text: u64, shape: u64, new: OperationStats) -> &mut OperationStats {
+        if self.shapes.len() >= TEXTS_MAX && !self.shapes.contains_key(&text) {
+            self.shapes.clear();
+        }
+        self.shapes.insert(text, shape);
+        if self.operations.len() >= OPERATIONS_MAX && !self.operations.contains_key(&shape) {
+            evict_cheapest(&mut self.operations);
+        }
+        self.operations.entry(shape).or_insert(new)
+    }
+}
+
+impl OperationStats {
+    fn new(mut document: String, call: &Execution<'_>) -> OperationStats {
+        let cut = document.len() > DOCUMENT_BYTES_MAX;
+        document.truncate(document.floor_char_boundary(DOCUMENT_BYTES_MAX));
+        document.shrink_to_fit();
+        OperationStats {
+            document,
+            cut,
+            name: call.name.map(str::to_owned),
+            mutation: call.mutation,
+            calls: 0,
+            failures: 0,
+            total: Duration::ZERO,
+            longest: Duration::ZERO,
+            answer_bytes: 0,
+            durations: Histogram::default(),
+        }
+    }
+
+    fn add(&mut self, call: &Execution<'_>) {
+        self.calls += 1;
+        self.failures += u64::from(call.failed);
+        self.total = self.total.saturating_add(call.elapsed);
+        self.longest = self.longest.max(call.elapsed);
+        self.answer_bytes += call.answer_bytes as u64;
+        self.durations.add(call.elapsed);
+    }
+
+    /// A latency percentile, overestimated by at most 25 %.
+    pub fn percentile(&self, percent: u64) -> Duration {
+        self.durations.percentile(percent).min(self.longest)
+    }
+}
+
+fn hash(document: &str, name: Option<&str>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (document, name).hash(&mut hasher);
+    hasher.finish()
+}
+
+fn evict_cheapest(operations: &mut BTreeMap<u64, OperationStats>) {
+    let mut costs: Vec<(Duration, u64)> =
+        operations.iter().map(|(shape, operation)| (operation.total, *shape)).collect();
+    costs.sort_unstable();
+    for (_, shape) in costs.iter().take(OPERATIONS_MAX / 8) {
+        operations.remove(shape);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn call(document: &str, millis: u64) -> Execution<'_> {
+        let elapsed = Duration::from_millis(millis);
+        Execution { document, name: None, mutation: false, failed: false, elapsed, answer_bytes: 10 }
+    }
+
+    #[test]
+    fn operations_that_differ_in_values_are_one() {
+        let operations = QueryStats::default();
+        for (id, millis) in [(1, 2), (2, 40), (3, 6)] {
+            operations.record(&call(&format!("{{ product(by: {{ id: \"{id}\" }}) {{ title }} }}"), millis));
+        }
+        operations.record(&Execution { failed: true, ..call("{ products { totalCount } }", 1) });
+        let found = operations.costliest(10);
+        let seen: Vec<_> = found.iter().map(|found| (found.document.as_str(), found.calls, found.failures)).collect();
+        let (one, other) = ("{ product(by: { id: \"\" }) { title } }", "{ products { totalCount } }");
+        assert_eq!(seen, [(one, 3, 0), (other, 1, 1)]);
+        assert_eq!(found[0].total, Duration::from_millis(48));
+        assert_eq!((found[0].longest, found[0].answer_bytes), (Duration::from_millis(40), 30));
+        assert!(
+            found[0].percentile(50) >= Duration::from_millis(6) && found[0].percentile(50) < Duration::from_millis(8)
+        );
+        assert_eq!(found[0].percentile(99), Duration::from_millis(40));
+        assert_eq!(operations.costliest(1).len(), 1);
+    }
+
+    #[test]
+    fn operations_of_one_document_are_counted_separately() {
+        let operations = QueryStats::default();
+        let document = "query A { a } query B { b }";
+        for name in ["A", "B", "A"] {
+            operations.record(&Execution { name: Some(name), ..call(document, 1) });
+        }
+        let found: Vec<_> = operations.costliest(10).into_iter().map(|found| (found.name, found.calls)).collect();
+        assert_eq!(found, [(Some("A".to_owned()), 2), (Some("B".to_owned()), 1)]);
+    }
+
+    #[test]
+    fn concurrent_first_executions_are_all_counted() {
+        let operations = QueryStats::default();
+        let mut entries = operations.lock();
+        entries.shapes = (1..TEXTS_MAX as u64).map(|text| (text, 1)).collect();
+        // All of them miss the cache, because none has filled it yet.
+        let call = call("{ met }", 3);
+        for _ in 0..3 {
+            entries.insert(0, 0, OperationStats::new("{ met }".to_owned(), &call)).add(&call);
+        }
+        assert_eq!(entries.lookup(0).map(|operation| operation.calls), Some(3));
+        assert_eq!(entries.shapes.len(), TEXTS_MAX, "only the first of them was new");
+        drop(entries);
+        let found: Vec<_> = operations.costliest(10).into_iter().map(|found| (found.document, found.total)).collect();
+        assert_eq!(found, [("{ met }".to_owned(), Duration::from_millis(9))]);
+    }
+
+    #[test]
+    fn costly_operations_survive_eviction() {
+        let operations = QueryStats::default();
+        operations.record(&call("{ slow }", 5_000));
+        for number in 0..3 * TEXTS_MAX {
+            operations.record(&call(&format!("{{ once{number} }}"), 1));
+            operations.record(&call("{ often }", 1));
+        }
+        let found = operations.costliest(usize::MAX);
+        assert!(found.len() <= OPERATIONS_MAX);
+        let first: Vec<_> = found.iter().take(2).map(|found| (found.document.as_str(), found.calls)).collect();
+        assert_eq!(first, [("{ often }", 3 * TEXTS_MAX as u64), ("{ slow }", 1)]);
+        let entries = operations.entries.lock().unwrap();
+        assert!(entries.shapes.len() <= TEXTS_MAX);
+    }
+
+    #[test]
+    fn long_documents_are_truncated() {
+        let operations = QueryStats::default();
+        operations.record(&call(&format!("{{ {} }}", "field ".repeat(10_000)), 1));
+        let found = operations.costliest(1);
+        assert!(found[0].cut);
+        assert_eq!(found[0].document.len(), DOCUMENT_BYTES_MAX);
+    }
+}

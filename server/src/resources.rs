@@ -1,0 +1,194 @@
+//! Detects the process's file and memory limits and divides them among the components.
+
+use crate::config::Settings;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::path::Path;
+
+/// Files for the log, other nodes, imports, exports, and tables that are being written.
+const FILES_RESERVED: u64 = 64;
+/// Tables that a store of some hundred gigabytes has open.
+const STORE_FILES_MAX: u64 = 1024;
+/// Assumed when the memory size cannot be detected.
+const MEMORY_BYTES_DEFAULT: u64 = 4 << 30;
+/// Long queries at once by default, however little memory there is: a single one must not block all others.
+const LONG_QUERIES_MIN: u64 = 2;
+/// Long queries at once by default, however much memory there is: more would only compete for the cores.
+const LONG_QUERIES_MAX: u64 = 64;
+
+/// The resources available to the process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Resources {
+    /// Files that may be open at once.
+    pub files: u64,
+    /// Memory that the process may take.
+    pub memory_bytes: u64,
+}
+
+/// Each component's share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Shares {
+    /// Files of tables that stay open between reads.
+    store_files: usize,
+    /// Connections of clients.
+    connections: usize,
+    /// Bytes of buffered responses.
+    answers_bytes: u64,
+    /// Long queries executed at once.
+    long_queries: usize,
+}
+
+impl Resources {
+    /// Raises the open-file limit as far as is useful and allowed, and detects the limits.
+    pub fn detect(settings: &Settings) -> Resources {
+        let wanted = settings.http.connections_max as u64 + STORE_FILES_MAX;
+        let wanted = (wanted + FILES_RESERVED) * 8 / 7 + 1;
+        Resources { files: raise_files(wanted), memory_bytes: memory_bytes().unwrap_or(MEMORY_BYTES_DEFAULT) }
+    }
+
+    /// Caps the settings at the available resources and logs the result.
+    pub fn apply_limits(self, settings: &mut Settings) {
+        let shares = self.divide(settings);
+        let wanted = settings.http.connections_max;
+        settings.storage.files_max = shares.store_files;
+        settings.http.connections_max = shares.connections;
+        settings.http.answers_bytes_max = Some(shares.answers_bytes);
+        settings.http.long_queries_max = Some(shares.long_queries);
+        let Resources { files, memory_bytes } = self;
+        let Shares { store_files, connections, answers_bytes, long_queries } = shares;
+        tracing::info!(
+            files,
+            store_files,
+            connections,
+            memory_bytes,
+            answers_bytes,
+            long_queries,
+            "taken of the machine"
+        );
+        if connections < wanted {
+            tracing::warn!(
+                connections,
+                wanted,
+                files,
+                "fewer connections than http.connections_max: more need a higher limit of open files (ulimit -n)"
+            );
+        }
+    }
+
+    /// Files go to the store first, which stops without them; what is left is for connections.
+    fn divide(self, settings: &Settings) -> Shares {
+        let free = self.files.saturating_sub(FILES_RESERVED + self.files / 8);
+        let store = (free * 2 / 5).min(STORE_FILES_MAX);
+        let connections = usize::try_from(free - store).unwrap_or(usize::MAX);
+        let fitting = self.memory_bytes / 2 / settings.limits.memory_bytes_max.max(1) as u64;
+        let long_queries = fitting.clamp(LONG_QUERIES_MIN, LONG_QUERIES_MAX) as usize;
+        Shares {
+            store_files: usize::try_from(store).expect("it is bounded above"),
+            connections: connections.clamp(1, settings.http.connections_max),
+            answers_bytes: settings.http.answers_bytes_max.unwrap_or(self.memory_bytes / 4),
+            long_queries: settings.http.long_queries_max.unwrap_or(long_queries),
+        }
+    }
+}
+
+/// The limit of open files, after an attempt to make it at least `wanted`.
+fn raise_files(wanted: u64) -> u64 {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let Some(current) = current else { return wanted };
+    let raised = maximum.map_or(wanted, |maximum| maximum.min(wanted));
+    if raised <= current {
+        return current;
+    }
+    match setrlimit(Resource::Nofile, Rlimit { current: Some(raised), maximum }) {
+        Ok(()) => raised,
+        Err(error) => {
+            tracing::warn!(%error, files = current, "the limit of open files cannot be raised");
+            current
+        }
+    }
+}
+
+/// The least of the machine's memory, the control groups' limits and the process's own.
+fn memory_bytes() -> Option<u64> {
+    let read = |path: &Path| std::fs::read_to_string(path).ok();
+    let machine = read(Path::new("/proc/meminfo")).as_deref().and_then(total);
+    let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
+    let groups = cgroup_files(&groups).into_iter().filter_map(|path| read(Path::new(&path))?.trim().parse().ok());
+    let own = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current);
+    machine.into_iter().chain(groups).chain(own).min()
+}
+
+/// `MemTotal` of `/proc/meminfo`, in bytes.
+fn total(meminfo: &str) -> Option<u64> {
+    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+    line.trim().strip_suffix(" kB")?.parse::<u64>().ok()?.checked_mul(1024)
+}
+
+/// The files that may limit the memory of control groups, from the process's own up to the root: those of version 2 first.
+fn cgroup_files(groups: &str) -> Vec<String> {
+    let mut files = Vec::new();
+    for line in groups.lines() {
+        let mut parts = line.splitn(3, ':').skip(1);
+        let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else { continue };
+        let (root, name) = match controllers {
+            "" => ("/sys/fs/cgroup", "memory.max"),
+            controllers if controllers.split(',').any(|one| one == "memory") => {
+                ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+            }
+            _ => continue,
+        };
+        // In a container the group's own path may lie outside of what is mounted: then the root is the container's.
+        let ancestors = Path::new(path).ancestors();
+        files.extend(
+            ancestors.map(|group| format!("{root}{}/{name}", group.display().to_string().trim_end_matches('/'))),
+        );
+    }
+    files
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_divided_with_the_store_first() {
+        let settings = crate::config::Settings::resolve(crate::config::Flags::default(), "data").unwrap();
+        let shares = |files| {
+            let shares = Resources { files, memory_bytes: 1 << 30 }.divide(&settings);
+            assert!(files < 100 || (shares.store_files + shares.connections) as u64 + FILES_RESERVED <= files);
+            (shares.store_files, shares.connections)
+        };
+        assert_eq!(shares(256), (64, 96));
+        assert_eq!(shares(1024), (332, 500));
+        assert_eq!(shares(1 << 20), (1024, 4096));
+        assert_eq!(shares(20), (0, 1));
+        let machine = Resources { files: 0, memory_bytes: 1 << 30 };
+        assert_eq!(machine.divide(&settings).answers_bytes, 256 << 20);
+        let long_queries = |memory_bytes| Resources { files: 0, memory_bytes }.divide(&settings).long_queries;
+        assert_eq!([1 << 28, 16 << 30, 1 << 40].map(long_queries), [2, 16, 64]);
+    }
+
+    #[test]
+    fn the_requested_file_limit_allows_all_connections() {
+        let settings = crate::config::Settings::resolve(crate::config::Flags::default(), "data").unwrap();
+        let wanted = (settings.http.connections_max as u64 + STORE_FILES_MAX + FILES_RESERVED) * 8 / 7 + 1;
+        let shares = Resources { files: wanted, memory_bytes: 0 }.divide(&settings);
+        assert_eq!(shares.connections, settings.http.connections_max);
+    }
+
+    #[test]
+    fn memory_is_read_as_the_kernel_writes_it() {
+        assert_eq!(total("MemTotal:       24603528 kB\nMemFree: 1 kB\n"), Some(24_603_528 * 1024));
+        assert_eq!(total("MemFree: 1 kB\n"), None);
+        let files = cgroup_files("12:cpu,cpuacct:/x\n4:memory:/docker/a\n0::/system.slice/db.service\n");
+        let expected = [
+            "/sys/fs/cgroup/memory/docker/a/memory.limit_in_bytes",
+            "/sys/fs/cgroup/memory/docker/memory.limit_in_bytes",
+            "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+            "/sys/fs/cgroup/system.slice/db.service/memory.max",
+            "/sys/fs/cgroup/system.slice/memory.max",
+            "/sys/fs/cgroup/memory.max",
+        ];
+        assert_eq!(files, expected);
+        assert!(memory_bytes().is_none_or(|bytes| bytes > 1 << 20));
+    }
+}

@@ -1,0 +1,49 @@
+//! State shared by all handlers: the node, and its database, which opens once the node has caught up with its cluster.
+//!
+//! Invariant: until the database is open, requests are refused with a reason and a retry hint.
+
+use std::sync::{Arc, OnceLock};
+use vivarium_consensus::Node;
+use vivarium_schema::Database;
+
+/// A node and its database. Cheap to clone.
+#[derive(Clone)]
+pub struct AppState {
+    node: Node,
+    database: Arc<OnceLock<Database>>,
+}
+
+impl AppState {
+    /// A node whose database is not open yet.
+    pub fn new(node: Node) -> AppState {
+        AppState { node, database: Arc::default() }
+    }
+
+    /// The node.
+    pub fn node(&self) -> &Node {
+        &self.node
+    }
+
+    /// The database, once it is open.
+    pub fn database(&self) -> Option<&Database> {
+        self.database.get()
+    }
+
+    /// Publishes the database to the handlers.
+    pub fn open(&self, database: Database) {
+        // A repeated call passes an equivalent database.
+        let _ = self.database.set(database);
+    }
+
+    /// Why the server is not ready, as a sentence fragment; `None` when it is.
+    pub fn not_ready_reason(&self) -> Option<String> {
+        let status = self.node.status();
+        if let Some(reason) = status.stopped {
+            return Some(format!("stopped: {reason}"));
+        }
+        if status.leader.is_none() {
+            return Some("no leader is known yet".to_owned());
+        }
+        self.database().is_none().then(|| "this node has not caught up with its cluster yet".to_owned())
+    }
+}

@@ -1,0 +1,70 @@
+//! Formats schema changes, one per line.
+
+use serde::{Deserialize, Serialize};
+use vivarium_schema::database;
+
+/// One difference between two schemas.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct Change {
+    coordinate: String,
+    description: String,
+    safety: Safety,
+}
+
+/// What a change costs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+enum Safety {
+    Safe,
+    NeedsBackfill,
+    Breaking,
+}
+
+impl Safety {
+    fn label(self) -> &'static str {
+        match self {
+            Safety::Safe => "safe",
+            Safety::NeedsBackfill => "backfill",
+            Safety::Breaking => "BREAKING",
+        }
+    }
+}
+
+impl From<&database::Change> for Change {
+    fn from(change: &database::Change) -> Change {
+        let safety = match change.safety {
+            database::Safety::Safe => Safety::Safe,
+            database::Safety::NeedsBackfill => Safety::NeedsBackfill,
+            database::Safety::Breaking => Safety::Breaking,
+        };
+        Change { coordinate: change.coordinate.clone(), description: change.description.clone(), safety }
+    }
+}
+
+/// What a schema changes, as a table.
+pub fn table(changes: &[Change]) -> String {
+    let width = width(changes);
+    let line = |change: &Change| {
+        format!("{:<8}  {:<width$}  {}\n", change.safety.label(), change.coordinate, change.description)
+    };
+    changes.iter().map(line).collect()
+}
+
+/// Why a schema was not applied, and which options apply it.
+pub fn refusal(changes: &[Change]) -> String {
+    let width = width(changes);
+    let mut out = "Nothing was applied: this breaks clients or loses data.\n\n".to_owned();
+    for change in changes {
+        out.push_str(&format!("  {:<width$}  {}\n", change.coordinate, change.description));
+    }
+    let mut coordinates: Vec<&str> = changes.iter().map(|change| change.coordinate.as_str()).collect();
+    coordinates.dedup();
+    let accepts: Vec<String> = coordinates.iter().map(|coordinate| format!("--accept {coordinate}")).collect();
+    let what = if accepts.len() == 1 { "this" } else { "these, or only those that you mean" };
+    out.push_str(&format!("\nTo accept {what}: {}", accepts.join(" ")));
+    out
+}
+
+fn width(changes: &[Change]) -> usize {
+    changes.iter().map(|change| change.coordinate.chars().count()).max().unwrap_or(0)
+}
