@@ -19,6 +19,10 @@ pub struct Cell {
 }
 
 impl Cell {
+    /// A cell whose value lies inside its encoded row, so that the cache and the memtable share one copy.
+    pub(super) fn for_write(version: Version, value: &[u8]) -> Cell {
+        Cell { version, value: Bytes::with_prefix(&version.0.to_be_bytes(), value) }
+    }
     /// Reads a row of a table.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use crate::{Error, Result};
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use fjall::config::HashRatioPolicy;
 use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable};
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -34,6 +34,11 @@ pub struct Bytes {
 }
 
 impl Bytes {
+    /// A copy of `value` that is preceded in memory by `prefix`, for [`Tables::put_prefixed`].
+    pub(super) fn with_prefix(prefix: &[u8], value: &[u8]) -> Bytes {
+        let slice = fjall::Slice::from_reader(&mut prefix.chain(value), prefix.len() + value.len());
+        Bytes { slice: slice.expect("reading from memory cannot fail"), start: prefix.len() }
+    }
     /// The same memory without its first `bytes`.
     pub(super) fn skip(&self, bytes: usize) -> Bytes {
         Bytes { slice: self.slice.clone(), start: self.start + bytes }
@@ -240,6 +245,10 @@ impl Tables {
     }
     pub fn put(&self, batch: &mut Batch, table: Table, key: &[u8], value: &[u8]) {
         batch.0.insert(self.keyspace(table), key, value);
+    }
+    /// Writes a value of [`Bytes::with_prefix`], prefix included, without copying it.
+    pub fn put_prefixed(&self, batch: &mut Batch, table: Table, key: &[u8], value: &Bytes) {
+        batch.0.insert(self.keyspace(table), key, value.slice.clone());
     }
     pub fn remove(&self, batch: &mut Batch, table: Table, key: &[u8]) {
         batch.0.remove(self.keyspace(table), key);

@@ -4,7 +4,7 @@ use super::cache::DocumentCache;
 use super::cell::{Cell, encode, history_key};
 use super::corruption;
 use super::counts::{BaseCounts, CountDeltas};
-use super::fjall::{Bytes, Table, TableOptions, Tables, View};
+use super::fjall::{Table, TableOptions, Tables, View};
 use super::snapshot::{Engine, Snapshot};
 use super::{Apply, CATALOG, META_INTERNAL_END, Position, Space, StoreOptions, Usage};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
@@ -185,7 +185,7 @@ impl Store {
         for (table, cells) in &pending.newest {
             for (key, cell) in cells {
                 match cell {
-                    Some(cell) => engine.tables.put(&mut batch, *table, key, &encode(cell.version, &cell.value)),
+                    Some(cell) => engine.tables.put_prefixed(&mut batch, *table, key, &cell.value),
                     None => engine.tables.remove(&mut batch, *table, key),
                 }
             }
@@ -367,7 +367,7 @@ impl PendingWrites {
                 self.history.push((history, history_key(key, version), encode(old.version, &old.value)));
             }
         }
-        let new = mutation.value.as_deref().map(|value| Cell { version, value: Bytes::from(value) });
+        let new = mutation.value.as_deref().map(|value| Cell::for_write(version, value));
         if space == Space::Document {
             self.count_deltas.record(key, old.is_some(), new.is_some());
         }
