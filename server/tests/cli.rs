@@ -241,6 +241,9 @@ fn the_demo_fills_its_shop_once() {
     let place = Place::new();
     let arguments = ["--data", &place.text("demo")];
     let server = Server::try_start("demo", &arguments).unwrap_or_else(|(status, words)| panic!("{status}: {words}"));
+    assert!(server.hear("in a browser").contains(&server.url));
+    assert!(server.hear("Ctrl-C").contains(&place.text("demo")));
+    server.hear("To start afresh");
     let count = "{ products { totalCount } orderLines { totalCount } reviews { totalCount } }";
     let first = server.data(count, json!({}));
     assert_eq!(

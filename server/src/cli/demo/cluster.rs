@@ -1,7 +1,7 @@
 //! The demo cluster: one local process per node, which the user can kill and restart.
 
 use super::process::{Event, NodeSpec, Process};
-use super::{SCHEMA, load_shop};
+use super::{SCHEMA, load_shop, next_steps};
 use crate::client::Client;
 use crate::config::Settings;
 use crate::shutdown::ShutdownSignal;
@@ -167,14 +167,14 @@ fn guide(processes: &[Process], leader: String) -> String {
     format!(
         "\n{rows}\nAny node takes any request. In another terminal, write to one and read from another:\n\n{}{}\nKill the \
          node that leads. The others elect another and lose nothing:\n\n    kill -9 {}\n{}    {program} cluster status --url \
-         {}\n\nStart it again; it catches up:\n\n    {program} {}\n\nCtrl-C here stops the nodes. The data stays in {}.\n",
+         {}\n\nStart it again; it catches up:\n\n    {program} {}\n\n{}",
         ask(&victim.spec, write),
         ask(&other.spec, read),
         victim.id,
         ask(&other.spec, read),
         other.spec.url(),
         victim.spec.arguments().join(" "),
-        victim.spec.data.parent().unwrap_or(Path::new(".")).display(),
+        next_steps(other.spec.listen, victim.spec.data.parent().unwrap_or(Path::new("."))),
     )
 }
 

@@ -8,11 +8,12 @@ use crate::config::{Flags, Settings};
 use crate::import::{Destination, ImportError, Job, Options, Source, SourceIdentity, import};
 use crate::schema_file::SchemaFile;
 use crate::serve;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde_json::{Value, json};
 use std::io::Cursor;
 use std::net::SocketAddr;
+use std::path::Path;
 use vivarium_schema::sdl;
 
 /// Differs from the default of `serve`, so that both can run in one directory.
@@ -75,8 +76,23 @@ impl Demo {
             only_first: true,
             accept: Vec::new(),
         };
-        serve::run(settings, Some(schema), Some(Box::new(load_shop)))
+        let data = settings.data.clone();
+        let after_start = move |address| {
+            load_shop(address)?;
+            output::print_info(&next_steps(address, &data));
+            Ok(())
+        };
+        serve::run(settings, Some(schema), Some(Box::new(after_start)))
     }
+}
+
+/// How to open, stop and reset the demo.
+fn next_steps(address: SocketAddr, data: &Path) -> String {
+    format!(
+        "Open http://{address} in a browser to explore the shop.\nCtrl-C stops the demo; its data stays in {}.\nTo start \
+         afresh, stop it and delete that folder.\n",
+        data.display()
+    )
 }
 
 /// Imports the shop's records if they are missing. Imports are idempotent, so the next start completes an interrupted
