@@ -6,6 +6,7 @@ use super::{datetime, tagged};
 use serde_json::{Number, Value};
 use vivarium_schema::catalog::{Catalog, Field, FieldKind, Scalar};
 use vivarium_schema::database::bulk::natural_key;
+use vivarium_schema::scalar::Representation;
 use vivarium_schema::{GlobalId, catalog::Collection};
 
 /// How a cell's text is parsed.
@@ -91,17 +92,19 @@ impl CellType {
     }
 
     fn of_scalar(scalar: Scalar, required: bool) -> CellType {
-        match scalar {
-            Scalar::String => CellType::Text { required },
-            Scalar::Int => CellType::Integer,
-            Scalar::Float => CellType::Number,
-            Scalar::Decimal => CellType::Decimal,
-            Scalar::BigInt => CellType::BigInt,
-            Scalar::Boolean => CellType::Boolean,
-            Scalar::Date => CellType::Date,
-            Scalar::DateTime => CellType::Instant,
-            Scalar::Json => CellType::Json,
-            _ => CellType::Trimmed,
+        match scalar.representation() {
+            Representation::String if scalar == Scalar::String => CellType::Text { required },
+            Representation::String | Representation::Duration | Representation::Uuid | Representation::Bytes => {
+                CellType::Trimmed
+            }
+            Representation::Int32 => CellType::Integer,
+            Representation::Int64 => CellType::BigInt,
+            Representation::Float => CellType::Number,
+            Representation::Decimal => CellType::Decimal,
+            Representation::Boolean => CellType::Boolean,
+            Representation::Date => CellType::Date,
+            Representation::DateTime => CellType::Instant,
+            Representation::Json => CellType::Json,
         }
     }
 
