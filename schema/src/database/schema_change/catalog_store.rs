@@ -162,8 +162,14 @@ pub(super) async fn carry_sequences(
         };
         let field = target.collection(*id).and_then(|collection| collection.field(*to));
         if field.is_some_and(|field| field.auto_increment.is_some()) {
-            let from = sequence_key(database, *id, *from);
-            if let Some(next) = transaction.get_many(Space::Meta, &[from]).await?.pop().flatten() {
+            // The backfill may have advanced the new sequence past one that the old field abandoned earlier.
+            let keys = [from, to].map(|field| sequence_key(database, *id, *field));
+            let cells = transaction.get_many(Space::Meta, &keys).await?;
+            let next = cells
+                .into_iter()
+                .flatten()
+                .max_by_key(|cell| cell.value.as_ref().try_into().ok().map(i64::from_be_bytes));
+            if let Some(next) = next {
                 transaction.put(Space::Meta, sequence_key(database, *id, *to), next.value.to_vec());
             }
         }

@@ -324,6 +324,11 @@ impl<'a> DocumentMigrator<'a> {
                 Ok(Value::Date(i32::try_from(days).unwrap_or(i32::MAX)))
             }
             Some(Default::Now) => Ok(Value::DateTime(self.now_micros)),
+            None if field.auto_increment.is_some() => Err(format!(
+                "has no {}, and @autoIncrement numbers new records only: declare the field as optional without directives, give \
+                 each record a number, then apply this schema again.",
+                field.name
+            )),
             None if field.relation().is_some() => {
                 Err(format!("has no {}, which is required now: connect it to one first.", field.name))
             }

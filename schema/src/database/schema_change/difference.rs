@@ -465,7 +465,8 @@ impl Differ<'_> {
         match (old.auto_increment, field.auto_increment) {
             (None, Some(_)) => {
                 let text = "Adds @autoIncrement: numbers go on behind the greatest that is there.";
-                self.add(coordinate, Safety::NeedsBackfill, text);
+                let nulls = if field.required { "" } else { " Records without a number stay null." };
+                self.add(coordinate, Safety::NeedsBackfill, format!("{text}{nulls}"));
             }
             (Some(_), None) if field.required && field.default.is_none() => {
                 self.add(coordinate, Safety::Breaking, "Removes @autoIncrement: creates have to give a number.");
@@ -586,6 +587,13 @@ fn added(field: &Field) -> (Safety, &'static str) {
         }
         _ if field.required && fills(field) => {
             (Safety::NeedsBackfill, "Adds the field. Records that are there get the default.")
+        }
+        _ if field.auto_increment.is_some() && field.required => (
+            Safety::Breaking,
+            "Adds the field as required, and only new records are numbered: refused if there are records.",
+        ),
+        _ if field.auto_increment.is_some() => {
+            (Safety::Safe, "Adds the field. Only new records are numbered; existing ones stay null.")
         }
         _ if field.required => (
             Safety::Breaking,

@@ -1,6 +1,7 @@
 //! Changes of a schema under existing data.
 
 mod apply;
+mod auto_increment;
 mod conversions;
 mod online;
 mod relations;
