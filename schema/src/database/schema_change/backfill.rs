@@ -6,7 +6,7 @@
 
 use super::catalog_store::{self, ResumePoint};
 use super::changeover::{Changeover, InvalidDocument, Record};
-use super::pace::Pace;
+use super::pace::{Pace, TINY_BATCH_ROWS};
 use super::pairs::{self, Are};
 use super::progress::{Board, Step};
 use crate::catalog::{Collection, Conversion, Pairs};
@@ -131,10 +131,17 @@ impl<'a> Backfill<'a> {
             Ordering::Equal => {
                 runtime::sometimes("a schema change goes on at the place where it was");
                 range.start = self.place.next.clone();
+                // Planted bug: a resumed backfill skips its first row.
+                if runtime::mutant("backfill-01") && !range.is_empty() {
+                    range.start = self.batch(part, &range, 1).await?.next.unwrap_or(range.start);
+                }
             }
         }
         let Some(range) = there(self.node, part.space(), range).await? else { return Ok(()) };
         if let Part::Fit(_, collection) | Part::Index(_, collection) = part {
+            if self.place.rows > 0 {
+                runtime::sometimes("a backfill resumes in the middle of a collection");
+            }
             let of = size::records(self.node, self.database, collection.id).await?;
             self.board.begin(&collection.name, Step::Fill, self.place.rows, of);
         }
@@ -145,8 +152,10 @@ impl<'a> Backfill<'a> {
     async fn batches(&mut self, part: Part<'_>, mut range: KeyRange) -> Result<(), BackfillError> {
         let (mut ahead, mut tries) = (None, 0);
         loop {
+            let is_interrupted = runtime::buggify("buggify: a backfill is interrupted after a tiny batch");
             let batch = match ahead.take() {
                 Some(batch) => Ok(batch),
+                None if is_interrupted => self.batch(part, &range, TINY_BATCH_ROWS).await,
                 None => self.batch(part, &range, self.pace.rows()).await,
             };
             let committed = match batch {
@@ -155,6 +164,8 @@ impl<'a> Backfill<'a> {
             };
             match committed {
                 Ok((rest, _)) if rest.is_empty() => return Ok(()),
+                // The caller reloads the change and its resume point, as it would after a crash.
+                Ok(_) if is_interrupted => return Err(BackfillError::Superseded),
                 Ok((rest, following)) => (range, ahead, tries) = (rest, following, 0),
                 Err(BackfillError::Consensus(error)) => {
                     tries += 1;

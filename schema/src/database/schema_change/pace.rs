@@ -14,11 +14,16 @@ const ROWS_MAX: usize = 4_096;
 const RESTS: u32 = 2;
 /// The longest rest: a step may have waited for something else than the machine.
 const REST_MAX: Duration = Duration::from_millis(200);
+/// Rows per batch when the simulator forces tiny batches: its collections would otherwise fit one batch.
+pub(super) const TINY_BATCH_ROWS: usize = 2;
+/// How many batches stay tiny then, so that large collections still finish in time.
+const TINY_BATCHES: u32 = 16;
 
 /// The pace of one change on one node.
 pub(super) struct Pace<'a> {
     node: &'a Node,
     rows: usize,
+    tiny_batches_left: u32,
     /// Clients wrote during the last step.
     is_shared: bool,
     /// The last entry of the log that was applied before the step.
@@ -29,12 +34,26 @@ pub(super) struct Pace<'a> {
 impl<'a> Pace<'a> {
     /// Begins with a small step.
     pub(super) fn new(node: &'a Node) -> Pace<'a> {
-        Pace { node, rows: ROWS_MIN, is_shared: false, applied: applied(node), since: runtime::now() }
+        let tiny_batches_left = if buggify("buggify: a backfill starts with tiny batches") { TINY_BATCHES } else { 0 };
+        Pace {
+            node,
+            rows: ROWS_MIN,
+            tiny_batches_left,
+            is_shared: false,
+            applied: applied(node),
+            since: runtime::now(),
+        }
     }
 
     /// How many rows the next step has at most.
     pub(super) fn rows(&self) -> usize {
-        if buggify("buggify: a schema change goes on row by row") { 1 } else { self.rows }
+        if buggify("buggify: a schema change goes on row by row") {
+            1
+        } else if self.tiny_batches_left > 0 {
+            self.rows.min(TINY_BATCH_ROWS)
+        } else {
+            self.rows
+        }
     }
 
     /// True when clients wrote during the last step.
@@ -47,6 +66,7 @@ impl<'a> Pace<'a> {
         let applied = applied(self.node);
         self.is_shared = applied > self.applied + own;
         self.applied = applied;
+        self.tiny_batches_left = self.tiny_batches_left.saturating_sub(1);
         if self.is_shared {
             self.rows = ROWS_MIN.min(self.rows * 2);
             runtime::sleep((self.since.elapsed() * RESTS).min(REST_MAX)).await;
