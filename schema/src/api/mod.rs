@@ -44,6 +44,11 @@ pub fn compile(generated: &str) -> Valid<Schema> {
     }
 }
 
+/// Whether a catalog that was derived from another one, not declared in SDL, yields a valid API.
+pub(crate) fn is_valid(catalog: &Catalog) -> bool {
+    Schema::parse_and_validate(generate(catalog), "api.graphql").is_ok()
+}
+
 /// Names that the API would have to give twice, now or, for names that the next releases need, later.
 pub(crate) fn clashes(catalog: &Catalog) -> Vec<Clash> {
     let mut clashes = Vec::new();

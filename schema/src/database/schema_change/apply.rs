@@ -11,7 +11,7 @@ use super::conform::{Course, Lost};
 use super::progress::Board;
 use super::validate::Validator;
 use super::work;
-use super::{Applied, ApplyOptions, Change, Error, Safety, difference, effect};
+use super::{Applied, ApplyOptions, Change, Error, Safety, compatibility, difference, effect};
 use crate::catalog::Conversion;
 use crate::{Catalog, sdl};
 use vivarium_consensus::{CommitOptions, Consistency, Node};
@@ -89,6 +89,9 @@ async fn try_apply(
     let changes = effect::told(node, database, &previous, &differences, None).await?;
     refuse_breaking(&changes, options)?;
     let conform = work::tightened(&previous, &target);
+    let unready = target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready);
+    let builds = !conform.is_empty() || unready || !target.conversions.is_empty();
+    let legacy = if builds { compatibility::legacy_transitional(node, &previous, &target).await? } else { None };
     let course = Course { previous: &previous, target: &target, lossy: options.force };
     let look = Validator { node, database, board, course };
     let mut lost = Lost::new();
@@ -110,19 +113,17 @@ async fn try_apply(
     }
     let drop_collections = work::dropped_collections(&previous, &target);
     let drop_indexes = work::dropped_indexes(&previous, &target);
-    let unready = target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready);
-    let builds = !conform.is_empty() || unready || !target.conversions.is_empty();
     let build = builds.then(|| Build {
         target: target.clone(),
         previous: previous.clone(),
         conform,
         restores: false,
-        follows: true,
+        follows: legacy.is_none(),
         lossy: options.force,
     });
     let work = Work { build, drop_collections, drop_indexes, runner: Some(node.status().node) };
     if builds {
-        catalog_store::put_catalog(&mut transaction, database, &work::transitional(course));
+        catalog_store::put_catalog(&mut transaction, database, &legacy.unwrap_or_else(|| work::transitional(course)));
     } else {
         catalog_store::put_catalog(&mut transaction, database, &target);
         catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros());
@@ -237,6 +238,9 @@ async fn finish(node: &Node, database: DatabaseId, board: &Board) -> Result<Fini
             }
             Err(BackfillError::InvalidDocument(sentence)) => {
                 let back = rolled_back(&work, build);
+                if back.work.build.is_some() {
+                    compatibility::check_rebuilding_rollback(node).await?;
+                }
                 settle(node, database, version, 0, &back).await?;
                 misfit = Some(format!("The data does not fit the schema; nothing was applied. {sentence}"));
             }
@@ -298,7 +302,7 @@ fn rolled_back(work: &Work, build: &Build) -> CatalogSwitch {
     let (previous, target) = (&build.previous, &build.target);
     let drop_collections = work::dropped_collections(target, previous);
     let mut drop_indexes = work::dropped_indexes(target, previous);
-    if build.follows {
+    if build.follows || compatibility::is_additive(previous, target) {
         let work = Work { build: None, drop_collections, drop_indexes, runner: work.runner };
         return CatalogSwitch { catalog: work::rolled_back(previous, target), work };
     }

@@ -4,6 +4,7 @@ mod apply;
 mod backfill;
 mod catalog_store;
 mod changeover;
+mod compatibility;
 mod conform;
 mod convert;
 mod difference;

@@ -2,7 +2,9 @@
 
 mod apply;
 mod auto_increment;
+mod cluster;
 mod conversions;
 mod online;
 mod relations;
 mod resume;
+mod rolling_upgrade;

@@ -1,103 +1,19 @@
 //! A schema change that was interrupted goes on by itself, and no request waits for it.
 
+use super::cluster::{Cluster, DATABASE, answer, node, soon, until};
 use serde_json::{Value as Json, json};
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::time::Duration;
-use vivarium_consensus::{
-    ClusterOptions, CommitOptions, Consistency, MemberState, Node, NodeOptions, Role, Token, initialise, join,
-};
+use vivarium_consensus::{CommitOptions, Consistency};
 use vivarium_schema::database::{ApplyOptions, Step, verify};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Catalog, Database, Request, Session, sdl};
+use vivarium_schema::{Catalog, Database, sdl};
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::runtime::{self, Instant, Runtime};
-use vivarium_storage::{DataFolder, DatabaseId, Space, StoreOptions, WalOptions};
+use vivarium_storage::{DataFolder, Space, runtime};
 
-const DATABASE: DatabaseId = DatabaseId(1);
 const NOTES: &str = "type Note @collection { id: ID! number: Int! text: String }";
 const INDEXED: &str = "type Note @collection { id: ID! number: Int! @index text: String }";
 /// So many batches of a backfill that it is noticed while it runs.
 const DOCUMENTS: usize = 10_000;
 const DOCUMENTS_A_MUTATION: usize = 500;
-
-fn soon() -> Instant {
-    runtime::now() + Duration::from_secs(30)
-}
-
-async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
-    let deadline = soon();
-    while !holds().await {
-        assert!(runtime::now() < deadline, "not within 30 s: {what}");
-        runtime::sleep(Duration::from_millis(2)).await;
-    }
-}
-
-struct Cluster {
-    dir: tempfile::TempDir,
-    nodes: BTreeMap<u64, Database>,
-}
-
-impl Cluster {
-    async fn of(count: u64) -> Cluster {
-        let dir = tempfile::tempdir().unwrap();
-        let token = initialise(&dir.path().join("1"), &Runtime::seeded(1)).unwrap();
-        let first = free_address();
-        let mut cluster = Cluster { dir, nodes: BTreeMap::new() };
-        cluster.open(1, first.clone()).await;
-        for number in 2..=count {
-            let listen = free_address();
-            cluster.join(number, &listen, &first, &token).await;
-            cluster.open(number, listen).await;
-        }
-        cluster
-    }
-
-    async fn join(&self, number: u64, listen: &str, member: &str, token: &Token) {
-        let options = ClusterOptions::new(listen);
-        let path = self.dir.path().join(number.to_string());
-        join(&path, &options, token, member, &Runtime::seeded(number), soon()).await.unwrap();
-    }
-
-    async fn open(&mut self, number: u64, listen: String) {
-        let cluster = Some(ClusterOptions::new(listen));
-        let node = node(&self.dir.path().join(number.to_string()), number, cluster).await;
-        let votes = |node: &Node| {
-            let members = node.members().unwrap_or_default();
-            members.iter().any(|member| member.node == number && member.part == MemberState::Voter)
-        };
-        until("it votes", || async { votes(&node) }).await;
-        let database = loop {
-            match Database::open(node.clone(), DATABASE, Limits::default()).await {
-                Ok(database) => break database,
-                Err(_) => runtime::sleep(Duration::from_millis(20)).await,
-            }
-        };
-        self.nodes.insert(number, database);
-    }
-
-    async fn leader(&self) -> u64 {
-        let leads = |database: &Database| database.node().status().role == Role::Leader;
-        until("somebody leads", || async { self.nodes.values().any(leads) }).await;
-        *self.nodes.iter().find(|(_, database)| leads(database)).unwrap().0
-    }
-}
-
-fn free_address() -> String {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
-}
-
-async fn node(dir: &Path, seed: u64, cluster: Option<ClusterOptions>) -> Node {
-    let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
-    let store = StoreOptions { workers: 0, ..StoreOptions::default() };
-    Node::open(NodeOptions { dir: dir.into(), store, wal, runtime: Runtime::seeded(seed), cluster }).await.unwrap()
-}
-
-async fn answer(database: &Database, query: &str, variables: Json) -> Json {
-    let request = Request { query: query.to_owned(), variables: Some(variables.to_string()), ..Request::default() };
-    let response = database.execute(request, &Session::default()).await;
-    serde_json::from_slice(&response.body).unwrap()
-}
 
 async fn fill(database: &Database) {
     for from in (0..DOCUMENTS).step_by(DOCUMENTS_A_MUTATION) {
