@@ -60,7 +60,7 @@ pub struct Failure {
 }
 
 /// Failures of one answer: of a thousand wrong records the last ones tell a client nothing new.
-const TOLD_MAX: usize = 50;
+const REPORTED_MAX: usize = 50;
 
 impl Failure {
     /// A failure without a place yet.
@@ -83,7 +83,7 @@ impl Failure {
     /// The same, and another one that came later.
     pub(crate) fn and(mut self, other: Failure) -> Failure {
         let (mut end, mut count) = (&mut self.next, 1);
-        while end.is_some() && count < TOLD_MAX {
+        while end.is_some() && count < REPORTED_MAX {
             end = &mut end.as_mut().expect("it was just seen").next;
             count += 1;
         }
@@ -99,7 +99,7 @@ impl Failure {
             next = failure.next.take();
             Some(*failure)
         };
-        std::iter::from_fn(&mut one).take(TOLD_MAX).collect()
+        std::iter::from_fn(&mut one).take(REPORTED_MAX).collect()
     }
 
     /// Changes it and what else is wrong.

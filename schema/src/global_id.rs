@@ -63,7 +63,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn the_text_form_is_on_record() {
+    fn the_text_form_is_stable() {
         let id = GlobalId { collection: CollectionId(7), document: DocumentId([0xab; 16]) };
         assert_eq!(id.to_string(), "AAAAB6urq6urq6urq6urq6urq6s");
     }
@@ -79,13 +79,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_id_survives_its_text(collection: u32, document: [u8; 16]) {
+        fn ids_round_trip(collection: u32, document: [u8; 16]) {
             let id = GlobalId { collection: CollectionId(collection), document: DocumentId(document) };
             prop_assert_eq!(GlobalId::parse(&id.to_string()), Some(id));
         }
 
         #[test]
-        fn an_accepted_text_is_the_one_that_is_written(text in "[A-Za-z0-9_-]{27}") {
+        fn only_canonical_text_is_accepted(text in "[A-Za-z0-9_-]{27}") {
             if let Some(id) = GlobalId::parse(&text) {
                 prop_assert_eq!(id.to_string(), text);
             }

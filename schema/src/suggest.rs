@@ -1,10 +1,10 @@
 //! "Did you mean": which of the names that there are may have been meant.
 
 /// So alike two names have to be, from 0 (nothing in common) to 1 (the same).
-const ALIKE_MIN: f64 = 0.8;
+const SIMILARITY_MIN: f64 = 0.8;
 
 /// Words that other APIs have for ours.
-const OTHER_WORDS: [(&str, &str); 15] = [
+const SYNONYMS: [(&str, &str); 15] = [
     ("all", "every"),
     ("any", "some"),
     ("equals", "eq"),
@@ -30,19 +30,19 @@ pub(crate) fn did_you_mean<'k>(given: &str, known: impl IntoIterator<Item = &'k 
 /// The name that resembles `given` most, if one does.
 pub(crate) fn nearest<'k>(given: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let given = given.to_lowercase();
-    let alike = |name: &'k str| (likeness(&given, name), name);
+    let alike = |name: &'k str| (similarity(&given, name), name);
     // Of equals the first counts: names stand in the order in which they were declared.
     let nearer = |best: (f64, &'k str), next: (f64, &'k str)| if next.0 > best.0 { next } else { best };
-    known.into_iter().map(alike).reduce(nearer).filter(|(alike, _)| *alike >= ALIKE_MIN).map(|(_, name)| name)
+    known.into_iter().map(alike).reduce(nearer).filter(|(alike, _)| *alike >= SIMILARITY_MIN).map(|(_, name)| name)
 }
 
-fn likeness(given: &str, name: &str) -> f64 {
-    if OTHER_WORDS.contains(&(given, name)) {
+fn similarity(given: &str, name: &str) -> f64 {
+    if SYNONYMS.contains(&(given, name)) {
         return 1.0;
     }
     let name = name.to_lowercase();
     let alike = strsim::jaro_winkler(given, &name);
-    if is_short_for(given, &name) { alike.max(ALIKE_MIN) } else { alike }
+    if is_short_for(given, &name) { alike.max(SIMILARITY_MIN) } else { alike }
 }
 
 /// `cnt` for `count`: letters were left out, and not the first.
@@ -57,7 +57,7 @@ mod tests {
     use super::did_you_mean;
 
     #[test]
-    fn slips_are_recognised_and_other_words_are_not() {
+    fn typos_are_recognised_and_unrelated_words_are_not() {
         let known = ["name", "email", "loyaltyPoints", "IN_STOCK", "key", "first"];
         for (given, meant) in [
             ("nmae", " Did you mean name?"),

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_half_is_found_where_it_stands() {
+    fn a_lone_surrogate_is_reported_with_its_path() {
         let name = |name: &str| PathItem::Name(name.to_owned());
         let cut = r#"{"a": "\ud83d\ude80 \\ud83d", "data": {"tags": ["x", "Ship it \uD83D\uDE80\uD83D"]}}"#;
         assert_eq!(find(cut), Some(vec![name("data"), name("tags"), PathItem::Index(1)]));

@@ -65,7 +65,7 @@ pub struct Pairs {
 
 /// What a database is about to be, as the catalog that is served meanwhile knows it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Becoming {
+pub struct PendingCatalog {
     /// The catalog that follows, with its conversions.
     pub target: Catalog,
     /// Values that do not fit become null.

@@ -4,17 +4,18 @@
 
 mod aggregation;
 mod conversion;
+mod expression;
 mod lookup;
 mod names;
 
 pub use crate::scalar::{Precision, Scalar};
 pub use aggregation::{Aggregation, KeyForm};
-pub use conversion::{Becoming, Conversion, Owner, Pairs};
+pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
+pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use names::capitalize;
 pub(crate) use names::is_made_whole;
 
 use crate::Input;
-use crate::compute::Computed;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
@@ -49,7 +50,7 @@ pub struct Catalog {
     pub conversions: Vec<Conversion>,
     /// The catalog that takes the place of this one when all that is stored fits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub becoming: Option<Box<Becoming>>,
+    pub becoming: Option<Box<PendingCatalog>>,
 }
 
 /// A type with `@collection`: its records are stored on their own.

@@ -13,9 +13,9 @@ pub fn capitalize(name: &str) -> String {
 }
 
 /// `customerNo` to `CUSTOMER_NO`, and `URLPattern` to `URL_PATTERN`.
-fn shout(name: &str) -> String {
+fn screaming_snake_case(name: &str) -> String {
     let letters: Vec<char> = name.chars().collect();
-    let mut shouted = String::with_capacity(name.len() + 4);
+    let mut converted = String::with_capacity(name.len() + 4);
     for (at, letter) in letters.iter().enumerate() {
         let before = at.checked_sub(1).map(|at| letters[at]);
         let ends_capitals = letters.get(at + 1).is_some_and(char::is_ascii_lowercase);
@@ -23,18 +23,18 @@ fn shout(name: &str) -> String {
             before.is_ascii_lowercase() || before.is_ascii_digit() || (before.is_ascii_uppercase() && ends_capitals)
         });
         if letter.is_ascii_uppercase() && begins_word {
-            shouted.push('_');
+            converted.push('_');
         }
-        shouted.push(letter.to_ascii_uppercase());
+        converted.push(letter.to_ascii_uppercase());
     }
-    shouted
+    converted
 }
 
 /// Names as values of an enum. Where two are alike the later one gets a number.
-fn shouted<T>(names: impl Iterator<Item = (String, T)>) -> Vec<(String, T)> {
+fn enum_names<T>(names: impl Iterator<Item = (String, T)>) -> Vec<(String, T)> {
     let mut taken = BTreeSet::new();
     let distinct = |(name, what): (String, T)| {
-        let first = shout(&name);
+        let first = screaming_snake_case(&name);
         let mut value = first.clone();
         let mut number = 2;
         while !taken.insert(value.clone()) {
@@ -104,12 +104,12 @@ impl Collection {
     /// The values of [`Collection::unique_key_type`], each with its index; `ID` has none.
     pub fn key_values(&self, catalog: &Catalog) -> Vec<(String, Option<IndexId>)> {
         let keys = self.keys().map(|index| (self.key_field(catalog, index), Some(index.id)));
-        shouted(std::iter::once(("id".to_owned(), None)).chain(keys))
+        enum_names(std::iter::once(("id".to_owned(), None)).chain(keys))
     }
     /// The values of [`Collection::field_type`], each with its field.
     pub fn field_values(&self) -> Vec<(String, FieldId)> {
         let stored = self.fields.iter().filter(|field| field.is_written() && field.is_stored());
-        shouted(stored.map(|field| (field.name.clone(), field.id)))
+        enum_names(stored.map(|field| (field.name.clone(), field.id)))
     }
     /// `CustomerUpdate`.
     pub fn update_type(&self) -> String {
@@ -296,7 +296,7 @@ impl Field {
     /// True where the document holds the field: not the far side of a relation, not links, not what is computed when
     /// it is read.
     pub fn is_stored(&self) -> bool {
-        !crate::compute::is_virtual(self)
+        self.computed.as_ref().is_none_or(|computed| computed.stored)
             && matches!(
                 self.kind,
                 FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) | FieldKind::ToOne { .. }

@@ -1,6 +1,6 @@
 //! The value of an expression for one document. Arithmetic is exact where its type is; what does not fit is an error.
 
-use super::{Expression, Fold, Function};
+use super::{Expression, Function, ListAggregate};
 use crate::catalog::{Field, FieldKind, Scalar};
 use crate::write::entries::{collect, value_at};
 use crate::{Input, scalar};
@@ -41,11 +41,11 @@ fn evaluate(expression: &Expression, document: Document<'_>) -> Result<Value, St
         Expression::Decimal { digits, scale } => Value::Decimal(Decimal::new(*digits, *scale)),
         Expression::Text(text) => Value::String(text.clone()),
         Expression::Field(path) => value_at(document, path).to_value(),
-        Expression::Fold(fold, path) => {
+        Expression::ListAggregate(aggregate, path) => {
             let mut found = Vec::new();
             collect(document, path, &mut found);
             let values = found.iter().filter(|value| !value.is_null()).map(|value| value.to_value());
-            folded(fold, values.collect())?
+            aggregated(aggregate, values.collect())?
         }
         Expression::Apply(function, operands) => apply(*function, operands, document)?,
     })
@@ -172,24 +172,24 @@ fn arithmetic(function: Function, left: &Value, right: &Value) -> Result<Value, 
 }
 
 /// The elements of a list, none of them null, as one value.
-fn folded(fold: &Fold, values: Vec<Value>) -> Result<Value, String> {
+fn aggregated(aggregate: &ListAggregate, values: Vec<Value>) -> Result<Value, String> {
     let sum =
         |values: Vec<Value>| values.iter().try_fold(Value::Int(0), |sum, value| arithmetic(Function::Add, &sum, value));
     let best = |values: Vec<Value>, wanted: Ordering| {
         let better = |best: Value, value: Value| if value.compare(&best) == wanted { value } else { best };
         values.into_iter().reduce(better).unwrap_or(Value::Null)
     };
-    Ok(match fold {
-        Fold::Sum => sum(values)?,
-        Fold::Average if values.is_empty() => Value::Null,
-        Fold::Average => {
+    Ok(match aggregate {
+        ListAggregate::Sum => sum(values)?,
+        ListAggregate::Average if values.is_empty() => Value::Null,
+        ListAggregate::Average => {
             let count = whole(values.len())?;
             arithmetic(Function::Divide, &sum(values)?, &count)?
         }
-        Fold::Least => best(values, Ordering::Less),
-        Fold::Greatest => best(values, Ordering::Greater),
-        Fold::Count => whole(values.len())?,
-        Fold::Join(between) => Value::String(values.iter().map(printed).collect::<Vec<_>>().join(between)),
+        ListAggregate::Least => best(values, Ordering::Less),
+        ListAggregate::Greatest => best(values, Ordering::Greater),
+        ListAggregate::Count => whole(values.len())?,
+        ListAggregate::Join(between) => Value::String(values.iter().map(printed).collect::<Vec<_>>().join(between)),
     })
 }
 

@@ -42,7 +42,7 @@ pub(super) fn parse(text: &str) -> Result<Syntax, String> {
         return Err(format!("it is longer than {TEXT_LENGTH_MAX} characters"));
     }
     let mut parser = Parser { tokens: tokens(text)?, at: 0, depth: 0 };
-    let syntax = parser.either()?;
+    let syntax = parser.disjunction()?;
     match parser.next() {
         None => Ok(syntax),
         Some(token) => Err(format!("{} cannot stand where it does", shown(&token))),
@@ -131,15 +131,15 @@ impl Parser {
     }
 
     /// A whole expression.
-    fn either(&mut self) -> Result<Syntax, String> {
-        let mut left = self.both()?;
+    fn disjunction(&mut self) -> Result<Syntax, String> {
+        let mut left = self.conjunction()?;
         while self.take(&["or"]).is_some() {
-            left = Syntax::Binary("or", Box::new(left), Box::new(self.both()?));
+            left = Syntax::Binary("or", Box::new(left), Box::new(self.conjunction()?));
         }
         Ok(left)
     }
 
-    fn both(&mut self) -> Result<Syntax, String> {
+    fn conjunction(&mut self) -> Result<Syntax, String> {
         let mut left = self.negated()?;
         while self.take(&["and"]).is_some() {
             left = Syntax::Binary("and", Box::new(left), Box::new(self.negated()?));
@@ -181,7 +181,7 @@ impl Parser {
             Some(Token::Number(digits)) => Ok(Syntax::Number(digits)),
             Some(Token::Text(text)) => Ok(Syntax::Text(text)),
             Some(Token::Sign("(")) => {
-                let inner = self.deeper(Parser::either)?;
+                let inner = self.deeper(Parser::disjunction)?;
                 self.expect(")")?;
                 Ok(inner)
             }
@@ -202,7 +202,7 @@ impl Parser {
             let mut operands = Vec::new();
             if self.take(&[")"]).is_none() {
                 loop {
-                    operands.push(self.deeper(Parser::either)?);
+                    operands.push(self.deeper(Parser::disjunction)?);
                     if self.take(&[","]).is_none() {
                         break;
                     }

@@ -1,7 +1,7 @@
 //! Syntax tree to expression: names become fields, types are inferred, and what may be null is known.
 
 use super::parse::{Syntax, parse};
-use super::{Expression, Fold, Function};
+use super::{Expression, Function, ListAggregate};
 use crate::scalar::{Operators, Representation, Scalar};
 use vivarium_storage::FieldId;
 
@@ -25,9 +25,9 @@ enum Type {
 }
 
 /// What a path of an expression leads to.
-pub(crate) struct Found {
+pub(crate) struct ResolvedPath {
     pub(crate) path: Vec<FieldId>,
-    pub(crate) holds: Holds,
+    pub(crate) holds: PathTarget,
     /// It may be null, or something on the way may be.
     pub(crate) nullable: bool,
     /// A list is met on the way, or it is one.
@@ -36,14 +36,14 @@ pub(crate) struct Found {
 
 /// What stands at the end of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Holds {
+pub(crate) enum PathTarget {
     Scalar(Scalar),
     /// An embedded value, which can be counted only.
     Embedded,
 }
 
 /// Finds what a path leads to, or says in a fragment why there is nothing to compute with.
-pub(crate) type Names<'n> = dyn Fn(&[String]) -> Result<Found, String> + 'n;
+pub(crate) type PathResolver<'n> = dyn Fn(&[String]) -> Result<ResolvedPath, String> + 'n;
 
 struct Typed {
     expression: Expression,
@@ -55,7 +55,12 @@ struct Typed {
 ///
 /// # Errors
 /// A fragment that says what is wrong with it.
-pub(crate) fn resolve(text: &str, scalar: Scalar, required: bool, names: &Names<'_>) -> Result<Expression, String> {
+pub(crate) fn resolve(
+    text: &str,
+    scalar: Scalar,
+    required: bool,
+    names: &PathResolver<'_>,
+) -> Result<Expression, String> {
     let typed = Resolver { names }.typed(&parse(text)?)?;
     if depth(&typed.expression) > DEPTH_MAX {
         return Err(format!("it is nested deeper than {DEPTH_MAX} operators"));
@@ -87,7 +92,7 @@ fn depth(expression: &Expression) -> usize {
 }
 
 struct Resolver<'n> {
-    names: &'n Names<'n>,
+    names: &'n PathResolver<'n>,
 }
 
 type Resolved = Result<Typed, String>;
@@ -129,7 +134,7 @@ impl Resolver<'_> {
         if found.listed {
             return Err(format!("{written} is a list: say what of it, for example sum({written}) or count({written})"));
         }
-        let Holds::Scalar(scalar) = found.holds else {
+        let PathTarget::Scalar(scalar) = found.holds else {
             return Err(format!("{written} is an embedded value: name one of its fields"));
         };
         Ok(Typed { expression: Expression::Field(found.path), of: type_of(scalar), nullable: found.nullable })
@@ -167,13 +172,13 @@ impl Resolver<'_> {
                     ">" => Function::Greater,
                     _ => Function::GreaterOrEqual,
                 };
-                if united(one, other).is_none() {
+                if common_type(one, other).is_none() {
                     return Err(unfit());
                 }
                 return Ok(apply(function, vec![left, right], Type::Boolean));
             }
         };
-        let of = united(one, other).filter(|of| is_number(*of)).ok_or_else(unfit)?;
+        let of = common_type(one, other).filter(|of| is_number(*of)).ok_or_else(unfit)?;
         if function == Function::Divide {
             let of = if of == Type::Whole { Type::Decimal } else { of };
             return Ok(Typed { nullable: true, ..apply(function, vec![left, right], of) });
@@ -187,7 +192,7 @@ impl Resolver<'_> {
             false => Err(format!("{function}() takes {what}, not {} values", operands.len())),
         };
         match function {
-            "sum" | "avg" | "min" | "max" | "count" | "join" => self.fold(function, operands),
+            "sum" | "avg" | "min" | "max" | "count" | "join" => self.aggregate(function, operands),
             "lower" | "upper" | "trim" | "length" => {
                 takes(1, "one text")?;
                 let text = self.of(function, &operands[0], "a text", |of| of == Type::Text)?;
@@ -215,7 +220,7 @@ impl Resolver<'_> {
                 takes(3, "a condition and two values")?;
                 let condition = self.truth("if", &operands[0])?;
                 let (one, other) = (self.typed(&operands[1])?, self.typed(&operands[2])?);
-                let of = united(one.of, other.of).ok_or_else(|| {
+                let of = common_type(one.of, other.of).ok_or_else(|| {
                     format!("if() gives {} or {}: both have to be alike", name(one.of), name(other.of))
                 })?;
                 let nullable = one.nullable || other.nullable;
@@ -228,7 +233,7 @@ impl Resolver<'_> {
                 let typed = operands.iter().map(|operand| self.typed(operand)).collect::<Result<Vec<_>, _>>()?;
                 let mut of = Type::Null;
                 for each in &typed {
-                    of = united(of, each.of).ok_or_else(|| {
+                    of = common_type(of, each.of).ok_or_else(|| {
                         format!("coalesce() gives {} or {}: all have to be alike", name(of), name(each.of))
                     })?;
                 }
@@ -266,7 +271,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn fold(&self, function: &str, operands: &[Syntax]) -> Resolved {
+    fn aggregate(&self, function: &str, operands: &[Syntax]) -> Resolved {
         let (path, between) = match (function, operands) {
             ("join", [Syntax::Path(path), Syntax::Text(between)]) => (path, between.clone()),
             ("join", _) => return Err("join() takes a list and a text to put between: join(tags, ', ')".to_owned()),
@@ -279,22 +284,22 @@ impl Resolver<'_> {
             return Err(format!("{function}() takes a list, and {written} is none"));
         }
         let of = match found.holds {
-            Holds::Scalar(scalar) => type_of(scalar),
-            Holds::Embedded if function == "count" => Type::Null,
-            Holds::Embedded => return Err(format!("{written} has embedded values: name one of their fields")),
+            PathTarget::Scalar(scalar) => type_of(scalar),
+            PathTarget::Embedded if function == "count" => Type::Null,
+            PathTarget::Embedded => return Err(format!("{written} has embedded values: name one of their fields")),
         };
         let unfit = || format!("{function}({written}) cannot be made of {}", name(of));
-        let (fold, of, nullable) = match function {
-            "count" => (Fold::Count, Type::Whole, false),
-            "sum" if is_number(of) => (Fold::Sum, of, false),
-            "avg" if of == Type::Float => (Fold::Average, Type::Float, true),
-            "avg" if is_number(of) => (Fold::Average, Type::Decimal, true),
-            "min" if of != Type::Boolean => (Fold::Least, of, true),
-            "max" if of != Type::Boolean => (Fold::Greatest, of, true),
-            "join" if of == Type::Text => (Fold::Join(between), Type::Text, false),
+        let (aggregate, of, nullable) = match function {
+            "count" => (ListAggregate::Count, Type::Whole, false),
+            "sum" if is_number(of) => (ListAggregate::Sum, of, false),
+            "avg" if of == Type::Float => (ListAggregate::Average, Type::Float, true),
+            "avg" if is_number(of) => (ListAggregate::Average, Type::Decimal, true),
+            "min" if of != Type::Boolean => (ListAggregate::Least, of, true),
+            "max" if of != Type::Boolean => (ListAggregate::Greatest, of, true),
+            "join" if of == Type::Text => (ListAggregate::Join(between), Type::Text, false),
             _ => return Err(unfit()),
         };
-        Ok(Typed { expression: Expression::Fold(fold, found.path), of, nullable })
+        Ok(Typed { expression: Expression::ListAggregate(aggregate, found.path), of, nullable })
     }
 }
 
@@ -330,7 +335,7 @@ fn number(digits: &str) -> Resolved {
 }
 
 /// The type that values of both can be used as.
-fn united(one: Type, other: Type) -> Option<Type> {
+fn common_type(one: Type, other: Type) -> Option<Type> {
     match (one, other) {
         (Type::Null, of) | (of, Type::Null) => Some(of),
         (one, other) if one == other => Some(one),

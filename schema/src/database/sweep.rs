@@ -12,7 +12,7 @@ use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
 use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version};
 
 /// Between two looks for work: one small read of the node that leads.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Links that one commit removes, two keys each: little enough for others to come in between.
 const BATCH: usize = 2_000;
 /// Tombstones that are read at once.
@@ -23,7 +23,7 @@ const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 /// Looks for work for as long as the database lives.
 pub(super) async fn run(database: Weak<Inner>) {
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         let Some(inner) = database.upgrade() else { return };
         match sweep(&inner.node, inner.id).await {
             Ok(()) => {}
@@ -68,8 +68,8 @@ async fn remove(node: &Node, unlinked: &Unlinked, tombstone: Version) -> Result<
         let deadline = deadline();
         let mut transaction = node.begin(Consistency::Strong, deadline).await?;
         transaction.see_dead_links();
-        let there = transaction.get_many(Space::Index, &[unlinked.key()]).await?.pop().flatten();
-        if there.is_none_or(|there| there.version != tombstone) {
+        let stored = transaction.get_many(Space::Index, &[unlinked.key()]).await?.pop().flatten();
+        if stored.is_none_or(|stored| stored.version != tombstone) {
             // Another sweep was faster, or all links were taken away once more.
             return Ok(());
         }

@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bucket_begins_where_people_say() {
+    fn buckets_start_at_calendar_boundaries() {
         let day = |year, month, day| i64::from(days_since_1970(year, month, day));
         let leap = day(2024, 2, 29);
         let starts = ALL.map(|bucket| bucket.of_day(leap).start);

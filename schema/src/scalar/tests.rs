@@ -470,7 +470,7 @@ fn borrowed(value: &Value) -> ValueRef<'_> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_taken_back((scalar, value) in stored()) {
+    fn output_round_trips_as_input((scalar, value) in stored()) {
         let mut out = Vec::new();
         write_json(scalar, borrowed(&value), &mut out);
         let json: serde_json::Value = serde_json::from_slice(&out).unwrap();

@@ -1,6 +1,6 @@
 //! Interfaces and unions: which collections belong to each, and which fields these share.
 
-use super::directive::Uses;
+use super::directive::Directives;
 use super::document::{Document, Interface};
 use super::report::Report;
 use super::shape::{ObjectAt, Shapes, root_names};
@@ -75,7 +75,7 @@ pub(super) fn resolve<'a>(
 
 fn abstract_type<'a>(
     (name, description): (&'a Name, Option<String>),
-    uses: &Uses<'_>,
+    uses: &Directives<'_>,
     interface: bool,
     (fields, members): (Vec<SharedField>, Vec<ObjectAt>),
     report: &mut Report<'_>,

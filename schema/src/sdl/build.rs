@@ -1,11 +1,11 @@
 //! The catalog itself, from what the stages before found: fields, indexes with their numbers, defaults, checks.
 
 use super::abstract_type::AbstractTypeShape;
-use super::carry::Carry;
+use super::carry_over::RelationCarryOver;
 use super::default;
-use super::directive::Use;
+use super::directive::DirectiveUse;
+use super::ids::Ids;
 use super::index::{self, Element};
-use super::number::Numbers;
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
@@ -27,8 +27,8 @@ const AUTO_INCREMENT_START: i64 = 1;
 struct Builder<'a, 'b> {
     shapes: &'b Shapes<'a>,
     relations: &'b BTreeMap<FieldAt, Relation>,
-    carry: &'b Carry,
-    numbers: &'b Numbers,
+    carry: &'b RelationCarryOver,
+    numbers: &'b Ids,
     previous: Option<&'b Catalog>,
     next_index: u32,
     /// The index over each reference of a collection.
@@ -41,8 +41,8 @@ struct Builder<'a, 'b> {
 pub(super) fn catalog(
     sdl: &str,
     shapes: &Shapes<'_>,
-    (relations, carry): (&BTreeMap<FieldAt, Relation>, &Carry),
-    numbers: &Numbers,
+    (relations, carry): (&BTreeMap<FieldAt, Relation>, &RelationCarryOver),
+    numbers: &Ids,
     previous: Option<&Catalog>,
     report: &mut Report<'_>,
 ) -> Catalog {
@@ -277,7 +277,7 @@ impl Builder<'_, '_> {
 
     fn field(&self, at: FieldAt, field: &FieldShape<'_>, report: &mut Report<'_>) -> Field {
         let uses = field.uses;
-        let start = |each: Use<'_>| each.number("start").unwrap_or(AUTO_INCREMENT_START);
+        let start = |each: DirectiveUse<'_>| each.number("start").unwrap_or(AUTO_INCREMENT_START);
         Field {
             id: self.numbers.field(at),
             name: field.name.to_string(),
@@ -332,7 +332,7 @@ impl Builder<'_, '_> {
     /// `@check` of the type as it stands, of a field as a filter of that field.
     fn checks(&self, object: ObjectAt) -> Vec<Check> {
         let shape = &self.shapes.objects[object];
-        let message = |each: Use<'_>| each.text("message").map(str::to_owned);
+        let message = |each: DirectiveUse<'_>| each.text("message").map(str::to_owned);
         let checks = written_checks(shape).into_iter();
         checks
             .map(|(field, each)| {
@@ -351,7 +351,7 @@ impl Builder<'_, '_> {
 }
 
 /// The `@check`s of a type and then of its fields, each with its field's place.
-fn written_checks<'a>(shape: &ObjectShape<'a>) -> Vec<(Option<usize>, Use<'a>)> {
+fn written_checks<'a>(shape: &ObjectShape<'a>) -> Vec<(Option<usize>, DirectiveUse<'a>)> {
     let of_type = shape.object.uses.all("check").map(|each| (None, each));
     let of_fields = shape
         .fields
@@ -362,7 +362,7 @@ fn written_checks<'a>(shape: &ObjectShape<'a>) -> Vec<(Option<usize>, Use<'a>)> 
 }
 
 /// Every `@check` must be a filter that one record can answer.
-fn check_predicates(catalog: &Catalog, shapes: &Shapes<'_>, numbers: &Numbers, report: &mut Report<'_>) {
+fn check_predicates(catalog: &Catalog, shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_>) {
     for (at, shape) in shapes.objects.iter().enumerate() {
         let written = written_checks(shape);
         let compile = |check: &Check| match &shape.collection {

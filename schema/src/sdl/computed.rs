@@ -1,14 +1,14 @@
 //! `@computed`: what an expression's names lead to, with the numbers that they have.
 
-use super::number::Numbers;
+use super::ids::Ids;
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
-use crate::catalog::Scalar;
-use crate::compute::{self, Computed, Found, Holds};
+use crate::catalog::{Computed, Scalar};
+use crate::compute::{self, PathTarget, ResolvedPath};
 use std::collections::BTreeMap;
 
 /// Reads the expression of every computed field. Those that are wrong were reported and are left out.
-pub(super) fn resolve(shapes: &Shapes<'_>, numbers: &Numbers, report: &mut Report<'_>) -> BTreeMap<FieldAt, Computed> {
+pub(super) fn resolve(shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_>) -> BTreeMap<FieldAt, Computed> {
     let mut found = BTreeMap::new();
     for at in shapes.places() {
         let field = shapes.field(at);
@@ -29,8 +29,8 @@ pub(super) fn resolve(shapes: &Shapes<'_>, numbers: &Numbers, report: &mut Repor
 }
 
 /// What a path leads to from an object.
-fn follow(shapes: &Shapes<'_>, numbers: &Numbers, object: ObjectAt, path: &[String]) -> Result<Found, String> {
-    let mut found = Found { path: Vec::new(), holds: Holds::Embedded, nullable: false, listed: false };
+fn follow(shapes: &Shapes<'_>, numbers: &Ids, object: ObjectAt, path: &[String]) -> Result<ResolvedPath, String> {
+    let mut found = ResolvedPath { path: Vec::new(), holds: PathTarget::Embedded, nullable: false, listed: false };
     let mut inside = object;
     for (depth, name) in path.iter().enumerate() {
         let owner = shapes.objects[inside].name;
@@ -52,7 +52,7 @@ fn follow(shapes: &Shapes<'_>, numbers: &Numbers, object: ObjectAt, path: &[Stri
             Shape::Embedded(inner) => inside = inner,
             Shape::Scalar(Scalar::Json) => return Err(format!("{name} is JSON, whose types nobody knows beforehand")),
             Shape::Scalar(_) if !last => return Err(format!("{name} has no fields inside")),
-            Shape::Scalar(scalar) => found.holds = Holds::Scalar(scalar),
+            Shape::Scalar(scalar) => found.holds = PathTarget::Scalar(scalar),
             Shape::Enum(_) => return Err(format!("{name} is an enum, and nothing can be computed of its values")),
             Shape::Record(_) => {
                 return Err(format!("{name} leads to another record, and a computed field sees its own record only"));

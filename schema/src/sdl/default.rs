@@ -1,6 +1,6 @@
 //! What fills or limits a field: `@default`, `@updatedAt`, `@autoIncrement`, `@readOnly`, `@hidden`, `@precision`.
 
-use super::directive::Use;
+use super::directive::DirectiveUse;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, Shape, Shapes};
 use crate::Input;
@@ -93,7 +93,7 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
     }
 }
 
-fn check_precision(field: &FieldShape<'_>, name: &str, each: Use<'_>, report: &mut Report<'_>) {
+fn check_precision(field: &FieldShape<'_>, name: &str, each: DirectiveUse<'_>, report: &mut Report<'_>) {
     if field.kind != Shape::Scalar(Scalar::Decimal) {
         report.add(
             each.place(""),
@@ -118,7 +118,7 @@ fn check_precision(field: &FieldShape<'_>, name: &str, each: Use<'_>, report: &m
     }
 }
 
-fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: Use<'_>, report: &mut Report<'_>) {
+fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: DirectiveUse<'_>, report: &mut Report<'_>) {
     if each.value("expr").is_some() {
         let message = format!("@default(expr:) is not supported yet by this release: give {name} a value instead.");
         report.add(each.place("expr"), "not-supported-yet", message);

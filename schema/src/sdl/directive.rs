@@ -7,7 +7,7 @@ use apollo_compiler::parser::SourceSpan;
 
 /// What a directive stands on.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum On {
+pub(super) enum Location {
     Object,
     Field,
     Enum,
@@ -16,21 +16,21 @@ pub(super) enum On {
     AbstractType,
 }
 
-impl On {
+impl Location {
     fn words(self) -> &'static str {
         match self {
-            On::Object => "a type",
-            On::Field => "a field",
-            On::Enum => "an enum",
-            On::EnumValue => "a value of an enum",
-            On::AbstractType => "an interface or a union",
+            Location::Object => "a type",
+            Location::Field => "a field",
+            Location::Enum => "an enum",
+            Location::EnumValue => "a value of an enum",
+            Location::AbstractType => "an interface or a union",
         }
     }
 }
 
 /// What an argument takes.
 #[derive(Clone, Copy)]
-enum Takes {
+enum ArgumentType {
     Text,
     Texts,
     Boolean,
@@ -46,10 +46,10 @@ enum Takes {
 
 struct Rule {
     name: &'static str,
-    on: &'static [On],
+    on: &'static [Location],
     repeatable: bool,
     /// Name, type, required.
-    arguments: &'static [(&'static str, Takes, bool)],
+    arguments: &'static [(&'static str, ArgumentType, bool)],
     /// `Some` for one of a later release: its name in a sentence.
     later: bool,
 }
@@ -58,11 +58,19 @@ const OPERATIONS: &[&str] = &["GET", "LIST", "AGGREGATE", "CREATE", "UPDATE", "U
 const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const INDEX_KINDS: &[&str] = &["BTREE", "HASH", "GEO"];
 
-const fn now(name: &'static str, on: &'static [On], arguments: &'static [(&'static str, Takes, bool)]) -> Rule {
+const fn now(
+    name: &'static str,
+    on: &'static [Location],
+    arguments: &'static [(&'static str, ArgumentType, bool)],
+) -> Rule {
     Rule { name, on, repeatable: false, arguments, later: false }
 }
 
-const fn repeatable(name: &'static str, on: &'static [On], arguments: &'static [(&'static str, Takes, bool)]) -> Rule {
+const fn repeatable(
+    name: &'static str,
+    on: &'static [Location],
+    arguments: &'static [(&'static str, ArgumentType, bool)],
+) -> Rule {
     Rule { name, on, repeatable: true, arguments, later: false }
 }
 
@@ -73,37 +81,69 @@ const fn later(name: &'static str) -> Rule {
 const RULES: &[Rule] = &[
     now(
         "collection",
-        &[On::Object, On::AbstractType],
+        &[Location::Object, Location::AbstractType],
         &[
-            ("plural", Takes::Text, false),
-            ("name", Takes::Text, false),
-            ("operations", Takes::Names(OPERATIONS), false),
+            ("plural", ArgumentType::Text, false),
+            ("name", ArgumentType::Text, false),
+            ("operations", ArgumentType::Names(OPERATIONS), false),
         ],
     ),
-    repeatable("unique", &[On::Object, On::Field], &[("fields", Takes::Texts, false), ("name", Takes::Text, false)]),
+    repeatable(
+        "unique",
+        &[Location::Object, Location::Field],
+        &[("fields", ArgumentType::Texts, false), ("name", ArgumentType::Text, false)],
+    ),
     repeatable(
         "index",
-        &[On::Object, On::Field],
-        &[("fields", Takes::Texts, false), ("kind", Takes::Name(INDEX_KINDS), false), ("name", Takes::Text, false)],
+        &[Location::Object, Location::Field],
+        &[
+            ("fields", ArgumentType::Texts, false),
+            ("kind", ArgumentType::Name(INDEX_KINDS), false),
+            ("name", ArgumentType::Text, false),
+        ],
     ),
     now(
         "relation",
-        &[On::Field],
-        &[("inverse", Takes::Text, false), ("onDelete", Takes::Name(ON_DELETE), false), ("field", Takes::Text, false)],
+        &[Location::Field],
+        &[
+            ("inverse", ArgumentType::Text, false),
+            ("onDelete", ArgumentType::Name(ON_DELETE), false),
+            ("field", ArgumentType::Text, false),
+        ],
     ),
     now(
         "default",
-        &[On::Field],
-        &[("value", Takes::Anything, false), ("now", Takes::Boolean, false), ("expr", Takes::Text, false)],
+        &[Location::Field],
+        &[
+            ("value", ArgumentType::Anything, false),
+            ("now", ArgumentType::Boolean, false),
+            ("expr", ArgumentType::Text, false),
+        ],
     ),
-    now("updatedAt", &[On::Field], &[]),
-    now("autoIncrement", &[On::Field], &[("start", Takes::Number, false)]),
-    now("computed", &[On::Field], &[("expr", Takes::Text, true), ("stored", Takes::Boolean, false)]),
-    now("readOnly", &[On::Field], &[]),
-    now("hidden", &[On::Field], &[]),
-    repeatable("check", &[On::Object, On::Field], &[("expr", Takes::Predicate, true), ("message", Takes::Text, false)]),
-    now("precision", &[On::Field], &[("digits", Takes::Number, true), ("scale", Takes::Number, true)]),
-    now("rename", &[On::Object, On::Field, On::Enum, On::EnumValue], &[("from", Takes::Text, true)]),
+    now("updatedAt", &[Location::Field], &[]),
+    now("autoIncrement", &[Location::Field], &[("start", ArgumentType::Number, false)]),
+    now(
+        "computed",
+        &[Location::Field],
+        &[("expr", ArgumentType::Text, true), ("stored", ArgumentType::Boolean, false)],
+    ),
+    now("readOnly", &[Location::Field], &[]),
+    now("hidden", &[Location::Field], &[]),
+    repeatable(
+        "check",
+        &[Location::Object, Location::Field],
+        &[("expr", ArgumentType::Predicate, true), ("message", ArgumentType::Text, false)],
+    ),
+    now(
+        "precision",
+        &[Location::Field],
+        &[("digits", ArgumentType::Number, true), ("scale", ArgumentType::Number, true)],
+    ),
+    now(
+        "rename",
+        &[Location::Object, Location::Field, Location::Enum, Location::EnumValue],
+        &[("from", ArgumentType::Text, true)],
+    ),
     later("search"),
     later("vector"),
     later("ttl"),
@@ -113,23 +153,23 @@ const RULES: &[Rule] = &[
 ];
 
 /// The directives on one thing. Those that are wrong were reported and are left out.
-pub(super) struct Uses<'a> {
-    uses: Vec<Use<'a>>,
+pub(super) struct Directives<'a> {
+    uses: Vec<DirectiveUse<'a>>,
 }
 
 /// One directive with its arguments.
 #[derive(Clone, Copy)]
-pub(super) struct Use<'a> {
+pub(super) struct DirectiveUse<'a> {
     directive: &'a Node<Directive>,
 }
 
-impl<'a> Uses<'a> {
+impl<'a> Directives<'a> {
     /// A directive that stands at most once.
-    pub(super) fn one(&self, name: &str) -> Option<Use<'a>> {
+    pub(super) fn one(&self, name: &str) -> Option<DirectiveUse<'a>> {
         self.uses.iter().find(|each| each.directive.name == name).copied()
     }
     /// All of a repeatable directive.
-    pub(super) fn all<'b>(&'b self, name: &'b str) -> impl Iterator<Item = Use<'a>> + 'b {
+    pub(super) fn all<'b>(&'b self, name: &'b str) -> impl Iterator<Item = DirectiveUse<'a>> + 'b {
         self.uses.iter().filter(move |each| each.directive.name == name).copied()
     }
     /// The old name that `@rename` gives.
@@ -138,7 +178,7 @@ impl<'a> Uses<'a> {
     }
 }
 
-impl<'a> Use<'a> {
+impl<'a> DirectiveUse<'a> {
     /// The value of an argument, if it was given.
     pub(super) fn value(&self, argument: &str) -> Option<&'a Node<Value>> {
         self.directive.specified_argument_by_name(argument)
@@ -189,8 +229,8 @@ fn as_number(value: &Value) -> Option<i64> {
 }
 
 /// Reads the directives on one thing.
-pub(super) fn read<'a>(directives: &'a DirectiveList, on: On, report: &mut Report<'_>) -> Uses<'a> {
-    let mut uses: Vec<Use<'a>> = Vec::new();
+pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut Report<'_>) -> Directives<'a> {
+    let mut uses: Vec<DirectiveUse<'a>> = Vec::new();
     for directive in &directives.0 {
         let Some(rule) = RULES.iter().find(|rule| rule.name == directive.name.as_str()) else {
             let known: Vec<String> = RULES
@@ -224,10 +264,10 @@ pub(super) fn read<'a>(directives: &'a DirectiveList, on: On, report: &mut Repor
             continue;
         }
         if arguments_fit(rule, directive, report) {
-            uses.push(Use { directive });
+            uses.push(DirectiveUse { directive });
         }
     }
-    Uses { uses }
+    Directives { uses }
 }
 
 fn arguments_fit(rule: &Rule, directive: &Node<Directive>, report: &mut Report<'_>) -> bool {
@@ -267,7 +307,7 @@ fn arguments_fit(rule: &Rule, directive: &Node<Directive>, report: &mut Report<'
     report.count() == before
 }
 
-impl Takes {
+impl ArgumentType {
     fn fits(self, value: &Value) -> bool {
         // A single value stands for a list of one, as everywhere in GraphQL.
         let each = |test: &dyn Fn(&Value) -> bool| match value {
@@ -276,27 +316,27 @@ impl Takes {
         };
         let one_of = |value: &Value, names: &[&str]| value.as_enum().is_some_and(|name| names.contains(&name.as_str()));
         match self {
-            Takes::Text => value.as_str().is_some(),
-            Takes::Texts => each(&|element| element.as_str().is_some()),
-            Takes::Boolean => value.to_bool().is_some(),
-            Takes::Number => as_number(value).is_some(),
-            Takes::Name(names) => one_of(value, names),
-            Takes::Names(names) => each(&|element| one_of(element, names)),
-            Takes::Predicate => value.as_object().is_some(),
-            Takes::Anything => true,
+            ArgumentType::Text => value.as_str().is_some(),
+            ArgumentType::Texts => each(&|element| element.as_str().is_some()),
+            ArgumentType::Boolean => value.to_bool().is_some(),
+            ArgumentType::Number => as_number(value).is_some(),
+            ArgumentType::Name(names) => one_of(value, names),
+            ArgumentType::Names(names) => each(&|element| one_of(element, names)),
+            ArgumentType::Predicate => value.as_object().is_some(),
+            ArgumentType::Anything => true,
         }
     }
 
     fn words(self) -> String {
         match self {
-            Takes::Text => "a string".to_owned(),
-            Takes::Texts => "a list of strings".to_owned(),
-            Takes::Boolean => "true or false".to_owned(),
-            Takes::Number => "a whole number".to_owned(),
-            Takes::Name(names) => format!("one of {}", names.join(", ")),
-            Takes::Names(names) => format!("a list of {}", names.join(", ")),
-            Takes::Predicate => "a filter like { gte: 0 }".to_owned(),
-            Takes::Anything => "a value".to_owned(),
+            ArgumentType::Text => "a string".to_owned(),
+            ArgumentType::Texts => "a list of strings".to_owned(),
+            ArgumentType::Boolean => "true or false".to_owned(),
+            ArgumentType::Number => "a whole number".to_owned(),
+            ArgumentType::Name(names) => format!("one of {}", names.join(", ")),
+            ArgumentType::Names(names) => format!("a list of {}", names.join(", ")),
+            ArgumentType::Predicate => "a filter like { gte: 0 }".to_owned(),
+            ArgumentType::Anything => "a value".to_owned(),
         }
     }
 }

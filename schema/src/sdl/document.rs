@@ -3,7 +3,7 @@
 //! What this release does not know is refused here, by name and place.
 
 use super::SchemaError;
-use super::directive::{self, On, Uses};
+use super::directive::{self, Directives, Location};
 use super::report::Report;
 use crate::catalog::Scalar;
 use apollo_compiler::ast::{
@@ -35,34 +35,34 @@ pub(super) struct Document<'a> {
 /// An interface.
 pub(super) struct Interface<'a> {
     pub(super) definition: &'a Node<InterfaceTypeDefinition>,
-    pub(super) uses: Uses<'a>,
+    pub(super) uses: Directives<'a>,
 }
 
 /// A union.
 pub(super) struct Union<'a> {
     pub(super) definition: &'a Node<UnionTypeDefinition>,
-    pub(super) uses: Uses<'a>,
+    pub(super) uses: Directives<'a>,
 }
 
 /// An object type.
 pub(super) struct Object<'a> {
     pub(super) definition: &'a Node<ObjectTypeDefinition>,
-    pub(super) uses: Uses<'a>,
+    pub(super) uses: Directives<'a>,
     pub(super) fields: Vec<Field<'a>>,
 }
 
 /// A field as it is written.
 pub(super) struct Field<'a> {
     pub(super) definition: &'a Node<ast::FieldDefinition>,
-    pub(super) uses: Uses<'a>,
+    pub(super) uses: Directives<'a>,
 }
 
 /// An enum.
 pub(super) struct Enum<'a> {
     pub(super) definition: &'a Node<EnumTypeDefinition>,
-    pub(super) uses: Uses<'a>,
+    pub(super) uses: Directives<'a>,
     /// One for each value, in order.
-    pub(super) value_uses: Vec<Uses<'a>>,
+    pub(super) value_uses: Vec<Directives<'a>>,
 }
 
 impl Document<'_> {
@@ -140,7 +140,7 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
             }
             Definition::UnionTypeDefinition(union) => {
                 if type_name(&union.name, &mut names, report) {
-                    let uses = directive::read(&union.directives, On::AbstractType, report);
+                    let uses = directive::read(&union.directives, Location::AbstractType, report);
                     sorted.unions.push(Union { definition: union, uses });
                 }
             }
@@ -182,10 +182,10 @@ fn sort_object<'a>(object: &'a Node<ObjectTypeDefinition>, report: &mut Report<'
             );
             report.add(argument.name.location(), "field-arguments", message);
         }
-        let uses = directive::read(&definition.directives, On::Field, report);
+        let uses = directive::read(&definition.directives, Location::Field, report);
         fields.push(Field { definition, uses });
     }
-    Object { definition: object, uses: directive::read(&object.directives, On::Object, report), fields }
+    Object { definition: object, uses: directive::read(&object.directives, Location::Object, report), fields }
 }
 
 fn sort_interface<'a>(interface: &'a Node<InterfaceTypeDefinition>, report: &mut Report<'_>) -> Interface<'a> {
@@ -219,7 +219,7 @@ fn sort_interface<'a>(interface: &'a Node<InterfaceTypeDefinition>, report: &mut
             report.add(directive.location(), "interface", message);
         }
     }
-    Interface { definition: interface, uses: directive::read(&interface.directives, On::AbstractType, report) }
+    Interface { definition: interface, uses: directive::read(&interface.directives, Location::AbstractType, report) }
 }
 
 fn sort_enum<'a>(enum_type: &'a Node<EnumTypeDefinition>, report: &mut Report<'_>) -> Enum<'a> {
@@ -250,9 +250,9 @@ fn sort_enum<'a>(enum_type: &'a Node<EnumTypeDefinition>, report: &mut Report<'_
             let message = format!("The enum {} declares {} twice: remove one of them.", enum_type.name, value.value);
             report.add(value.value.location(), "duplicate-name", message);
         }
-        value_uses.push(directive::read(&value.directives, On::EnumValue, report));
+        value_uses.push(directive::read(&value.directives, Location::EnumValue, report));
     }
-    Enum { definition: enum_type, uses: directive::read(&enum_type.directives, On::Enum, report), value_uses }
+    Enum { definition: enum_type, uses: directive::read(&enum_type.directives, Location::Enum, report), value_uses }
 }
 
 /// Checks a type's name; false when it was declared before.
@@ -264,7 +264,7 @@ fn type_name<'a>(name: &'a Name, names: &mut BTreeMap<&'a str, ()>, report: &mut
             format!("{name} begins with \"_\", which is reserved: choose another name."),
         );
     }
-    if Scalar::named(name).is_some() || SCALARS_LATER.contains(&name.as_str()) {
+    if Scalar::named(name).is_some() || RESERVED_SCALARS.contains(&name.as_str()) {
         report.add(
             name.location(),
             "reserved-name",
@@ -301,7 +301,7 @@ fn field_name(object: &Name, name: &Name, report: &mut Report<'_>) {
 }
 
 /// The scalars of the contract that later releases bring.
-pub(super) const SCALARS_LATER: [&str; 3] = ["GeoPoint", "GeoShape", "Vector"];
+pub(super) const RESERVED_SCALARS: [&str; 3] = ["GeoPoint", "GeoShape", "Vector"];
 
 fn refuse(definition: &Definition, report: &mut Report<'_>) {
     let at = definition.name().and_then(Name::location).or_else(|| definition.location());

@@ -1,6 +1,6 @@
 //! Declared indexes: `@unique` and `@index`, on a field or on a type, with paths into embedded values.
 
-use super::directive::Use;
+use super::directive::DirectiveUse;
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
@@ -82,7 +82,7 @@ fn read(
     (shapes, relations): Model<'_, '_>,
     object: ObjectAt,
     directive: &str,
-    each: Use<'_>,
+    each: DirectiveUse<'_>,
     fields: &[(&str, Option<SourceSpan>)],
     report: &mut Report<'_>,
 ) -> Option<Declared> {
@@ -130,7 +130,7 @@ fn add(
     shapes: &Shapes<'_>,
     object: ObjectAt,
     index: Declared,
-    each: Use<'_>,
+    each: DirectiveUse<'_>,
     found: &mut Vec<Declared>,
     report: &mut Report<'_>,
 ) {

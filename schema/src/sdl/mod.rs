@@ -1,19 +1,19 @@
 //! SDL to catalog: what a developer wrote, checked and resolved, every error with its place.
 //!
 //! A document goes one way: `document` (parse, sort into types) -> `directive` (arguments) -> `shape` (what each
-//! field is) -> `relation` -> `number` (ids) -> `build` (the catalog), each stage adding what is wrong.
+//! field is) -> `relation` -> `ids` -> `build` (the catalog), each stage adding what is wrong.
 
 mod abstract_type;
 mod build;
-mod carry;
+mod carry_over;
 mod computed;
 mod default;
 mod directive;
 mod document;
+mod ids;
 mod index;
-mod known;
-mod number;
 mod plural;
+mod previous;
 mod relation;
 mod report;
 mod shape;
@@ -58,10 +58,10 @@ pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<Sch
     let mut report = Report::new(&parsed.sources);
     let document = document::sort(&parsed, &mut report);
     let shapes = shape::resolve(&document, &mut report);
-    let relations = relation::resolve(&shapes, known::Known(previous), &mut report);
+    let relations = relation::resolve(&shapes, previous::PreviousCatalog(previous), &mut report);
     report.stop_on_errors()?;
-    let carry = carry::resolve(&shapes, &relations, known::Known(previous));
-    let numbers = number::assign(&shapes, (&relations, &carry), previous, &mut report);
+    let carry = carry_over::resolve(&shapes, &relations, previous::PreviousCatalog(previous));
+    let numbers = ids::assign(&shapes, (&relations, &carry), previous, &mut report);
     let catalog = build::catalog(sdl, &shapes, (&relations, &carry), &numbers, previous, &mut report);
     report.stop_on_errors()?;
     Ok(catalog)

@@ -1,6 +1,6 @@
 //! Relations: which side holds the reference, what goes with it, and whether the two sides agree.
 
-use super::known::Known;
+use super::previous::PreviousCatalog;
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
 use crate::catalog::OnDelete;
@@ -21,7 +21,11 @@ pub(super) enum Relation {
 }
 
 /// Resolves all relations. What is stored stays where it is, as far as it can.
-pub(super) fn resolve(shapes: &Shapes<'_>, known: Known<'_>, report: &mut Report<'_>) -> BTreeMap<FieldAt, Relation> {
+pub(super) fn resolve(
+    shapes: &Shapes<'_>,
+    known: PreviousCatalog<'_>,
+    report: &mut Report<'_>,
+) -> BTreeMap<FieldAt, Relation> {
     let inverses = inverses(shapes, report);
     let mut relations = BTreeMap::new();
     for at in shapes.places() {
@@ -163,7 +167,7 @@ fn other_side(shapes: &Shapes<'_>, at: FieldAt, named: &Named<'_>, report: &mut 
 }
 
 fn classify(
-    (shapes, known): (&Shapes<'_>, Known<'_>),
+    (shapes, known): (&Shapes<'_>, PreviousCatalog<'_>),
     at: FieldAt,
     inverse: Option<FieldAt>,
     inverses: &BTreeMap<FieldAt, FieldAt>,
@@ -206,7 +210,12 @@ fn classify(
 
 /// Which side of a one-to-one relation holds the reference: the required one, else the one that holds it already, else
 /// the first declared.
-fn owner((shapes, known): (&Shapes<'_>, Known<'_>), at: FieldAt, other: FieldAt, report: &mut Report<'_>) -> FieldAt {
+fn owner(
+    (shapes, known): (&Shapes<'_>, PreviousCatalog<'_>),
+    at: FieldAt,
+    other: FieldAt,
+    report: &mut Report<'_>,
+) -> FieldAt {
     let first = match (known.reference(shapes, at), known.reference(shapes, other)) {
         (Some(here), Some(there)) => {
             if here < there {

@@ -1,8 +1,8 @@
 //! What each type and field is: collection or embedded value, scalar, enum, value or reference.
 
 use super::abstract_type::{self, AbstractTypeShape};
-use super::directive::{Use, Uses};
-use super::document::{Document, Enum, Object, SCALARS_LATER};
+use super::directive::{DirectiveUse, Directives};
+use super::document::{Document, Enum, Object, RESERVED_SCALARS};
 use super::report::Report;
 use super::{default, plural};
 use crate::catalog::{List, Operations, Scalar};
@@ -46,7 +46,7 @@ pub(super) struct CollectionShape {
 pub(super) struct FieldShape<'a> {
     pub(super) definition: &'a apollo_compiler::ast::FieldDefinition,
     pub(super) name: &'a Name,
-    pub(super) uses: &'a Uses<'a>,
+    pub(super) uses: &'a Directives<'a>,
     pub(super) kind: Shape,
     pub(super) required: bool,
     pub(super) list: Option<List>,
@@ -158,7 +158,11 @@ fn collection_shape(object: &Object<'_>, report: &mut Report<'_>) -> CollectionS
 }
 
 /// The names of the root fields of one and of many: given, or made of the type's name.
-pub(super) fn root_names(name: &Name, collection: Option<Use<'_>>, report: &mut Report<'_>) -> (String, String) {
+pub(super) fn root_names(
+    name: &Name,
+    collection: Option<DirectiveUse<'_>>,
+    report: &mut Report<'_>,
+) -> (String, String) {
     let mut given = |argument: &str| {
         let collection = collection?;
         let text = collection.text(argument)?;
@@ -285,7 +289,7 @@ fn unknown_type<'b>(
     known: impl Iterator<Item = &'b &'b str>,
     report: &mut Report<'_>,
 ) {
-    if SCALARS_LATER.contains(&type_name.as_str()) {
+    if RESERVED_SCALARS.contains(&type_name.as_str()) {
         let message = format!(
             "The scalar {type_name} of {object}.{field} is not supported yet by this release: remove the field for now."
         );
@@ -312,7 +316,7 @@ fn check_renames(document: &Document<'_>, report: &mut Report<'_>) {
         .map(|object| object.definition.name.as_str())
         .chain(document.enums.iter().map(|each| each.definition.name.as_str()))
         .collect();
-    let mut check = |uses: &Uses<'_>, present: &[&str], taken: &mut Vec<String>| {
+    let mut check = |uses: &Directives<'_>, present: &[&str], taken: &mut Vec<String>| {
         let Some(from) = uses.renamed_from() else { return };
         let place = uses.one("rename").and_then(|rename| rename.place("from"));
         if present.contains(&from) {

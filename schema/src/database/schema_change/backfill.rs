@@ -5,10 +5,10 @@
 //! on with a change begins there. Any batch may run twice.
 
 use super::catalog_store::{self, ResumePoint};
-use super::changeover::{Changeover, InvalidDocument, Record};
-use super::pace::{Pace, TINY_BATCH_ROWS};
-use super::pairs::{self, Are};
+use super::pairs::{self, LinkState};
 use super::progress::{Board, Step};
+use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
+use super::throttle::{TINY_BATCH_ROWS, Throttle};
 use crate::catalog::{Collection, Conversion, Pairs};
 use crate::database::size;
 use std::cmp::Ordering;
@@ -20,7 +20,7 @@ use vivarium_storage::runtime::{self, Instant};
 use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version, key};
 
 /// Rows that are worked on before others have their turn.
-const ROWS_AT_ONCE: usize = 256;
+const SCAN_ROWS: usize = 256;
 /// Bytes of rows after which a batch is full, however few rows that are.
 const BATCH_BYTES: usize = 1 << 20;
 /// Tries of one batch. Each conflict halves it; one document alone conflicts only with itself.
@@ -48,8 +48,8 @@ impl From<Error> for BackfillError {
 }
 
 impl From<InvalidDocument> for BackfillError {
-    fn from(misfit: InvalidDocument) -> BackfillError {
-        match misfit {
+    fn from(invalid: InvalidDocument) -> BackfillError {
+        match invalid {
             InvalidDocument::Data(_, sentence) => BackfillError::InvalidDocument(sentence),
             InvalidDocument::Consensus(error) => BackfillError::Consensus(error),
         }
@@ -65,33 +65,33 @@ pub(super) fn deadline() -> Instant {
 pub(super) struct Backfill<'a> {
     node: &'a Node,
     database: DatabaseId,
-    board: &'a Board,
+    report: &'a Board,
     /// The commit that wrote the work down: while it is the newest of that cell, the work is ours.
-    work: Version,
+    pending_version: Version,
     /// How far it is.
-    place: ResumePoint,
-    pace: Pace<'a>,
+    resume_point: ResumePoint,
+    throttle: Throttle<'a>,
 }
 
 /// What is done with the rows of a range.
 #[derive(Clone, Copy)]
-pub(super) enum Part<'a> {
+pub(super) enum Task<'a> {
     /// Records are made to fit, and get their entries in every index that is not ready.
-    Fit(&'a Changeover<'a>, &'a Collection),
+    Migrate(&'a RecordMigrator<'a>, &'a Collection),
     /// Records fit already, and get these entries.
-    Index(&'a Changeover<'a>, &'a Collection),
+    Index(&'a RecordMigrator<'a>, &'a Collection),
     /// Records that were related get links, from one of the places that say so.
     Link(&'a Conversion, &'a Pairs),
     /// What no catalog speaks of goes.
     Clear(Space),
 }
 
-impl Part<'_> {
+impl Task<'_> {
     fn space(&self) -> Space {
         match self {
-            Part::Fit(..) | Part::Index(..) => Space::Document,
-            Part::Link(..) => Space::Index,
-            Part::Clear(space) => *space,
+            Task::Migrate(..) | Task::Index(..) => Space::Document,
+            Task::Link(..) => Space::Index,
+            Task::Clear(space) => *space,
         }
     }
 }
@@ -108,70 +108,76 @@ struct Batch {
 impl<'a> Backfill<'a> {
     /// Goes on with the work that a commit wrote down, from a place on.
     pub(super) fn new(
-        (node, database, board): (&'a Node, DatabaseId, &'a Board),
-        work: Version,
-        place: ResumePoint,
+        (node, database, report): (&'a Node, DatabaseId, &'a Board),
+        pending_version: Version,
+        resume_point: ResumePoint,
     ) -> Backfill<'a> {
-        Backfill { node, database, board, work, place, pace: Pace::new(node) }
+        Backfill { node, database, report, pending_version, resume_point, throttle: Throttle::new(node) }
     }
 
     /// How many records were written or had entries written, before an interruption too.
     pub(super) fn changed(&self) -> u64 {
-        self.place.changed
+        self.resume_point.changed
     }
 
     /// Does a part of the work, or what is left of it. A part has the same number whenever the work goes on.
-    pub(super) async fn part(&mut self, number: u32, part: Part<'_>, mut range: KeyRange) -> Result<(), BackfillError> {
-        match number.cmp(&self.place.part) {
+    pub(super) async fn run_task(
+        &mut self,
+        number: u32,
+        task: Task<'_>,
+        mut range: KeyRange,
+    ) -> Result<(), BackfillError> {
+        match number.cmp(&self.resume_point.task) {
             Ordering::Less => return Ok(()),
             Ordering::Greater => {
-                self.place = ResumePoint { part: number, changed: self.place.changed, ..ResumePoint::default() }
+                self.resume_point =
+                    ResumePoint { task: number, changed: self.resume_point.changed, ..ResumePoint::default() }
             }
-            Ordering::Equal if self.place.next.is_empty() => {}
+            Ordering::Equal if self.resume_point.next.is_empty() => {}
             Ordering::Equal => {
                 runtime::sometimes("a schema change goes on at the place where it was");
-                range.start = self.place.next.clone();
+                range.start = self.resume_point.next.clone();
                 // Planted bug: a resumed backfill skips its first row.
                 if runtime::mutant("backfill-01") && !range.is_empty() {
-                    range.start = self.batch(part, &range, 1).await?.next.unwrap_or(range.start);
+                    range.start = self.batch(task, &range, 1).await?.next.unwrap_or(range.start);
                 }
             }
         }
-        let Some(range) = there(self.node, part.space(), range).await? else { return Ok(()) };
-        if let Part::Fit(_, collection) | Part::Index(_, collection) = part {
-            if self.place.rows > 0 {
+        let Some(range) = occupied_range(self.node, task.space(), range).await? else { return Ok(()) };
+        if let Task::Migrate(_, collection) | Task::Index(_, collection) = task {
+            if self.resume_point.rows > 0 {
                 runtime::sometimes("a backfill resumes in the middle of a collection");
             }
             let of = size::records(self.node, self.database, collection.id).await?;
-            self.board.begin(&collection.name, Step::Fill, self.place.rows, of);
+            self.report.begin(&collection.name, Step::Fill, self.resume_point.rows, of);
         }
-        self.batches(part, range).await
+        self.batches(task, range).await
     }
 
     /// Works through a range, a batch at a time, each as small as it must be.
-    async fn batches(&mut self, part: Part<'_>, mut range: KeyRange) -> Result<(), BackfillError> {
-        let (mut ahead, mut tries) = (None, 0);
+    async fn batches(&mut self, task: Task<'_>, mut range: KeyRange) -> Result<(), BackfillError> {
+        let (mut prefetch, mut tries) = (None, 0);
         loop {
             let is_interrupted = runtime::buggify("buggify: a backfill is interrupted after a tiny batch");
-            let batch = match ahead.take() {
+            let batch = match prefetch.take() {
                 Some(batch) => Ok(batch),
-                None if is_interrupted => self.batch(part, &range, TINY_BATCH_ROWS).await,
-                None => self.batch(part, &range, self.pace.rows()).await,
+                None if is_interrupted => self.batch(task, &range, TINY_BATCH_ROWS).await,
+                None => self.batch(task, &range, self.throttle.rows()).await,
             };
             let committed = match batch {
-                Ok(batch) => self.commit(part, &range, batch).await,
-                Err(stop) => Err(stop),
+                Ok(batch) => self.commit(task, &range, batch).await,
+                Err(error) => Err(error),
             };
             match committed {
                 Ok((rest, _)) if rest.is_empty() => return Ok(()),
                 // The caller reloads the change and its resume point, as it would after a crash.
                 Ok(_) if is_interrupted => return Err(BackfillError::Superseded),
-                Ok((rest, following)) => (range, ahead, tries) = (rest, following, 0),
+                Ok((rest, following)) => (range, prefetch, tries) = (rest, following, 0),
                 Err(BackfillError::Consensus(error)) => {
                     tries += 1;
                     self.failed(error, tries).await?;
                 }
-                Err(stop) => return Err(stop),
+                Err(error) => return Err(error),
             }
         }
     }
@@ -180,52 +186,52 @@ impl<'a> Backfill<'a> {
     /// meanwhile.
     async fn commit(
         &mut self,
-        part: Part<'_>,
+        task: Task<'_>,
         range: &KeyRange,
         batch: Batch,
     ) -> Result<(KeyRange, Option<Batch>), BackfillError> {
         let Batch { mut transaction, rows, changed, next } = batch;
         let rest = KeyRange { start: next.unwrap_or_else(|| range.end.clone()), end: range.end.clone() };
-        let place = ResumePoint {
-            part: self.place.part,
-            rows: self.place.rows + rows,
-            changed: self.place.changed + changed,
+        let resume_point = ResumePoint {
+            task: self.resume_point.task,
+            rows: self.resume_point.rows + rows,
+            changed: self.resume_point.changed + changed,
             next: rest.start.clone(),
         };
-        catalog_store::put_place(&mut transaction, self.database, &place);
+        catalog_store::put_resume_point(&mut transaction, self.database, &resume_point);
         let commit = transaction.commit(CommitOptions::default(), deadline());
-        let (committed, following) = tokio::join!(commit, self.ahead(part, &rest));
+        let (committed, following) = tokio::join!(commit, self.prefetch(task, &rest));
         committed?;
-        self.place = place;
-        if let Part::Fit(..) | Part::Index(..) = part {
-            self.board.add(rows);
+        self.resume_point = resume_point;
+        if let Task::Migrate(..) | Task::Index(..) = task {
+            self.report.add(rows);
         }
-        self.pace.step(1).await;
+        self.throttle.step(1).await;
         Ok((rest, following))
     }
 
     /// The batch that follows, read while the one before it commits. None beside clients, who need the machine, or where it would
     /// conflict with that one.
-    async fn ahead(&self, part: Part<'_>, rest: &KeyRange) -> Option<Batch> {
-        let is_apart = match part {
-            Part::Fit(changeover, collection) => changeover.is_record_by_record(collection),
-            Part::Index(..) | Part::Link(..) | Part::Clear(_) => true,
+    async fn prefetch(&self, task: Task<'_>, rest: &KeyRange) -> Option<Batch> {
+        let is_independent = match task {
+            Task::Migrate(migrator, collection) => migrator.has_independent_records(collection),
+            Task::Index(..) | Task::Link(..) | Task::Clear(_) => true,
         };
-        if self.pace.is_shared() || rest.is_empty() || !is_apart {
+        if self.throttle.is_shared() || rest.is_empty() || !is_independent {
             return None;
         }
         // What does not fit yet may fit after that commit: it is looked at again.
-        self.batch(part, rest, self.pace.rows()).await.ok()
+        self.batch(task, rest, self.throttle.rows()).await.ok()
     }
 
     /// Waits after an error that the next try may not meet.
     async fn failed(&mut self, error: Error, tries: u32) -> Result<(), BackfillError> {
         match error {
             _ if tries >= BATCH_TRIES_MAX => return Err(error.into()),
-            Error::TooLarge { .. } if !self.pace.shrink() => return Err(error.into()),
+            Error::TooLarge { .. } if !self.throttle.shrink() => return Err(error.into()),
             // Every batch may run twice, so an unknown outcome is a try like any other.
             Error::TooLarge { .. } | Error::Conflict | Error::UnknownOutcome => {
-                self.pace.shrink();
+                self.throttle.shrink();
             }
             // The cluster gets another leader, or the node another store.
             Error::Unavailable { retry_after } => runtime::sleep(retry_after).await,
@@ -237,21 +243,21 @@ impl<'a> Backfill<'a> {
     }
 
     /// Works on the first rows of a range.
-    async fn batch(&self, part: Part<'_>, range: &KeyRange, rows_max: usize) -> Result<Batch, BackfillError> {
+    async fn batch(&self, task: Task<'_>, range: &KeyRange, rows_max: usize) -> Result<Batch, BackfillError> {
         let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
         // A commit of another node that changes the schema conflicts with this one.
         transaction.catalog_version(self.database);
-        if catalog_store::work_version(&mut transaction, self.database).await? != Some(self.work) {
+        if catalog_store::pending_version(&mut transaction, self.database).await? != Some(self.pending_version) {
             return Err(BackfillError::Superseded);
         }
         let (mut rows, mut changed, mut bytes) = (0, 0, 0);
         let mut rest = range.clone();
         loop {
-            let scan = Scan { range: rest.clone(), reverse: false, limit: ROWS_AT_ONCE.min(rows_max - rows) };
-            let found = transaction.scan_rows(part.space(), &scan).await?;
+            let scan = Scan { range: rest.clone(), reverse: false, limit: SCAN_ROWS.min(rows_max - rows) };
+            let found = transaction.scan_rows(task.space(), &scan).await?;
             rows += found.len();
             bytes += found.iter().map(|(key, cell)| key.len() + cell.value.len()).sum::<usize>();
-            changed += self.work(part, &mut transaction, &found).await?;
+            changed += self.process(task, &mut transaction, &found).await?;
             let next = found.last().filter(|_| found.len() == scan.limit).map(|(last, _)| key::successor(last));
             match next {
                 Some(start) if rows < rows_max && bytes < BATCH_BYTES => rest.start = start,
@@ -262,21 +268,19 @@ impl<'a> Backfill<'a> {
     }
 
     /// Returns how many records were written or had entries written.
-    async fn work(
+    async fn process(
         &self,
-        part: Part<'_>,
+        task: Task<'_>,
         transaction: &mut Transaction,
         rows: &[(Bytes, Cell)],
     ) -> Result<u64, BackfillError> {
-        match part {
-            Part::Fit(changeover, collection) => {
-                Ok(changeover.records(transaction, collection, &records(rows)?).await?)
+        match task {
+            Task::Migrate(migrator, collection) => {
+                Ok(migrator.records(transaction, collection, &records(rows)?).await?)
             }
-            Part::Index(changeover, collection) => {
-                Ok(changeover.entries(transaction, collection, &records(rows)?).await?)
-            }
-            Part::Link(links, from) => self.link((links, from), transaction, rows).await,
-            Part::Clear(space) => {
+            Task::Index(migrator, collection) => Ok(migrator.entries(transaction, collection, &records(rows)?).await?),
+            Task::Link(links, from) => self.link((links, from), transaction, rows).await,
+            Task::Clear(space) => {
                 rows.iter().for_each(|(row, _)| transaction.delete(space, (**row).into()));
                 Ok(0)
             }
@@ -306,7 +310,7 @@ impl<'a> Backfill<'a> {
         if !alive.is_empty() {
             runtime::sometimes("links are made of what was related in another way");
         }
-        pairs::link(transaction, self.database, links, &alive, Are::Linked);
+        pairs::link(transaction, self.database, links, &alive, LinkState::Linked);
         Ok(0)
     }
 }
@@ -321,7 +325,7 @@ pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
 }
 
 /// The part of a range that has rows now. Those that come later fit already, so that work on it ends however fast others write.
-pub(super) async fn there(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
+pub(super) async fn occupied_range(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
     let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
     transaction.read_only();
     let scan = Scan { range: range.clone(), reverse: true, limit: 1 };

@@ -3,7 +3,7 @@
 //! All are in `Space::Meta`, the first three as JSON. The catalog's key is the store's own business ([`engine::catalog_key`]).
 
 use super::SchemaVersion;
-use super::conform::Course;
+use super::document_migrator::Migration;
 use crate::Catalog;
 use crate::catalog::{Conversion, Owner};
 use crate::write::sequence_key;
@@ -15,12 +15,12 @@ use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, Space, 
 
 /// Kinds of keys in [`Space::Meta`] begin with a byte; these are never reused.
 const HISTORY: u8 = 5;
-const WORK: u8 = 6;
-const PLACE: u8 = 10;
+const PENDING: u8 = 6;
+const RESUME_POINT: u8 = 10;
 
 /// What a schema change still has to do. Kept until it is done, so that it survives a crash.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Work {
+pub(super) struct PendingChange {
     /// What is being made true of the documents. `None` once it is: what is left is to clear away.
     pub(super) build: Option<Build>,
     /// Collections whose documents go.
@@ -40,13 +40,14 @@ pub(super) struct Build {
     /// The catalog to go back to when one does not.
     pub(super) previous: Catalog,
     /// Collections whose documents have to be looked at.
-    pub(super) conform: Vec<CollectionId>,
+    #[serde(rename = "conform")]
+    pub(super) to_migrate: Vec<CollectionId>,
     /// A change was taken back, and this makes good what writes did not keep up while it was made.
     #[serde(default)]
     pub(super) restores: bool,
     /// Writes are followed by what they become. Earlier releases served the target instead, without what was not true yet.
-    #[serde(default)]
-    pub(super) follows: bool,
+    #[serde(default, rename = "follows")]
+    pub(super) dual_writes: bool,
     /// Values that do not fit become null.
     #[serde(default)]
     pub(super) lossy: bool,
@@ -54,8 +55,8 @@ pub(super) struct Build {
 
 impl Build {
     /// From what to what the records go.
-    pub(super) fn course(&self) -> Course<'_> {
-        Course { previous: &self.previous, target: &self.target, lossy: self.lossy }
+    pub(super) fn migration(&self) -> Migration<'_> {
+        Migration { previous: &self.previous, target: &self.target, lossy: self.lossy }
     }
 }
 
@@ -63,7 +64,7 @@ impl Build {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ResumePoint {
     /// Which part of the work, from 0.
-    pub(super) part: u32,
+    pub(super) task: u32,
     /// Rows of the part that are done.
     pub(super) rows: u64,
     /// Records that were written or had entries written, in all parts.
@@ -85,13 +86,13 @@ pub(super) fn history_key(database: DatabaseId, version: u32) -> Key {
 }
 
 /// `[6][database]`: what the last change still has to do.
-pub(super) fn work_key(database: DatabaseId) -> Key {
-    [&[WORK][..], &database.0.to_be_bytes()].concat().into()
+pub(super) fn pending_key(database: DatabaseId) -> Key {
+    [&[PENDING][..], &database.0.to_be_bytes()].concat().into()
 }
 
 /// `[10][database]`: how far that is.
-fn place_key(database: DatabaseId) -> Key {
-    [&[PLACE][..], &database.0.to_be_bytes()].concat().into()
+fn resume_point_key(database: DatabaseId) -> Key {
+    [&[RESUME_POINT][..], &database.0.to_be_bytes()].concat().into()
 }
 
 /// The catalog that the transaction sees, if there is one.
@@ -100,33 +101,36 @@ pub(super) async fn catalog(transaction: &mut Transaction, database: DatabaseId)
 }
 
 /// The work that is left, and the commit that wrote it down.
-pub(super) async fn work(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<(Work, Version)>> {
-    read(transaction, work_key(database), "schema work").await
+pub(super) async fn pending(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+) -> Result<Option<(PendingChange, Version)>> {
+    read(transaction, pending_key(database), "schema work").await
 }
 
 /// The commit that wrote down the work that is left.
-pub(super) async fn work_version(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Version>> {
-    let cell = transaction.get_many(Space::Meta, &[work_key(database)]).await?.pop().flatten();
+pub(super) async fn pending_version(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Version>> {
+    let cell = transaction.get_many(Space::Meta, &[pending_key(database)]).await?.pop().flatten();
     Ok(cell.map(|cell| cell.version))
 }
 
 /// How far the work has come that a commit wrote down, and the last commit that says so.
-pub(super) async fn place(
+pub(super) async fn resume_point(
     transaction: &mut Transaction,
     database: DatabaseId,
-    work: Version,
+    pending: Version,
 ) -> Result<Option<(ResumePoint, Version)>> {
-    let cell = transaction.get_many(Space::Meta, &[place_key(database)]).await?.pop().flatten();
+    let cell = transaction.get_many(Space::Meta, &[resume_point_key(database)]).await?.pop().flatten();
     // An older place is that of other work: earlier releases write down new work and leave it there.
-    let Some(cell) = cell.filter(|cell| cell.version >= work) else { return Ok(None) };
-    let place =
+    let Some(cell) = cell.filter(|cell| cell.version >= pending) else { return Ok(None) };
+    let resume_point =
         postcard::from_bytes(&cell.value).map_err(|error| corrupt("place of schema work", error.to_string()))?;
-    Ok(Some((place, cell.version)))
+    Ok(Some((resume_point, cell.version)))
 }
 
-pub(super) fn put_place(transaction: &mut Transaction, database: DatabaseId, place: &ResumePoint) {
-    let bytes = postcard::to_allocvec(place).expect("a place is numbers and bytes");
-    transaction.put(Space::Meta, place_key(database), bytes);
+pub(super) fn put_resume_point(transaction: &mut Transaction, database: DatabaseId, resume_point: &ResumePoint) {
+    let bytes = postcard::to_allocvec(resume_point).expect("a place is numbers and bytes");
+    transaction.put(Space::Meta, resume_point_key(database), bytes);
 }
 
 pub(super) fn put_catalog(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog) {
@@ -134,12 +138,12 @@ pub(super) fn put_catalog(transaction: &mut Transaction, database: DatabaseId, c
 }
 
 /// Writes down what is left, or that nothing is. It begins at its beginning.
-pub(super) fn put_work(transaction: &mut Transaction, database: DatabaseId, work: &Work) {
-    transaction.delete(Space::Meta, place_key(database));
-    if work.build.is_none() && work.drop_collections.is_empty() && work.drop_indexes.is_empty() {
-        transaction.delete(Space::Meta, work_key(database));
+pub(super) fn put_pending(transaction: &mut Transaction, database: DatabaseId, pending: &PendingChange) {
+    transaction.delete(Space::Meta, resume_point_key(database));
+    if pending.build.is_none() && pending.drop_collections.is_empty() && pending.drop_indexes.is_empty() {
+        transaction.delete(Space::Meta, pending_key(database));
     } else {
-        transaction.put(Space::Meta, work_key(database), json(work));
+        transaction.put(Space::Meta, pending_key(database), json(pending));
     }
 }
 
@@ -178,7 +182,7 @@ pub(super) async fn carry_sequences(
 }
 
 /// The SDL that was applied as a version, if one was.
-pub(super) async fn remembered(
+pub(super) async fn applied_sdl(
     transaction: &mut Transaction,
     database: DatabaseId,
     version: u32,

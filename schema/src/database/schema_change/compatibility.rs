@@ -4,7 +4,7 @@
 //! A backfill therefore uses their protocol, which serves the target catalog with its unfinished parts hidden, and changes
 //! that this protocol cannot make safely are refused.
 
-use super::{Error, work};
+use super::{Error, transition};
 use crate::api;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use vivarium_consensus::Node;
@@ -50,8 +50,8 @@ pub(super) fn is_additive(previous: &Catalog, target: &Catalog) -> bool {
             .embedded
             .iter()
             .all(|old| target.embedded(old.id).is_some_and(|new| keeps(&old.fields, &new.fields)))
-        && work::dropped_indexes(previous, target).is_empty()
-        && work::tightened(target, previous).is_empty()
+        && transition::dropped_indexes(previous, target).is_empty()
+        && transition::tightened(target, previous).is_empty()
 }
 
 /// The legacy transitional catalog, or the reason why there is none.
@@ -61,7 +61,7 @@ fn plan(previous: &Catalog, target: &Catalog) -> Result<Catalog, &'static str> {
     }
     for collection in &target.collections {
         let Some(old) = previous.collection(collection.id) else { continue };
-        if work::numbered_anew(previous, target, collection).next().is_some() {
+        if transition::gaining_sequences(previous, target, collection).next().is_some() {
             return Err("Older releases cannot start @autoIncrement after the existing numbers.");
         }
         // Deleting one of two duplicates during a legacy backfill removes the other one's index entry.

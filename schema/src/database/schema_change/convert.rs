@@ -72,12 +72,12 @@ fn element(
             let days = i32::try_from(micros.div_euclid(MICROS_A_DAY)).ok().filter(|_| is_whole);
             days.map(Value::Date).ok_or_else(|| "A Date has no time of day.".to_owned())
         }
-        (value, _) => taken(next, new, &said(previous, old.kind, value)),
+        (value, _) => from_input(next, new, &to_input(previous, old.kind, value)),
     }
 }
 
 /// A value as clients write it.
-fn said(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
+fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
     match (kind, value) {
         (_, ValueRef::Null) => Input::Null,
         (_, ValueRef::Bool(value)) => Input::Bool(value),
@@ -87,13 +87,13 @@ fn said(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
             value.map_or(Input::Int(number), |value| Input::Enum(value.name.clone()))
         }
         (_, ValueRef::Int(number)) => Input::Int(number),
-        (_, ValueRef::List(items)) => Input::List(items.iter().map(|item| said(catalog, kind, item)).collect()),
-        (_, ValueRef::Map(entries)) => {
-            Input::Object(entries.iter().map(|(name, value)| (name.to_owned(), said(catalog, kind, value))).collect())
-        }
+        (_, ValueRef::List(items)) => Input::List(items.iter().map(|item| to_input(catalog, kind, item)).collect()),
+        (_, ValueRef::Map(entries)) => Input::Object(
+            entries.iter().map(|(name, value)| (name.to_owned(), to_input(catalog, kind, value))).collect(),
+        ),
         (FieldKind::Embedded(id), ValueRef::Record(record)) => {
             let fields = catalog.embedded(id).map_or(&[][..], |embedded| &embedded.fields);
-            let member = |field: &Field| (field.name.clone(), said(catalog, field.kind, record.field(field.id)));
+            let member = |field: &Field| (field.name.clone(), to_input(catalog, field.kind, record.field(field.id)));
             Input::Object(fields.iter().filter(|field| !record.field(field.id).is_null()).map(member).collect())
         }
         (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) => {
@@ -113,9 +113,9 @@ fn said(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
 }
 
 /// What was said, in a field's type.
-fn taken(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, String> {
+fn from_input(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, String> {
     match field.kind {
-        FieldKind::Scalar(kind) => scalar_taken(kind, field.precision, input),
+        FieldKind::Scalar(kind) => scalar_from_input(kind, field.precision, input),
         FieldKind::Enum(id) => {
             let each = catalog.enum_type(id).ok_or("The type is not there.")?;
             let named = text(input).and_then(|name| each.value_named(&name).map(|value| Value::Int(value.number)));
@@ -130,9 +130,9 @@ fn taken(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, Strin
                 return Err(format!("{} has no field {name}.", embedded.name));
             }
             let mut record = Vec::with_capacity(members.len());
-            for (name, said) in members {
+            for (name, input) in members {
                 let field = embedded.field_named(name).expect("all are known");
-                let value = member(catalog, field, said).map_err(|sentence| format!("{name}: {sentence}"))?;
+                let value = member(catalog, field, input).map_err(|sentence| format!("{name}: {sentence}"))?;
                 if !value.is_null() {
                     record.push((field.id, value));
                 }
@@ -154,23 +154,24 @@ fn member(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, Stri
     match (input, field.list) {
         (Input::Null, _) => Ok(Value::Null),
         (Input::List(items), Some(_)) => {
-            let item = |item: &Input| if *item == Input::Null { Ok(Value::Null) } else { taken(catalog, field, item) };
+            let item =
+                |item: &Input| if *item == Input::Null { Ok(Value::Null) } else { from_input(catalog, field, item) };
             items.iter().map(item).collect::<Result<_, _>>().map(Value::List)
         }
-        (input, Some(_)) => Ok(Value::List(vec![taken(catalog, field, input)?])),
-        (input, None) => taken(catalog, field, input),
+        (input, Some(_)) => Ok(Value::List(vec![from_input(catalog, field, input)?])),
+        (input, None) => from_input(catalog, field, input),
     }
 }
 
-fn scalar_taken(kind: Scalar, precision: Option<Precision>, input: &Input) -> Result<Value, String> {
+fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) -> Result<Value, String> {
     let coerce = |input: &Input| scalar::coerce(kind, precision, input);
     match kind.representation() {
-        Representation::Json => coerce(&worded(input)),
+        Representation::Json => coerce(&enums_to_strings(input)),
         Representation::Boolean => {
-            let said = |value, word| number(input) == Some(value) || text(input).as_deref() == Some(word);
+            let means = |value, word| number(input) == Some(value) || text(input).as_deref() == Some(word);
             match () {
-                () if said(Decimal::ZERO, "false") => Ok(Value::Bool(false)),
-                () if said(Decimal::ONE, "true") => Ok(Value::Bool(true)),
+                () if means(Decimal::ZERO, "false") => Ok(Value::Bool(false)),
+                () if means(Decimal::ONE, "true") => Ok(Value::Bool(true)),
                 () => coerce(input),
             }
         }
@@ -178,11 +179,11 @@ fn scalar_taken(kind: Scalar, precision: Option<Precision>, input: &Input) -> Re
             match input {
                 Input::Bool(value) => coerce(&Input::Int(i64::from(*value))),
                 Input::String(digits) if is_number(digits) => {
-                    exactly(kind, coerce(&Input::Number(digits.clone()))?, digits)
+                    check_lossless(kind, coerce(&Input::Number(digits.clone()))?, digits)
                 }
                 Input::String(_) => Err(format!("{} is no number.", scalar::found(input))),
-                Input::Int(number) => exactly(kind, coerce(input)?, &number.to_string()),
-                Input::Number(digits) => exactly(kind, coerce(input)?, digits),
+                Input::Int(number) => check_lossless(kind, coerce(input)?, &number.to_string()),
+                Input::Number(digits) => check_lossless(kind, coerce(input)?, digits),
                 input => coerce(input),
             }
         }
@@ -200,12 +201,12 @@ fn scalar_taken(kind: Scalar, precision: Option<Precision>, input: &Input) -> Re
 }
 
 /// The same with texts for the values of enums, which JSON does not know.
-fn worded(input: &Input) -> Input {
+fn enums_to_strings(input: &Input) -> Input {
     match input {
         Input::Enum(name) => Input::String(name.clone()),
-        Input::List(items) => Input::List(items.iter().map(worded).collect()),
+        Input::List(items) => Input::List(items.iter().map(enums_to_strings).collect()),
         Input::Object(members) => {
-            Input::Object(members.iter().map(|(name, value)| (name.clone(), worded(value))).collect())
+            Input::Object(members.iter().map(|(name, value)| (name.clone(), enums_to_strings(value))).collect())
         }
         other => other.clone(),
     }
@@ -240,13 +241,13 @@ fn is_number(text: &str) -> bool {
 }
 
 /// Refuses a double that has lost digits of a number.
-fn exactly(kind: Scalar, value: Value, digits: &str) -> Result<Value, String> {
+fn check_lossless(kind: Scalar, value: Value, digits: &str) -> Result<Value, String> {
     let Value::Float(double) = value else { return Ok(value) };
     let mut printed = Vec::new();
     scalar::write_json(kind, ValueRef::Float(double), &mut printed);
     let kept = std::str::from_utf8(&printed).ok().and_then(decimal);
     let is_same = match decimal(digits) {
-        Some(said) => kept == Some(said),
+        Some(original) => kept == Some(original),
         // No Decimal holds it: a double that prints no fewer digits has lost none.
         None => {
             digits.bytes().filter(u8::is_ascii_digit).count()

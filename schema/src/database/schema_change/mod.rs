@@ -3,36 +3,34 @@
 mod apply;
 mod backfill;
 mod catalog_store;
-mod changeover;
 mod compatibility;
-mod conform;
 mod convert;
-mod difference;
-mod effect;
-mod follow;
-mod pace;
+mod diff;
+mod document_migrator;
+mod dual_write;
 mod pairs;
 mod progress;
-mod related;
+mod record_migrator;
 mod resume;
-mod successor;
+mod runner;
+mod throttle;
+mod transition;
 mod validate;
-mod work;
 
-pub(super) use resume::{ActiveChanges, resume_interrupted};
+pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
 
 use super::{Database, Error};
-use crate::catalog::Becoming;
 use crate::{Catalog, sdl};
 use serde::Serialize;
 use std::fmt;
-use vivarium_consensus::{CommitOptions, Consistency, Node};
-use vivarium_storage::{DatabaseId, Version};
+use vivarium_consensus::{Consistency, Node};
+use vivarium_storage::DatabaseId;
 
-pub(super) use follow::follow;
+pub(super) use dual_write::follow;
 
-pub use apply::{apply, resume};
+pub use apply::apply;
 pub use progress::{Board, Progress, Step};
+pub use runner::resume;
 
 /// What a change costs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -119,8 +117,8 @@ impl Database {
     pub async fn diff_schema(&self, sdl: &str) -> Result<Vec<Change>, Error> {
         let previous = applied(self.node(), self.id()).await?;
         let next = sdl::declare(sdl, Some(&previous)).map_err(Error::Schema)?;
-        let differences = difference::between(&previous, &next);
-        Ok(effect::told(self.node(), self.id(), &previous, &differences, None).await?)
+        let differences = diff::between(&previous, &next);
+        Ok(diff::describe(self.node(), self.id(), &previous, &differences, None).await?)
     }
 
     /// Applies a schema: catalog, then index entries of existing documents, then the indexes may be read.
@@ -128,13 +126,13 @@ impl Database {
     /// # Errors
     /// `Schema`, `Breaking`, `Refused` (the data does not fit: says which record), `VersionMismatch`.
     pub async fn apply_schema(&self, sdl: &str, options: ApplyOptions) -> Result<Applied, Error> {
-        let working = self.inner.active_changes.begin().await;
-        apply::apply(self.node(), self.id(), working.board(), sdl, options).await
+        let guard = self.inner.active_changes.begin().await;
+        apply::apply(self.node(), self.id(), guard.report(), sdl, options).await
     }
 
     /// How far the schema change that this node makes has come; `None` when it makes none, or has not met a record yet.
     pub fn schema_progress(&self) -> Option<Progress> {
-        self.inner.active_changes.board().read()
+        self.inner.active_changes.report().read()
     }
 
     /// Schemas applied so far, newest first, at most `limit`.
@@ -146,76 +144,6 @@ impl Database {
         transaction.read_only();
         Ok(catalog_store::history(&mut transaction, self.id(), limit).await?)
     }
-}
-
-/// What a change still has to do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Pending {
-    /// The commit that wrote it down.
-    pub(super) work: Version,
-    /// The last commit that worked on it.
-    pub(super) touched: Version,
-    /// The node that began the change.
-    pub(super) runner: Option<u64>,
-}
-
-/// What a change still has to do, as far as this node has applied the log.
-pub(super) async fn pending(node: &Node, database: DatabaseId) -> Result<Option<Pending>, Error> {
-    let mut transaction = node.begin(Consistency::Stale, backfill::deadline()).await?;
-    transaction.read_only();
-    let Some((work, version)) = catalog_store::work(&mut transaction, database).await? else { return Ok(None) };
-    let place = catalog_store::place(&mut transaction, database, version).await?;
-    let touched = place.map_or(version, |(_, touched)| touched);
-    Ok(Some(Pending { work: version, touched, runner: work.runner }))
-}
-
-/// Lets writes be followed from now on by what they become, where an earlier release began a change and that is not finished: it
-/// served the next schema meanwhile, without what was not true yet.
-///
-/// # Errors
-/// Those of the node.
-pub(super) async fn adopt(node: &Node, database: DatabaseId) -> Result<(), Error> {
-    let deadline = backfill::deadline();
-    loop {
-        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-        let work = catalog_store::work(&mut transaction, database).await?;
-        let Some(build) = work.and_then(|(work, _)| work.build).filter(|build| !build.follows) else { return Ok(()) };
-        let served = catalog_store::catalog(&mut transaction, database).await?.unwrap_or_default();
-        if served.becoming.is_some() {
-            return Ok(());
-        }
-        let becoming = Becoming { target: build.target, lossy: build.lossy };
-        catalog_store::put_catalog(
-            &mut transaction,
-            database,
-            &Catalog { becoming: Some(Box::new(becoming)), ..served },
-        );
-        match transaction.commit(CommitOptions::default(), deadline).await {
-            // Another node was faster, or this one was and does not know it.
-            Err(vivarium_consensus::Error::Conflict | vivarium_consensus::Error::UnknownOutcome) => {}
-            committed => return Ok(committed.map(|_| ())?),
-        }
-    }
-}
-
-/// Writes down that this node works on a change from now on, at the place where it is. Not if that went on meanwhile: then its node
-/// lives.
-pub(super) async fn take_over(node: &Node, database: DatabaseId, pending: Pending) -> Result<(), Error> {
-    let deadline = backfill::deadline();
-    let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-    let found = catalog_store::work(&mut transaction, database).await?.filter(|(_, found)| *found == pending.work);
-    let Some((work, version)) = found else { return Ok(()) };
-    let place = catalog_store::place(&mut transaction, database, version).await?;
-    catalog_store::put_work(
-        &mut transaction,
-        database,
-        &catalog_store::Work { runner: Some(node.status().node), ..work },
-    );
-    if let Some((place, _)) = place {
-        catalog_store::put_place(&mut transaction, database, &place);
-    }
-    transaction.commit(CommitOptions::default(), deadline).await?;
-    Ok(())
 }
 
 /// The catalog that is applied; the empty one before the first.

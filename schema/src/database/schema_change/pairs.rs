@@ -1,7 +1,7 @@
 //! Pairs of related records, read from whatever keeps them, for relations that are kept in another way from the next schema on.
 
-use super::changeover::InvalidDocument;
-use super::conform::record_name;
+use super::document_migrator::record_name;
+use super::record_migrator::InvalidDocument;
 use crate::catalog::{Catalog, Collection, Conversion, Pairs};
 use crate::write::entries;
 use std::collections::BTreeSet;
@@ -79,14 +79,14 @@ pub(super) fn link(
     database: DatabaseId,
     links: &Conversion,
     pairs: &BTreeSet<Pair>,
-    are: Are,
+    state: LinkState,
 ) {
     let Conversion::Links { links, inverse_links, .. } = links else { return };
     for (near, far) in pairs {
         for key in entries::of_link(database, (*links, *near), (*inverse_links, *far)) {
-            match are {
-                Are::Linked => transaction.put(Space::Index, key, Vec::new()),
-                Are::Apart => transaction.delete(Space::Index, key),
+            match state {
+                LinkState::Linked => transaction.put(Space::Index, key, Vec::new()),
+                LinkState::Unlinked => transaction.delete(Space::Index, key),
             }
         }
     }
@@ -94,9 +94,9 @@ pub(super) fn link(
 
 /// How two records stand.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Are {
+pub(super) enum LinkState {
     Linked,
-    Apart,
+    Unlinked,
 }
 
 /// The references that records of a collection get from what they were related to.

@@ -1,17 +1,17 @@
 //! Reads every document of a collection without writing: would it fit, would its unique key be its own?
 
-use super::backfill::{BackfillError, deadline, records, there};
-use super::changeover::{Changeover, InvalidDocument, Record, twice};
-use super::conform::{Course, Lost};
-use super::pace::Pace;
+use super::backfill::{BackfillError, deadline, occupied_range, records};
+use super::document_migrator::{LostValues, Migration};
 use super::progress::{Board, Step};
+use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
+use super::throttle::Throttle;
 use crate::catalog::Collection;
 use crate::database::size;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{DatabaseId, Document, DocumentId, Space, key};
+use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, Space, key};
 
 /// Documents that are read at once.
 const BATCH_DOCUMENTS: usize = 256;
@@ -26,29 +26,36 @@ pub(super) struct Validator<'a> {
     pub(super) node: &'a Node,
     pub(super) database: DatabaseId,
     /// Where to say how far it is.
-    pub(super) board: &'a Board,
+    pub(super) report: &'a Board,
     /// What documents were, and what they must fit.
-    pub(super) course: Course<'a>,
+    pub(super) migration: Migration<'a>,
 }
 
 impl Validator<'_> {
     /// Looks at every document without writing: does it fit? Says what is forced out of those that do not.
-    pub(super) async fn look(&self, collection: &Collection) -> Result<Lost, BackfillError> {
-        self.each(collection, |_, _| Ok(())).await
+    pub(super) async fn collections(&self, ids: &[CollectionId]) -> Result<LostValues, BackfillError> {
+        let mut lost = LostValues::new();
+        for id in ids {
+            let collection = self.migration.target.collection(*id).expect("tightened collections are in the target");
+            for (field, count) in self.scan(collection, |_, _| Ok(())).await? {
+                *lost.entry(field).or_default() += count;
+            }
+        }
+        Ok(lost)
     }
 
-    /// As [`Validator::look`], and looks for records that a new unique key does not tell apart, among as many as
+    /// As [`Validator::visit`], and looks for records that a new unique key does not tell apart, among as many as
     /// memory allows. Others may write meanwhile: that none is found is no promise.
-    pub(super) async fn find_duplicates(&self, collection: &Collection) -> Result<Lost, BackfillError> {
+    pub(super) async fn find_duplicates(&self, collection: &Collection) -> Result<LostValues, BackfillError> {
         let mut seen: BTreeMap<[u8; 16], DocumentId> = BTreeMap::new();
-        let changeover = self.changeover(collection);
-        self.each(collection, |id, document| {
+        let migrator = self.migrator(collection);
+        self.scan(collection, |id, document| {
             for index in collection.indexes.iter().filter(|index| index.unique && !index.ready) {
-                for (key, _) in changeover.new_entries(collection, index, id, document)? {
+                for (key, _) in migrator.new_entries(collection, index, id, document)? {
                     let mut digest = [0; 16];
                     digest.copy_from_slice(&Sha256::digest(&key)[..16]);
                     if let Some(other) = seen.get(&digest) {
-                        return Err(twice(collection, &index.name, id, *other).into());
+                        return Err(duplicate_key(collection, &index.name, id, *other).into());
                     }
                     if seen.len() < DUPLICATE_KEYS_MAX {
                         seen.insert(digest, id);
@@ -61,60 +68,62 @@ impl Validator<'_> {
     }
 
     /// Reads every document that is there now, as it will be stored.
-    async fn each(
+    async fn scan(
         &self,
         collection: &Collection,
-        mut look: impl FnMut(DocumentId, Document<'_>) -> Result<(), BackfillError>,
-    ) -> Result<Lost, BackfillError> {
+        mut visit: impl FnMut(DocumentId, Document<'_>) -> Result<(), BackfillError>,
+    ) -> Result<LostValues, BackfillError> {
         let of = size::records(self.node, self.database, collection.id).await?;
-        self.board.begin(&collection.name, Step::Check, 0, of);
-        let changeover = self.changeover(collection);
+        self.report.begin(&collection.name, Step::Check, 0, of);
+        let migrator = self.migrator(collection);
         let all = key::documents(self.database, collection.id);
-        let Some(mut range) = there(self.node, Space::Document, all).await? else { return Ok(changeover.lost()) };
-        let mut pace = Pace::new(self.node);
+        let Some(mut range) = occupied_range(self.node, Space::Document, all).await? else {
+            return Ok(migrator.lost());
+        };
+        let mut throttle = Throttle::new(self.node);
         loop {
             let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
             transaction.read_only();
             let scan = Scan { range: range.clone(), reverse: false, limit: BATCH_DOCUMENTS };
             let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
             let records = records(&rows)?;
-            let made = match changeover.documents(&mut transaction, collection, &records).await {
+            let made = match migrator.documents(&mut transaction, collection, &records).await {
                 Err(InvalidDocument::Data(..)) => {
-                    return Err(first_misfits(&changeover, &mut transaction, collection, &records).await);
+                    return Err(first_invalid(&migrator, &mut transaction, collection, &records).await);
                 }
                 made => made?,
             };
             for (((_, cell), record), made) in rows.iter().zip(&records).zip(made) {
-                look(record.id, Document::trusted(made.as_deref().unwrap_or(&cell.value)))?;
+                visit(record.id, Document::trusted(made.as_deref().unwrap_or(&cell.value)))?;
             }
-            self.board.add(rows.len() as u64);
+            self.report.add(rows.len() as u64);
             match rows.last() {
                 Some((row, _)) if rows.len() == BATCH_DOCUMENTS => range.start = key::successor(row),
-                _ => return Ok(changeover.lost()),
+                _ => return Ok(migrator.lost()),
             }
             drop(transaction);
             // A node alone waits for nothing: others have their turn.
             tokio::task::yield_now().await;
-            pace.step(0).await;
+            throttle.step(0).await;
         }
     }
 
-    fn changeover(&self, collection: &Collection) -> Changeover<'_> {
+    fn migrator(&self, collection: &Collection) -> RecordMigrator<'_> {
         let now_micros = i64::try_from(self.node.runtime().now_micros()).unwrap_or(i64::MAX);
-        Changeover::new(self.database, self.course, now_micros, |id| id == collection.id)
+        RecordMigrator::new(self.database, self.migration, now_micros, |id| id == collection.id)
     }
 }
 
 /// The first records of a batch that do not fit, each in a sentence.
-async fn first_misfits(
-    changeover: &Changeover<'_>,
+async fn first_invalid(
+    migrator: &RecordMigrator<'_>,
     transaction: &mut Transaction,
     collection: &Collection,
     records: &[Record],
 ) -> BackfillError {
     let mut sentences = Vec::new();
     for record in records {
-        match changeover.documents(transaction, collection, std::slice::from_ref(record)).await {
+        match migrator.documents(transaction, collection, std::slice::from_ref(record)).await {
             Ok(_) => {}
             Err(InvalidDocument::Data(_, sentence)) => sentences.push(sentence),
             Err(InvalidDocument::Consensus(error)) => return BackfillError::Consensus(error),

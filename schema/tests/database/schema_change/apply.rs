@@ -73,7 +73,7 @@ async fn left(fixture: &TestNode, space: Space, prefix: &[u8]) -> usize {
 }
 
 /// A stage with so many people.
-async fn crowd(sdl: &str, count: usize) -> TestNode {
+async fn many_people(sdl: &str, count: usize) -> TestNode {
     let fixture = TestNode::open(sdl).await;
     let collection = fixture.collection("Person");
     let people: Vec<_> = (0..count).map(|at| input(json!({ "name": format!("p{at}"), "age": at }))).collect();
@@ -101,7 +101,7 @@ async fn catalog(fixture: &TestNode) -> Catalog {
 }
 
 /// What an application says, one line a change; ids of records are left out.
-async fn told(sdl: &str, options: ApplyOptions) -> String {
+async fn described(sdl: &str, options: ApplyOptions) -> String {
     let (mut fixture, ids) = fixture().await;
     let text = match applied(&mut fixture, sdl, options).await {
         Ok(Applied { version, changes, backfilled }) => {
@@ -116,11 +116,11 @@ async fn told(sdl: &str, options: ApplyOptions) -> String {
 }
 
 async fn plain(sdl: &str) -> String {
-    told(sdl, ApplyOptions::default()).await
+    described(sdl, ApplyOptions::default()).await
 }
 
 async fn forced(sdl: &str) -> String {
-    told(sdl, ApplyOptions { force: true, ..ApplyOptions::default() }).await
+    described(sdl, ApplyOptions { force: true, ..ApplyOptions::default() }).await
 }
 
 /// A field of each person, as clients see it.
@@ -165,7 +165,7 @@ version 2, 0 backfilled
 }
 
 #[test]
-fn indexes_are_written_for_what_is_there() {
+fn new_indexes_cover_existing_records() {
     run(async {
         assert_snapshot!(plain(&changed("  name: String!\n", "  name: String! @unique\n")).await, @r#"
 NeedsBackfill Person: Builds the unique key name; refused if two records have the same. Reads 3 records.
@@ -187,11 +187,11 @@ version 2, 3 backfilled
 }
 
 #[test]
-fn a_unique_key_that_two_records_share_is_refused_and_taken_back() {
+fn a_unique_key_with_duplicates_is_rolled_back() {
     run(async {
         let (mut fixture, ids) = fixture().await;
-        let wish = changed("  age: Int\n", "  age: Int @unique\n");
-        let Err(Error::Refused(sentence)) = applied(&mut fixture, &wish, ApplyOptions::default()).await else {
+        let wanted_sdl = changed("  age: Int\n", "  age: Int @unique\n");
+        let Err(Error::Refused(sentence)) = applied(&mut fixture, &wanted_sdl, ApplyOptions::default()).await else {
             panic!()
         };
         assert!(sentence.contains(&id(&fixture, ids[0])) && sentence.contains(&id(&fixture, ids[1])), "{sentence}");
@@ -247,24 +247,26 @@ version 2, 0 backfilled
 fn breaking_changes_are_accepted_one_by_one() {
     run(async {
         let (mut fixture, _) = fixture().await;
-        let wish = changed("  age: Int\n", "").replace("  nick: String\n", "");
+        let wanted_sdl = changed("  age: Int\n", "").replace("  nick: String\n", "");
         let accept = |coordinates: &[&str]| ApplyOptions {
             accept: coordinates.iter().map(|&coordinate| coordinate.to_owned()).collect(),
             ..ApplyOptions::default()
         };
         for (accepted, left) in [(&["Person.age"][..], "Person.nick"), (&["Person.nick", "Person"], "Person.age")] {
-            let Err(Error::Breaking(changes)) = applied(&mut fixture, &wish, accept(accepted)).await else { panic!() };
+            let Err(Error::Breaking(changes)) = applied(&mut fixture, &wanted_sdl, accept(accepted)).await else {
+                panic!()
+            };
             assert_eq!(changes.iter().map(|change| change.coordinate.as_str()).collect::<Vec<_>>(), [left]);
             assert_eq!(fixture.catalog.version, 1);
         }
         let all = accept(&["Person.age", "Person.nick", "Car.wheels"]);
-        assert_eq!(applied(&mut fixture, &wish, all.clone()).await.unwrap().version, 2);
-        assert_eq!(applied(&mut fixture, &wish, all).await.unwrap().changes, []);
+        assert_eq!(applied(&mut fixture, &wanted_sdl, all.clone()).await.unwrap().version, 2);
+        assert_eq!(applied(&mut fixture, &wanted_sdl, all).await.unwrap().changes, []);
     });
 }
 
 #[test]
-fn a_plan_says_what_becomes_of_the_data_and_asks_about_new_names() {
+fn a_plan_describes_data_effects_and_suggests_renames() {
     run(async {
         assert_snapshot!(plain(&changed("  age: Int\n", "  years: Int!\n")).await, @r#"
 nothing was applied, for this breaks clients or loses data:
@@ -284,7 +286,7 @@ nothing was applied, for this breaks clients or loses data:
 Pet: Deletes Pet and its 2 records. Was it renamed? Then write @rename(from: "Pet") at Animal.
 Person.pets: Changes the type from [Pet!]! to [Animal!]!. What was related is so no longer.
 "#);
-        assert_snapshot!(told("type Todo { text: String }", ApplyOptions { dry_run: true, ..ApplyOptions::default() }).await, @r#"
+        assert_snapshot!(described("type Todo { text: String }", ApplyOptions { dry_run: true, ..ApplyOptions::default() }).await, @r#"
 Breaking Person: Deletes Person and its 3 records.
 Breaking Pet: Deletes Pet and its 2 records.
 Breaking Home: Removes the type.
@@ -328,14 +330,14 @@ version 2, 0 backfilled
 }
 
 #[test]
-fn filled_values_are_there_and_indexed() {
+fn backfilled_values_are_stored_and_indexed() {
     run(async {
         let (mut fixture, _) = fixture().await;
-        let wish = changed(
+        let wanted_sdl = changed(
             "  nick: String\n",
             "  nick: String! @default(value: \"none\") @index\n  seen: DateTime! @updatedAt\n",
         );
-        applied(&mut fixture, &wish, ApplyOptions::default()).await.unwrap();
+        applied(&mut fixture, &wanted_sdl, ApplyOptions::default()).await.unwrap();
         assert_eq!(column(&fixture, "nick").await, ["\"a\"", "\"none\"", "\"none\""]);
         assert!(column(&fixture, "seen").await.iter().all(|seen| seen.starts_with("\"20")));
     });
@@ -346,11 +348,11 @@ fn renames_keep_values_and_links() {
     run(async {
         let (mut fixture, _) = fixture().await;
         let people = fixture.collection("Person").id;
-        let wish = BEFORE
+        let wanted_sdl = BEFORE
             .replace("Person", "Human")
             .replace("type Human @collection", "type Human @collection @rename(from: \"Person\")");
-        let wish = wish.replace("  name: String!\n", "  title: String! @rename(from: \"name\")\n");
-        applied(&mut fixture, &wish, ApplyOptions { force: true, ..ApplyOptions::default() }).await.unwrap();
+        let wanted_sdl = wanted_sdl.replace("  name: String!\n", "  title: String! @rename(from: \"name\")\n");
+        applied(&mut fixture, &wanted_sdl, ApplyOptions { force: true, ..ApplyOptions::default() }).await.unwrap();
         assert_eq!(fixture.collection("Human").id, people);
         let field = fixture.collection("Human").field_named("title").unwrap().id;
         let rows = fixture.rows(Space::Document, key::documents(DATABASE, people)).await;
@@ -358,20 +360,20 @@ fn renames_keep_values_and_links() {
             rows.iter().map(|(_, cell)| Document::trusted(&cell.value).field(field).to_value()).collect();
         assert_eq!(format!("{titles:?}"), r#"[String("Ann"), String("Bob"), String("Cid")]"#);
         // The directive may stay: what is renamed already is not renamed again.
-        let again = applied(&mut fixture, &format!("{wish}\n# later"), ApplyOptions::default()).await.unwrap();
+        let again = applied(&mut fixture, &format!("{wanted_sdl}\n# later"), ApplyOptions::default()).await.unwrap();
         assert_eq!(again.changes.len(), 1);
         assert_eq!(fixture.collection("Human").id, people);
     });
 }
 
 #[test]
-fn what_is_removed_leaves_nothing_behind() {
+fn dropped_collections_and_indexes_are_deleted() {
     run(async {
         let (mut fixture, _) = fixture().await;
         let pets = fixture.collection("Pet").id;
-        let wish = changed("  pets: [Pet!]! @relation(inverse: \"owner\", onDelete: SET_NULL)\n", "");
-        let wish = &wish[..wish.find("type Pet").unwrap()];
-        applied(&mut fixture, wish, ApplyOptions { force: true, ..ApplyOptions::default() }).await.unwrap();
+        let wanted_sdl = changed("  pets: [Pet!]! @relation(inverse: \"owner\", onDelete: SET_NULL)\n", "");
+        let wanted_sdl = &wanted_sdl[..wanted_sdl.find("type Pet").unwrap()];
+        applied(&mut fixture, wanted_sdl, ApplyOptions { force: true, ..ApplyOptions::default() }).await.unwrap();
         assert!(fixture.rows(Space::Document, key::documents(DATABASE, pets)).await.is_empty());
         let people = fixture.collection("Person").id;
         assert_eq!(fixture.rows(Space::Document, key::documents(DATABASE, people)).await.len(), 3);
@@ -388,16 +390,18 @@ fn what_is_removed_leaves_nothing_behind() {
 fn a_dry_run_and_a_wrong_version_change_nothing() {
     run(async {
         let (mut fixture, _) = fixture().await;
-        let wish = changed("  age: Int\n", "  age: String\n");
-        let dry =
-            applied(&mut fixture, &wish, ApplyOptions { dry_run: true, ..ApplyOptions::default() }).await.unwrap();
+        let wanted_sdl = changed("  age: Int\n", "  age: String\n");
+        let dry = applied(&mut fixture, &wanted_sdl, ApplyOptions { dry_run: true, ..ApplyOptions::default() })
+            .await
+            .unwrap();
         assert_eq!((dry.version, dry.changes.len(), fixture.catalog.version), (2, 1, 1));
         let twins = ApplyOptions { dry_run: true, ..ApplyOptions::default() };
         let wish_unique = changed("  age: Int\n", "  age: Int @unique\n");
         let Err(Error::Refused(sentence)) = applied(&mut fixture, &wish_unique, twins).await else { panic!() };
         assert!(sentence.contains("have the same age"), "{sentence}");
         let wrong = ApplyOptions { expected_version: Some(4), force: true, ..ApplyOptions::default() };
-        let Err(Error::VersionMismatch { expected: 4, found: 1 }) = applied(&mut fixture, &wish, wrong).await else {
+        let Err(Error::VersionMismatch { expected: 4, found: 1 }) = applied(&mut fixture, &wanted_sdl, wrong).await
+        else {
             panic!()
         };
         let Err(Error::Schema(errors)) = applied(&mut fixture, "type", ApplyOptions::default()).await else { panic!() };
@@ -414,15 +418,15 @@ fn many_documents_are_filled_in_batches() {
             let people = (0..250).map(|at| input(json!({ "name": format!("p{chunk}-{at}") }))).collect::<Vec<_>>();
             fixture.write(async |writer: &mut Writer<'_>| writer.create(collection, &people, &[]).await).await.unwrap();
         }
-        let wish = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
-        let done = applied(&mut fixture, &wish, ApplyOptions::default()).await.unwrap();
+        let wanted_sdl = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
+        let done = applied(&mut fixture, &wanted_sdl, ApplyOptions::default()).await.unwrap();
         assert_eq!(done.backfilled, 1000);
         assert!(column(&fixture, "shoe").await.iter().all(|shoe| shoe == "42"));
     });
 }
 
 #[test]
-fn a_change_says_how_far_it_is() {
+fn a_change_reports_progress() {
     run(async {
         let fixture = TestNode::open(BEFORE).await;
         let collection = fixture.collection("Person");
@@ -430,9 +434,9 @@ fn a_change_says_how_far_it_is() {
             let people = (0..200).map(|at| input(json!({ "name": format!("p{chunk}-{at}") }))).collect::<Vec<_>>();
             fixture.write(async |writer: &mut Writer<'_>| writer.create(collection, &people, &[]).await).await.unwrap();
         }
-        let wish = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
+        let wanted_sdl = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
         let (board, mut seen) = (Board::default(), Vec::new());
-        let mut applying = std::pin::pin!(apply(&fixture.node, DATABASE, &board, &wish, ApplyOptions::default()));
+        let mut applying = std::pin::pin!(apply(&fixture.node, DATABASE, &board, &wanted_sdl, ApplyOptions::default()));
         std::future::poll_fn(|context| {
             let polled = applying.as_mut().poll(context);
             if let Some(progress) = board.read() {
@@ -457,30 +461,30 @@ fn a_change_says_how_far_it_is() {
 }
 
 #[test]
-fn a_change_that_was_killed_goes_on_where_it_was() {
+fn a_killed_change_continues_at_its_resume_point() {
     run(async {
-        let mut fixture = crowd(BEFORE, 3_000).await;
-        let wish = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
+        let mut fixture = many_people(BEFORE, 3_000).await;
+        let wanted_sdl = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
         let (board, again) = (Board::default(), Board::default());
         let filled = |board: &Board| board.read().filter(|at| at.step == Step::Fill).map(|at| at.records);
-        let applying = apply(&fixture.node, DATABASE, &board, &wish, ApplyOptions::default());
+        let applying = apply(&fixture.node, DATABASE, &board, &wanted_sdl, ApplyOptions::default());
         interrupted(applying, || filled(&board) >= Some(700)).await;
         let done = filled(&board).unwrap();
         assert!(done < 3_000, "{done}");
 
         interrupted(resume(&fixture.node, DATABASE, &again), || filled(&again).is_some()).await;
         assert!(filled(&again) >= Some(done), "{:?} after {done}", filled(&again));
-        let applied = applied(&mut fixture, &wish, ApplyOptions::default()).await.unwrap();
+        let applied = applied(&mut fixture, &wanted_sdl, ApplyOptions::default()).await.unwrap();
         assert_eq!((applied.version, applied.changes.len()), (2, 0), "it was finished first");
         assert!(column(&fixture, "shoe").await.iter().all(|shoe| shoe == "42"));
     });
 }
 
 #[test]
-fn what_was_cleared_away_is_not_read_again() {
+fn cleanup_does_not_rescan_deleted_rows() {
     run(async {
         let indexed = changed("  age: Int\n", "  age: Int @index\n");
-        let fixture = crowd(&indexed, 3_000).await;
+        let fixture = many_people(&indexed, 3_000).await;
         let entries = key::index(DATABASE, fixture.collection("Person").indexes[0].id);
         let all = fixture.rows(Space::Index, KeyRange::prefix(&entries)).await;
         assert_eq!(all.len(), 3_000);
@@ -507,7 +511,7 @@ fn what_was_cleared_away_is_not_read_again() {
 }
 
 #[test]
-fn a_text_whose_place_another_one_has_taken_is_not_newer() {
+fn only_newer_refuses_a_superseded_schema() {
     run(async {
         let (mut fixture, _) = fixture().await;
         let only_newer = || ApplyOptions { only_newer: true, ..ApplyOptions::default() };
@@ -528,11 +532,12 @@ fn a_text_whose_place_another_one_has_taken_is_not_newer() {
 fn an_interrupted_change_is_finished_when_the_database_opens() {
     run(async {
         let (mut fixture, _) = fixture().await;
-        let wish = changed("  age: Int\n", "  age: Int @index\n  shoe: Int! @default(value: 42)\n");
+        let wanted_sdl = changed("  age: Int\n", "  age: Int @index\n  shoe: Int! @default(value: 42)\n");
         let board = Board::default();
         // The future is dropped at each of its suspensions in turn, as a crash would end it.
         for steps in 1.. {
-            let mut applying = std::pin::pin!(apply(&fixture.node, DATABASE, &board, &wish, ApplyOptions::default()));
+            let mut applying =
+                std::pin::pin!(apply(&fixture.node, DATABASE, &board, &wanted_sdl, ApplyOptions::default()));
             let mut left = steps;
             let done = std::future::poll_fn(|context| {
                 left -= 1;
@@ -549,7 +554,7 @@ fn an_interrupted_change_is_finished_when_the_database_opens() {
             }
             resume(&fixture.node, DATABASE, &board).await.unwrap();
         }
-        applied(&mut fixture, &wish, ApplyOptions::default()).await.unwrap();
+        applied(&mut fixture, &wanted_sdl, ApplyOptions::default()).await.unwrap();
         assert_eq!(fixture.catalog.version, 2);
         assert_eq!(column(&fixture, "shoe").await, ["42", "42", "42"]);
         // What commits after the drop is not lost either: the same schema again says so.

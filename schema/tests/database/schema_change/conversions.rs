@@ -120,7 +120,7 @@ fn every_pair_of_types_converts_what_has_an_equal() {
 }
 
 #[test]
-fn indexes_checks_and_defaults_come_along() {
+fn conversions_keep_indexes_checks_and_defaults() {
     run(async {
         let fixture = TestNode::open("").await;
         let database = Database::open(fixture.node.clone(), DatabaseId(2), Limits::default()).await.unwrap();
@@ -154,7 +154,7 @@ fn indexes_checks_and_defaults_come_along() {
 }
 
 #[test]
-fn what_is_forced_out_is_counted_and_never_replaced() {
+fn values_lost_by_force_are_counted_and_never_defaulted() {
     run(async {
         let fixture = TestNode::open("").await;
         let force = || ApplyOptions { force: true, ..ApplyOptions::default() };
@@ -182,8 +182,11 @@ fn what_is_forced_out_is_counted_and_never_replaced() {
                 assert!(matches!(&applied, Err(Error::Refused(sentence)) if sentence.contains("\"x\"")), "{applied:?}");
                 continue;
             };
-            let told = &applied.unwrap().changes[0].description;
-            assert!(told.ends_with("Converts the values of all 2 records; 1 does not fit and becomes null."), "{told}");
+            let described = &applied.unwrap().changes[0].description;
+            assert!(
+                described.ends_with("Converts the values of all 2 records; 1 does not fit and becomes null."),
+                "{described}"
+            );
             let found = ask(&database, "{ things(orderBy: { n: ASC }) { nodes { v } } }").await;
             let found: Vec<Json> =
                 found["things"]["nodes"].as_array().unwrap().iter().map(|node| node["v"].clone()).collect();
@@ -193,7 +196,7 @@ fn what_is_forced_out_is_counted_and_never_replaced() {
 }
 
 #[test]
-fn a_precision_holds_for_the_values_that_are_there() {
+fn precision_applies_to_existing_values() {
     run(async {
         let fixture = TestNode::open("").await;
         let database = Database::open(fixture.node.clone(), DatabaseId(2), Limits::default()).await.unwrap();
@@ -211,7 +214,7 @@ fn a_precision_holds_for_the_values_that_are_there() {
 }
 
 #[test]
-fn numbers_begin_behind_those_that_are_there() {
+fn a_new_sequence_starts_after_existing_numbers() {
     run(async {
         let fixture = TestNode::open("").await;
         let database = Database::open(fixture.node.clone(), DatabaseId(2), Limits::default()).await.unwrap();
@@ -227,7 +230,7 @@ fn numbers_begin_behind_those_that_are_there() {
 }
 
 #[test]
-fn numbers_go_on_where_they_were() {
+fn a_sequence_survives_a_type_change() {
     run(async {
         let fixture = TestNode::open("").await;
         let database = Database::open(fixture.node.clone(), DatabaseId(2), Limits::default()).await.unwrap();
@@ -264,7 +267,7 @@ async fn column(database: &Database, field: &str) -> Json {
 }
 
 #[test]
-fn what_was_computed_keeps_the_values_of_the_moment() {
+fn a_formerly_computed_field_keeps_its_values() {
     run(async {
         let fixture = TestNode::open("").await;
         for (number, stored) in [(2, ""), (3, ", stored: true")] {
@@ -289,7 +292,7 @@ fn what_was_computed_keeps_the_values_of_the_moment() {
 }
 
 #[test]
-fn a_text_becomes_no_relation() {
+fn a_string_is_not_converted_to_a_relation() {
     run(async {
         let fixture = TestNode::open("").await;
         let (database, sdl) = things(&fixture, 2, "place: String").await;

@@ -35,7 +35,7 @@ async fn apply(database: &Database, sdl: &str) {
 #[test]
 fn a_new_database_waits_for_its_schema_and_then_serves_it() {
     run(async {
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         assert_eq!(
             answer(&database, "{ __typename node(id: \"x\") { id } }").await["data"],
             json!({ "__typename": "Query", "node": null })
@@ -56,7 +56,7 @@ fn a_new_database_waits_for_its_schema_and_then_serves_it() {
 #[test]
 fn a_plan_of_the_old_schema_is_not_used_under_the_new_one() {
     run(async {
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         apply(&database, NOTES).await;
         answer(&database, "mutation { createNote(data: { number: 1, text: \"a\" }) { note { id } } }").await;
         let query = "{ note(by: { number: 1 }) { text } }";
@@ -78,7 +78,7 @@ fn a_plan_of_the_old_schema_is_not_used_under_the_new_one() {
 #[test]
 fn a_compound_key_may_hold_a_reference() {
     run(async {
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         apply(&database, "type A @collection { id: ID! n: Int! @unique bs: [B!]! @relation(inverse: \"a\") } \
             type B @collection @unique(fields: [\"a\", \"place.row\"]) { id: ID! a: A! @relation(inverse: \"bs\") place: Place! } type Place { row: Int! }").await;
         let made = answer(&database, "mutation { createA(data: { n: 1 }) { a { id } } createB(data: { a: { connect: { n: 1 } }, place: { row: 4 } }) { b { id } } }").await;
@@ -138,8 +138,8 @@ fn writers_and_schema_changes_do_not_harm_each_other() {
         for step in &steps {
             apply(&database, step).await;
         }
-        let wish = NOTES.replace("text: String", "text: String @unique");
-        let refused = database.apply_schema(&wish, ApplyOptions { force: true, ..ApplyOptions::default() });
+        let wanted_sdl = NOTES.replace("text: String", "text: String @unique");
+        let refused = database.apply_schema(&wanted_sdl, ApplyOptions { force: true, ..ApplyOptions::default() });
         assert!(matches!(refused.await, Err(Error::Refused(_))));
         stop.store(true, Ordering::Relaxed);
         for writer in writers {
@@ -163,9 +163,9 @@ fn writers_and_schema_changes_do_not_harm_each_other() {
 }
 
 #[test]
-fn an_import_meanwhile_refuses_only_the_rows_that_do_not_fit_the_next_schema() {
+fn a_concurrent_import_refuses_only_rows_that_violate_the_target_schema() {
     run(async {
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         apply(&database, NOTES).await;
         let batch = |rows: Vec<Json>| -> BulkBatch {
             let rows: Vec<Json> = rows.into_iter().map(|record| json!({ "record": record })).collect();

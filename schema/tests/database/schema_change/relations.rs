@@ -262,7 +262,7 @@ fn every_change_of_shape_keeps_what_the_new_one_takes() {
 fn a_sorted_file_changes_nothing() {
     run(async {
         for shape in &SHAPES {
-            let (_stage, database) = open().await;
+            let (_node, database) = open().await;
             database.apply_schema(&shape.sdl(false), ApplyOptions::default()).await.unwrap();
             let pairs = Pairs::from([(0, 2), (1, 0), (2, 1)]);
             fill(&database, shape, &pairs).await;
@@ -281,7 +281,7 @@ fn both_sides_within_one_type_stay_where_they_are() {
     run(async {
         let page = |fields: &str| format!("type Page @collection {{ id: ID! name: String! @unique {fields} }}");
         let (next, prev) = ("next: Page @relation(inverse: \"prev\")", "prev: Page @relation(inverse: \"next\")");
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         database.apply_schema(&page(&format!("{next} {prev}")), ApplyOptions::default()).await.unwrap();
         let create = "mutation { a: createPage(data: { name: \"a\" }) { page { id } } \
                       b: createPage(data: { name: \"b\", prev: { connect: { name: \"a\" } } }) { page { id } } }";
@@ -328,7 +328,7 @@ fn two_relations_that_become_one_have_the_links_of_both() {
 }
 
 /// What a change says, a line each.
-async fn told(database: &Database, sdl: &str) -> Vec<String> {
+async fn described(database: &Database, sdl: &str) -> Vec<String> {
     database.diff_schema(sdl).await.unwrap().iter().map(ToString::to_string).collect()
 }
 
@@ -393,9 +393,9 @@ fn references_stay_in_their_field_when_a_list_shows_another_one() {
 }
 
 #[test]
-fn other_sides_that_are_exchanged_leave_every_reference_where_it_is() {
+fn swapping_inverses_keeps_every_reference() {
     run(async {
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         let sdl = |team: &str, second: &str| {
             format!(
                 "type M @collection {{ id: ID! name: String! @unique team: T @relation(inverse: \"{team}\") \
@@ -422,7 +422,7 @@ fn other_sides_that_are_exchanged_leave_every_reference_where_it_is() {
 fn links_are_merged_only_when_that_is_accepted() {
     run(async {
         let (apart, together) = (&SHAPES[12], &SHAPES[10]);
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         database.apply_schema(&apart.sdl(false), ApplyOptions::default()).await.unwrap();
         let only_users = "mutation { d: createDesk(data: { name: \"0\" }) { desk { id } } \
                           u: createUser(data: { name: \"0\", desk: { connect: [{ name: \"0\" }] } }) { user { id } } }";
@@ -439,9 +439,9 @@ fn links_are_merged_only_when_that_is_accepted() {
 }
 
 #[test]
-fn a_relation_that_is_renamed_with_its_shape_is_asked_for() {
+fn a_rename_is_suggested_for_a_reshaped_relation() {
     run(async {
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         let sdl = |user: &str, doc: &str| {
             format!("type User @collection {{ id: ID! {user} }} type Doc @collection {{ id: ID! {doc} }}")
         };
@@ -465,21 +465,21 @@ fn a_relation_that_is_renamed_with_its_shape_is_asked_for() {
 #[test]
 fn the_plan_says_what_becomes_of_related_records() {
     run(async {
-        let (_stage, database) = open().await;
+        let (_node, database) = open().await;
         let lists = &SHAPES[10];
         database.apply_schema(&lists.sdl(false), ApplyOptions::default()).await.unwrap();
         fill(&database, lists, &Pairs::from([(0, 1), (0, 2), (1, 0)])).await;
         let bare = Shape { user: "", desk: "", ..*lists };
         assert_eq!(
-            told(&database, &bare.sdl(false)).await,
+            described(&database, &bare.sdl(false)).await,
             ["User.desk: Removes the field. Deletes 3 links.", "Desk.user: Removes the field."]
         );
         assert_eq!(
-            told(&database, &SHAPES[2].sdl(false)).await,
+            described(&database, &SHAPES[2].sdl(false)).await,
             ["Desk.user: Removes the field. What is related stays so."]
         );
         database.apply_schema(&SHAPES[2].sdl(false), force()).await.unwrap();
-        let moved = told(&database, &SHAPES[3].sdl(false)).await;
+        let moved = described(&database, &SHAPES[3].sdl(false)).await;
         assert!(moved[0].contains("Is Desk.user its other side?"), "{moved:?}");
     });
 }

@@ -41,7 +41,7 @@ async fn interrupt(worker: &Database, watcher: &Database) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_whose_node_died_goes_on_within_seconds() {
+async fn the_leader_resumes_the_change_of_a_dead_node() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let worker = *cluster.nodes.keys().find(|number| **number != leader).unwrap();
@@ -69,7 +69,7 @@ async fn a_change_whose_node_died_goes_on_within_seconds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_that_nobody_waits_for_any_more_goes_on_where_it_began() {
+async fn a_cancelled_call_is_resumed_on_its_node() {
     let dir = tempfile::tempdir().unwrap();
     let node = node(&dir.path().join("data"), 1, None).await;
     let database = Database::open(node, DATABASE, Limits::default()).await.unwrap();
@@ -84,7 +84,7 @@ async fn a_change_that_nobody_waits_for_any_more_goes_on_where_it_began() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_database_answers_while_a_change_goes_on_that_was_interrupted() {
+async fn requests_are_served_while_a_change_resumes() {
     let dir = tempfile::tempdir().unwrap();
     let first = node(&dir.path().join("data"), 1, None).await;
     let database = Database::open(first.clone(), DATABASE, Limits::default()).await.unwrap();
@@ -109,7 +109,7 @@ async fn a_database_answers_while_a_change_goes_on_that_was_interrupted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_goes_on_with_the_change_that_it_began() {
+async fn a_follower_resumes_its_own_change() {
     let cluster = Cluster::of(2).await;
     let leader = cluster.leader().await;
     let worker = *cluster.nodes.keys().find(|number| **number != leader).unwrap();
@@ -122,7 +122,7 @@ async fn a_follower_goes_on_with_the_change_that_it_began() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_change_that_an_earlier_release_began_goes_on_while_the_database_answers() {
+async fn requests_are_served_while_a_legacy_change_resumes() {
     let dir = tempfile::tempdir().unwrap();
     let node = node(&dir.path().join("data"), 1, None).await;
     let database = Database::open(node.clone(), DATABASE, Limits::default()).await.unwrap();
@@ -131,11 +131,12 @@ async fn a_change_that_an_earlier_release_began_goes_on_while_the_database_answe
     drop(database);
 
     // It served the next schema, whose index was not ready and whose required field was hidden until all records had it.
-    let wish = "type Note @collection { id: ID! number: Int! @index text: String stars: Int! @default(value: 3) }";
+    let wanted_sdl =
+        "type Note @collection { id: ID! number: Int! @index text: String stars: Int! @default(value: 3) }";
     let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
     let cell = transaction.get_many(Space::Meta, &[catalog_key(DATABASE)]).await.unwrap().remove(0).unwrap();
     let previous: Catalog = serde_json::from_slice(&cell.value).unwrap();
-    let target = sdl::declare(wish, Some(&previous)).unwrap();
+    let target = sdl::declare(wanted_sdl, Some(&previous)).unwrap();
     let mut served = target.clone();
     served.collections[0].fields.iter_mut().for_each(|field| field.hidden |= field.name == "stars");
     let build = json!({ "target": target, "previous": previous, "conform": [target.collections[0].id] });

@@ -2,7 +2,7 @@
 //!
 //! Only its author knows, so the plan of a change asks. Nothing that is added stands for two that go.
 
-use super::difference::written;
+use super::fields::sdl_type;
 use crate::Catalog;
 use crate::catalog::{Conversion, EnumType, Field, FieldKind, Owner};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,14 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 struct Candidate {
     name: String,
     /// Where it stands among its siblings.
-    place: usize,
+    position: usize,
     /// What it is besides its name: a field's type, a type's fields.
     shape: BTreeSet<String>,
 }
 
 impl Candidate {
-    fn new(place: usize, name: &str, shape: impl IntoIterator<Item = impl Into<String>>) -> Candidate {
-        Candidate { name: name.to_owned(), place, shape: shape.into_iter().map(Into::into).collect() }
+    fn new(position: usize, name: &str, shape: impl IntoIterator<Item = impl Into<String>>) -> Candidate {
+        Candidate { name: name.to_owned(), position, shape: shape.into_iter().map(Into::into).collect() }
     }
 
     /// Half of what they are is the same.
@@ -31,7 +31,7 @@ impl Candidate {
 pub(super) fn collections(previous: &Catalog, next: &Catalog) -> BTreeMap<String, String> {
     let of = |catalog: &Catalog, other: &Catalog| {
         let each = catalog.collections.iter().enumerate().filter(|(_, each)| other.collection(each.id).is_none());
-        each.map(|(place, each)| Candidate::new(place, &each.name, names(&each.fields))).collect()
+        each.map(|(position, each)| Candidate::new(position, &each.name, names(&each.fields))).collect()
     };
     paired(of(previous, next), of(next, previous))
 }
@@ -40,7 +40,7 @@ pub(super) fn collections(previous: &Catalog, next: &Catalog) -> BTreeMap<String
 pub(super) fn embedded(previous: &Catalog, next: &Catalog) -> BTreeMap<String, String> {
     let of = |catalog: &Catalog, other: &Catalog| {
         let each = catalog.embedded.iter().enumerate().filter(|(_, each)| other.embedded(each.id).is_none());
-        each.map(|(place, each)| Candidate::new(place, &each.name, names(&each.fields))).collect()
+        each.map(|(position, each)| Candidate::new(position, &each.name, names(&each.fields))).collect()
     };
     paired(of(previous, next), of(next, previous))
 }
@@ -50,7 +50,7 @@ pub(super) fn enums(previous: &Catalog, next: &Catalog) -> BTreeMap<String, Stri
     let of = |catalog: &Catalog, other: &Catalog| {
         let each = catalog.enums.iter().enumerate().filter(|(_, each)| other.enum_type(each.id).is_none());
         let values = |each: &EnumType| each.values.iter().map(|value| value.name.clone()).collect::<Vec<_>>();
-        each.map(|(place, each)| Candidate::new(place, &each.name, values(each))).collect()
+        each.map(|(position, each)| Candidate::new(position, &each.name, values(each))).collect()
     };
     paired(of(previous, next), of(next, previous))
 }
@@ -59,7 +59,7 @@ pub(super) fn enums(previous: &Catalog, next: &Catalog) -> BTreeMap<String, Stri
 pub(super) fn values(known: &EnumType, each: &EnumType) -> BTreeMap<String, String> {
     let of = |one: &EnumType, other: &EnumType| {
         let values = one.values.iter().enumerate().filter(|(_, value)| other.value(value.number).is_none());
-        values.map(|(place, value)| Candidate::new(place, &value.name, [""; 0])).collect()
+        values.map(|(position, value)| Candidate::new(position, &value.name, [""; 0])).collect()
     };
     paired(of(known, each), of(each, known))
 }
@@ -77,8 +77,9 @@ pub(super) fn fields(owner: Option<Owner>, (before, after): (Fields<'_>, Fields<
         let each = each.filter(|(_, field)| alone(field) && field.computed.is_none() && !made(field));
         // A relation may have changed its shape with its name.
         let target = |field: &Field| catalog.collection(field.relation()?.0).map(|target| target.name.clone());
-        let shape = |field| [target(field).unwrap_or_else(|| written(catalog, field).trim_end_matches('!').to_owned())];
-        each.map(|(place, field)| Candidate::new(place, &field.name, shape(field))).collect()
+        let shape =
+            |field| [target(field).unwrap_or_else(|| sdl_type(catalog, field).trim_end_matches('!').to_owned())];
+        each.map(|(position, field)| Candidate::new(position, &field.name, shape(field))).collect()
     };
     paired(of(before, after), of(after, before))
 }
@@ -111,7 +112,7 @@ fn paired(gone: Vec<Candidate>, mut added: Vec<Candidate>) -> BTreeMap<String, S
     let mut pairs = BTreeMap::new();
     for old in gone {
         let alike = added.iter().enumerate().filter(|(_, new)| old.resembles(new));
-        if let Some((at, _)) = alike.min_by_key(|(_, new)| new.place.abs_diff(old.place)) {
+        if let Some((at, _)) = alike.min_by_key(|(_, new)| new.position.abs_diff(old.position)) {
             pairs.insert(old.name, added.remove(at).name);
         }
     }

@@ -1,7 +1,7 @@
 //! What becomes of related records when relations change their shape: a relation goes on with the references or links that it
 //! had, or gets its own from all that it was before.
 
-use super::known::Known;
+use super::previous::PreviousCatalog;
 use super::relation::Relation;
 use super::shape::{FieldAt, Shapes};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Pairs};
@@ -11,7 +11,7 @@ use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 /// Where related records were kept.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Store {
+enum RelationStorage {
     References(CollectionId, FieldId),
     /// By the lower of its two numbers, so that both sides say the same.
     Links(IndexId),
@@ -26,7 +26,7 @@ enum End {
 
 /// How a relation that has two sides stands to what one of them related before.
 #[derive(Clone, Copy, PartialEq)]
-enum Hold {
+enum Ownership {
     /// The side held it, alone or together with the other side.
     Own,
     /// The side shared it with a field that is not the other side: the relation has it only if the other side brings nothing
@@ -36,13 +36,13 @@ enum Hold {
 
 /// What each relation goes on with. Keyed by the field that holds the references, or by the first side of links.
 #[derive(Default)]
-pub(super) struct Carry {
+pub(super) struct RelationCarryOver {
     references: BTreeSet<FieldAt>,
     links: BTreeMap<FieldAt, (IndexId, IndexId)>,
     pairs: BTreeMap<FieldAt, Vec<Pairs>>,
 }
 
-impl Carry {
+impl RelationCarryOver {
     /// True where a field goes on holding the references that it held.
     pub(super) fn keeps_references(&self, at: FieldAt) -> bool {
         self.references.contains(&at)
@@ -60,8 +60,12 @@ impl Carry {
 }
 
 /// Decides for all relations of collections.
-pub(super) fn resolve(shapes: &Shapes<'_>, relations: &BTreeMap<FieldAt, Relation>, known: Known<'_>) -> Carry {
-    let mut carry = Carry::default();
+pub(super) fn resolve(
+    shapes: &Shapes<'_>,
+    relations: &BTreeMap<FieldAt, Relation>,
+    known: PreviousCatalog<'_>,
+) -> RelationCarryOver {
+    let mut carry = RelationCarryOver::default();
     let Some(previous) = known.0 else { return carry };
     let mut claims: Vec<(IndexId, FieldAt, (IndexId, IndexId))> = Vec::new();
     let numbers = |(owner, field): (&Collection, &Field)| (owner.id, field.id);
@@ -79,23 +83,23 @@ pub(super) fn resolve(shapes: &Shapes<'_>, relations: &BTreeMap<FieldAt, Relatio
         let mut ends = Vec::new();
         for (end, (owner, field)) in near.into_iter().chain(far) {
             let opposite = if end == End::Near { inverse } else { Some(*at) };
-            let hold = hold(&places, field, opposite);
-            if let (Some(hold), Some((store, pairs))) = (hold, kept(previous, owner, field, end)) {
-                ends.push((hold, store, pairs));
+            let ownership = ownership(&places, field, opposite);
+            if let (Some(ownership), Some((store, pairs))) = (ownership, kept(previous, owner, field, end)) {
+                ends.push((ownership, store, pairs));
             }
         }
-        let has_own = ends.iter().any(|(hold, ..)| *hold == Hold::Own);
-        let mut found: BTreeMap<Store, Pairs> = BTreeMap::new();
-        for (_, store, pairs) in ends.into_iter().filter(|(hold, ..)| !has_own || *hold == Hold::Own) {
+        let has_own = ends.iter().any(|(ownership, ..)| *ownership == Ownership::Own);
+        let mut found: BTreeMap<RelationStorage, Pairs> = BTreeMap::new();
+        for (_, store, pairs) in ends.into_iter().filter(|(ownership, ..)| !has_own || *ownership == Ownership::Own) {
             found.entry(store).or_insert(pairs);
         }
-        let own = near.map(|(_, (owner, field))| Store::References(owner.id, field.id));
+        let own = near.map(|(_, (owner, field))| RelationStorage::References(owner.id, field.id));
         let only = if found.len() == 1 { found.first_key_value() } else { None };
         match (relation, only) {
             (Relation::Reference { .. }, Some((store, _))) if Some(*store) == own => {
                 carry.references.insert(*at);
             }
-            (Relation::Links { .. }, Some((Store::Links(lower), pairs))) => {
+            (Relation::Links { .. }, Some((RelationStorage::Links(lower), pairs))) => {
                 claims.push((*lower, *at, sides(previous, pairs.index)));
             }
             _ => {}
@@ -114,8 +118,8 @@ pub(super) fn resolve(shapes: &Shapes<'_>, relations: &BTreeMap<FieldAt, Relatio
     claims.sort_by_key(|(lower, at, _)| (*lower, number(*at).is_none(), number(*at)));
     claims.dedup_by_key(|(lower, ..)| *lower);
     carry.links = claims.into_iter().map(|(_, at, links)| (at, links)).collect();
-    let goes_on: Vec<FieldAt> = carry.references.iter().chain(carry.links.keys()).copied().collect();
-    goes_on.iter().for_each(|at| {
+    let reused: Vec<FieldAt> = carry.references.iter().chain(carry.links.keys()).copied().collect();
+    reused.iter().for_each(|at| {
         carry.pairs.remove(at);
     });
     carry
@@ -123,29 +127,33 @@ pub(super) fn resolve(shapes: &Shapes<'_>, relations: &BTreeMap<FieldAt, Relatio
 
 /// How a relation stands to what a field related, of which `opposite` is the other side now. `None` where the references stay with the
 /// field that holds them, which is in another relation.
-fn hold(places: &BTreeMap<(CollectionId, FieldId), FieldAt>, field: &Field, opposite: Option<FieldAt>) -> Option<Hold> {
+fn ownership(
+    places: &BTreeMap<(CollectionId, FieldId), FieldAt>,
+    field: &Field,
+    opposite: Option<FieldAt>,
+) -> Option<Ownership> {
     let (shared_with, is_held_there) = match field.kind {
         FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. } => {
             ((target, field), true)
         }
         FieldKind::ManyToMany { target, inverse: Some(inverse), .. } => ((target, inverse), false),
-        _ => return Some(Hold::Own),
+        _ => return Some(Ownership::Own),
     };
     // A field without another side keeps what it showed.
-    let Some(opposite) = opposite else { return Some(Hold::Own) };
+    let Some(opposite) = opposite else { return Some(Ownership::Own) };
     match places.get(&shared_with) {
-        Some(place) if *place == opposite => Some(Hold::Own),
+        Some(place) if *place == opposite => Some(Ownership::Own),
         Some(_) if is_held_there => None,
-        _ => Some(Hold::Shared),
+        _ => Some(Ownership::Shared),
     }
 }
 
 /// Where a field kept what it related, and the entries that say so, seen from the near end.
-fn kept(previous: &Catalog, owner: &Collection, field: &Field, end: End) -> Option<(Store, Pairs)> {
+fn kept(previous: &Catalog, owner: &Collection, field: &Field, end: End) -> Option<(RelationStorage, Pairs)> {
     let over = |holder: CollectionId, index: IndexId, reference: FieldId, held_near: bool| {
         let unique = previous.collection(holder)?.index(index)?.unique;
         let pairs = Pairs { index, unique, held: held_near.then_some(reference) };
-        Some((Store::References(holder, reference), pairs))
+        Some((RelationStorage::References(holder, reference), pairs))
     };
     match field.kind {
         FieldKind::ToOne { index, .. } => over(owner.id, index?, field.id, end == End::Near),
@@ -154,7 +162,7 @@ fn kept(previous: &Catalog, owner: &Collection, field: &Field, end: End) -> Opti
         }
         FieldKind::ManyToMany { links, inverse_links, .. } => {
             let index = if end == End::Near { links } else { inverse_links };
-            Some((Store::Links(links.min(inverse_links)), Pairs { index, unique: false, held: None }))
+            Some((RelationStorage::Links(links.min(inverse_links)), Pairs { index, unique: false, held: None }))
         }
         FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => None,
     }

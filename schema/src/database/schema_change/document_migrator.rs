@@ -13,7 +13,7 @@ use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId
 
 /// From what, to what, and how.
 #[derive(Clone, Copy)]
-pub(super) struct Course<'a> {
+pub(super) struct Migration<'a> {
     pub(super) previous: &'a Catalog,
     /// With its conversions.
     pub(super) target: &'a Catalog,
@@ -30,11 +30,11 @@ pub(super) struct DocumentMigrator<'a> {
     now_micros: i64,
     collections: BTreeMap<CollectionId, Vec<CompiledCheck>>,
     embedded: BTreeMap<TypeId, Vec<CompiledCheck>>,
-    lost: Mutex<Lost>,
+    lost: Mutex<LostValues>,
 }
 
 /// How many values were forced out of each field of the previous catalog.
-pub(super) type Lost = BTreeMap<(Owner, FieldId), u64>;
+pub(super) type LostValues = BTreeMap<(Owner, FieldId), u64>;
 
 /// When a document was last written: what a new `@updatedAt` starts with.
 type WrittenMicros = i64;
@@ -42,11 +42,11 @@ type WrittenMicros = i64;
 impl<'a> DocumentMigrator<'a> {
     /// For the collections that are `wanted`: compiling checks takes time.
     pub(super) fn new(
-        course: Course<'a>,
+        migration: Migration<'a>,
         now_micros: i64,
         wanted: impl Fn(CollectionId) -> bool,
     ) -> DocumentMigrator<'a> {
-        let catalog = course.target;
+        let catalog = migration.target;
         let compiled = "checks were compiled when the schema was declared";
         let collections = catalog.collections.iter().filter(|collection| wanted(collection.id)).map(|collection| {
             let checks = collection
@@ -65,9 +65,9 @@ impl<'a> DocumentMigrator<'a> {
             )
         });
         DocumentMigrator {
-            previous: course.previous,
+            previous: migration.previous,
             catalog,
-            lossy: course.lossy,
+            lossy: migration.lossy,
             now_micros,
             collections: collections.collect(),
             embedded: embedded.collect(),
@@ -76,7 +76,7 @@ impl<'a> DocumentMigrator<'a> {
     }
 
     /// What was lost of all documents that it has made.
-    pub(super) fn lost(self) -> Lost {
+    pub(super) fn lost(self) -> LostValues {
         self.lost.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -97,7 +97,7 @@ impl<'a> DocumentMigrator<'a> {
         let written = if is_own { self.now_micros } else { runtime::micros(cell.version) };
         let mut converted = self.converted(collection, stored).map_err(named)?;
         converted.extend(references);
-        converted.retain(|(field, value)| !is_held(stored.field(*field), value));
+        converted.retain(|(field, value)| !is_identical(stored.field(*field), value));
         let converted = self.changed(stored, cell, converted).map_err(named)?;
         let document = converted.as_deref().map_or(stored, Document::trusted);
         let mut changes = Vec::new();
@@ -132,8 +132,8 @@ impl<'a> DocumentMigrator<'a> {
         let (target, _) = field.relation()?;
         let target = &self.catalog.collection(target)?.name;
         let old = self.previous.collection(collection.id)?.field_named(&field.name)?;
-        let is_held = old.id != field.id && old.is_stored() && !document.field(old.id).is_null();
-        is_held.then(|| {
+        let is_identical = old.id != field.id && old.is_stored() && !document.field(old.id).is_null();
+        is_identical.then(|| {
             format!(
                 "holds a value in {name} that leads to no {target}, which is required now: add the relation as an optional field \
                  with another name, connect the records, and remove {name} after that.",
@@ -248,7 +248,7 @@ impl<'a> DocumentMigrator<'a> {
                         values.extend(self.inside(inner, record.field(field.id))?.map(|value| (field.id, value)));
                     }
                 }
-                values.retain(|(field, value)| !is_held(record.field(*field), value));
+                values.retain(|(field, value)| !is_identical(record.field(*field), value));
                 Ok((!values.is_empty()).then(|| with(record, values)))
             }
             _ => Ok(None),
@@ -293,7 +293,7 @@ impl<'a> DocumentMigrator<'a> {
                 let fits = scalar::coerce(Scalar::Decimal, field.precision, &Input::String(decimal.to_string()));
                 let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;
                 // With a precision all values have as many digits behind the point.
-                Ok((!is_held(value, &fits)).then_some(fits))
+                Ok((!is_identical(value, &fits)).then_some(fits))
             }
             (FieldKind::Embedded(id), ValueRef::Record(record)) => {
                 let Some(embedded) = self.catalog.embedded(id) else { return Ok(None) };
@@ -424,7 +424,7 @@ fn with(record: RecordRef<'_>, changes: impl IntoIterator<Item = (FieldId, Value
 }
 
 /// Whether a document holds the value as it would be stored: a Decimal with the same digits behind the point.
-fn is_held(held: ValueRef<'_>, value: &Value) -> bool {
+fn is_identical(held: ValueRef<'_>, value: &Value) -> bool {
     match (held, value) {
         (ValueRef::Decimal(held), Value::Decimal(value)) => held == *value && held.scale() == value.scale(),
         (held, value) => held.to_value() == *value,

@@ -1,10 +1,10 @@
 //! What a schema change does to the data that is there, in words that say how much of it there is.
 //!
-//! Comparing two catalogs gives [`Difference`]s without looking at a record; [`told`] looks, and makes [`Change`]s of them.
+//! Comparing two catalogs gives [`Difference`]s without looking at a record; [`describe`] looks, and makes [`Change`]s of them.
 
-use super::conform::Lost;
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, TypeId};
+use crate::database::schema_change::document_migrator::LostValues;
 use crate::database::{Size, size};
 use crate::write::entries;
 use crate::{Catalog, compute};
@@ -16,10 +16,10 @@ use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, FieldId, 
 /// Records whose values are counted: some ten milliseconds.
 const COUNTED_MAX: usize = 10_000;
 /// Records that are read before others have their turn.
-const AT_ONCE: usize = 500;
+const SCAN_ROWS: usize = 500;
 
 /// One difference between two catalogs, before anybody has looked at the data.
-pub(super) struct Difference {
+pub(in crate::database) struct Difference {
     /// A schema coordinate: "Customer.email".
     pub(super) coordinate: String,
     /// What it costs.
@@ -61,19 +61,19 @@ pub(super) enum Effect {
 
 /// Says what each difference does to the data of a database that `previous` describes. `lost` is what a forced change takes from
 /// it; without it, what does not fit refuses.
-pub(super) async fn told(
+pub(in crate::database) async fn describe(
     node: &Node,
     database: DatabaseId,
     previous: &Catalog,
     differences: &[Difference],
-    lost: Option<&Lost>,
+    lost: Option<&LostValues>,
 ) -> Result<Vec<Change>> {
-    let mut looked = Looked { node, database, sizes: BTreeMap::new(), lost };
+    let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost };
     let mut changes = Vec::with_capacity(differences.len());
     for Difference { coordinate, safety, what, effect, successor, opposite } in differences {
-        let mut sentences = vec![what.clone(), looked.sentence(previous, *effect).await?];
+        let mut sentences = vec![what.clone(), counter.sentence(previous, *effect).await?];
         // Where one of two relations is empty, the other one stays as it is.
-        let adds_links = matches!(effect, Effect::Joins(entries) if looked.relate(*entries)?);
+        let adds_links = matches!(effect, Effect::Joins(entries) if counter.all_have_pairs(*entries)?);
         let safety = if adds_links { Safety::Breaking } else { *safety };
         if let Some(successor) = successor {
             let old = coordinate.rsplit('.').next().unwrap_or(coordinate);
@@ -92,14 +92,14 @@ pub(super) async fn told(
 }
 
 /// What was counted so far.
-struct Looked<'a> {
+struct DataCounter<'a> {
     node: &'a Node,
     database: DatabaseId,
     sizes: BTreeMap<CollectionId, Size>,
-    lost: Option<&'a Lost>,
+    lost: Option<&'a LostValues>,
 }
 
-impl Looked<'_> {
+impl DataCounter<'_> {
     async fn sentence(&mut self, previous: &Catalog, effect: Effect) -> Result<String> {
         Ok(match effect {
             Effect::None => String::new(),
@@ -112,33 +112,38 @@ impl Looked<'_> {
             }
             Effect::DeletesValues(id, field) => {
                 let name = field_of(previous, id, field).map_or("", |field| &field.name);
-                match self.holders(previous, id, field).await? {
-                    Holders { with: 0, .. } => format!("Deletes {name}, which no record has."),
-                    holders => format!("Deletes {name}, set in {holders}."),
+                match self.value_count(previous, id, field).await? {
+                    ValueCount { with: 0, .. } => format!("Deletes {name}, which no record has."),
+                    value_count => format!("Deletes {name}, set in {value_count}."),
                 }
             }
             Effect::DeletesLinks(links) => match size::entries(self.node, self.database, links).await? {
                 Size { rows: 0, .. } => "No records are linked by it.".to_owned(),
                 links => format!("Deletes {}.", counted(links, "link")),
             },
-            Effect::ConvertsValues(id, field) => match self.holders(previous, id, field).await? {
-                Holders { with: 0, .. } => "No record has a value yet.".to_owned(),
-                holders => {
-                    format!("Converts the values of {holders}; {}.", self.unfit(Owner::Collection(id), field))
+            Effect::ConvertsValues(id, field) => match self.value_count(previous, id, field).await? {
+                ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
+                value_count => {
+                    format!(
+                        "Converts the values of {value_count}; {}.",
+                        self.unconvertible(Owner::Collection(id), field)
+                    )
                 }
             },
             Effect::ConvertsWithin(id, field) => {
-                format!("Converts its values; {}.", self.unfit(Owner::Embedded(id), field))
+                format!("Converts its values; {}.", self.unconvertible(Owner::Embedded(id), field))
             }
-            Effect::EmptiesValues(id, field) => match self.holders(previous, id, field).await? {
-                Holders { with: 0, .. } => "No record has a value yet.".to_owned(),
-                holders => format!("Nothing converts its values: deletes them in {holders}."),
+            Effect::EmptiesValues(id, field) => match self.value_count(previous, id, field).await? {
+                ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
+                value_count => format!("Nothing converts its values: deletes them in {value_count}."),
             },
-            Effect::ReplacesValues(id, field) => match self.holders(previous, id, field).await? {
-                Holders { with: 0, .. } => "No record has a value yet.".to_owned(),
-                holders => format!("Replaces the values of {holders}."),
+            Effect::ReplacesValues(id, field) => match self.value_count(previous, id, field).await? {
+                ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
+                value_count => format!("Replaces the values of {value_count}."),
             },
-            Effect::Joins(entries) if self.relate(entries)? => "Each gets what the other one related.".to_owned(),
+            Effect::Joins(entries) if self.all_have_pairs(entries)? => {
+                "Each gets what the other one related.".to_owned()
+            }
             Effect::Joins(_) => "What is related stays so.".to_owned(),
             Effect::ReadsRecords(id) => {
                 let size = self.size(id).await?;
@@ -148,7 +153,7 @@ impl Looked<'_> {
     }
 
     /// What becomes of values that do not fit.
-    fn unfit(&self, owner: Owner, field: FieldId) -> String {
+    fn unconvertible(&self, owner: Owner, field: FieldId) -> String {
         match self.lost.map(|lost| lost.get(&(owner, field)).copied().unwrap_or_default()) {
             None => "refused if one does not fit".to_owned(),
             Some(0) => "all fit".to_owned(),
@@ -158,7 +163,7 @@ impl Looked<'_> {
     }
 
     /// True when each of some indexes over relations tells of related records.
-    fn relate(&self, indexes: [IndexId; 2]) -> Result<bool> {
+    fn all_have_pairs(&self, indexes: [IndexId; 2]) -> Result<bool> {
         let snapshot = self.node.store()?.snapshot();
         let related = |index| {
             // References that are null stand before all others.
@@ -180,44 +185,44 @@ impl Looked<'_> {
     }
 
     /// How many records have a value in a field.
-    async fn holders(&self, previous: &Catalog, id: CollectionId, field: FieldId) -> Result<Holders> {
+    async fn value_count(&self, previous: &Catalog, id: CollectionId, field: FieldId) -> Result<ValueCount> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
         let snapshot = self.node.store()?.snapshot();
         let mut range = key::documents(self.database, id);
-        let mut holders = Holders { with: 0, of: 0, whole: false };
-        while holders.of < COUNTED_MAX {
-            let scan = Scan { range: range.clone(), reverse: false, limit: AT_ONCE };
+        let mut value_count = ValueCount { with: 0, of: 0, whole: false };
+        while value_count.of < COUNTED_MAX {
+            let scan = Scan { range: range.clone(), reverse: false, limit: SCAN_ROWS };
             let rows = snapshot.scan_many(Space::Document, &[scan], snapshot.version())?.pop().unwrap_or_default();
             let has = |cell: &[u8]| {
                 let seen = computing.and_then(|known| compute::read(known, Document::trusted(cell)));
                 !Document::trusted(seen.as_deref().unwrap_or(cell)).field(field).is_null()
             };
-            holders.with += rows.iter().filter(|(_, cell)| has(&cell.value)).count();
-            holders.of += rows.len();
+            value_count.with += rows.iter().filter(|(_, cell)| has(&cell.value)).count();
+            value_count.of += rows.len();
             match rows.last() {
-                Some((last, _)) if rows.len() == AT_ONCE => range.start = key::successor(last),
+                Some((last, _)) if rows.len() == SCAN_ROWS => range.start = key::successor(last),
                 _ => {
-                    holders.whole = true;
+                    value_count.whole = true;
                     break;
                 }
             }
             tokio::task::yield_now().await;
         }
-        Ok(holders)
+        Ok(value_count)
     }
 }
 
 /// How many records have a value in a field.
-struct Holders {
+struct ValueCount {
     with: usize,
     of: usize,
     /// All records were looked at.
     whole: bool,
 }
 
-impl std::fmt::Display for Holders {
+impl std::fmt::Display for ValueCount {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Holders { with, of, whole } = self;
+        let ValueCount { with, of, whole } = self;
         match (whole, with == of) {
             (true, true) if *of == 1 => write!(out, "the only record"),
             (true, true) => write!(out, "all {of} records"),

@@ -1,16 +1,16 @@
 //! What the previous catalog has of the types and fields of a document: under their names, or under those that
 //! `@rename` gives.
 
-use super::directive::Uses;
+use super::directive::Directives;
 use super::shape::{FieldAt, ObjectAt, Shapes};
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use vivarium_storage::{CollectionId, FieldId};
 
 /// The previous catalog, if there is one.
 #[derive(Clone, Copy)]
-pub(super) struct Known<'p>(pub(super) Option<&'p Catalog>);
+pub(super) struct PreviousCatalog<'p>(pub(super) Option<&'p Catalog>);
 
-impl<'p> Known<'p> {
+impl<'p> PreviousCatalog<'p> {
     /// A collection as it was.
     pub(super) fn collection(self, shapes: &Shapes<'_>, at: ObjectAt) -> Option<&'p Collection> {
         let previous = self.0.filter(|_| shapes.objects[at].collection.is_some())?;
@@ -34,6 +34,6 @@ impl<'p> Known<'p> {
 }
 
 /// What is known under this name, or under the name that it was renamed from.
-pub(super) fn carried<T>(name: &str, uses: &Uses<'_>, find: impl Fn(&str) -> Option<T>) -> Option<T> {
+pub(super) fn carried<T>(name: &str, uses: &Directives<'_>, find: impl Fn(&str) -> Option<T>) -> Option<T> {
     find(name).or_else(|| find(uses.renamed_from()?))
 }

@@ -2,10 +2,10 @@
 //!
 //! Invariant: what a backfill has made over stays so, whatever is written after it.
 
-use super::changeover::{Changeover, InvalidDocument, Record};
-use super::conform::Course;
-use super::pairs::{self, Are};
-use crate::catalog::{Becoming, Catalog, Conversion};
+use super::document_migrator::Migration;
+use super::pairs::{self, LinkState};
+use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
+use crate::catalog::{Catalog, Conversion, PendingCatalog};
 use crate::database::Database;
 use crate::{Abort, Failure};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,7 @@ pub(in crate::database) async fn follow(
     }
     sometimes("a write is followed while the schema changes");
     let now_micros = i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX);
-    followed(transaction, database.id(), (catalog, becoming), now_micros).await.map_err(|misfit| match misfit {
+    migrate_writes(transaction, database.id(), (catalog, becoming), now_micros).await.map_err(|invalid| match invalid {
         InvalidDocument::Consensus(error) => error.into(),
         InvalidDocument::Data(code, sentence) => {
             let message = format!("The schema is being changed, and this write does not fit the next one: {sentence}");
@@ -38,10 +38,10 @@ pub(in crate::database) async fn follow(
     })
 }
 
-async fn followed(
+async fn migrate_writes(
     transaction: &mut Transaction,
     database: DatabaseId,
-    (previous, becoming): (&Catalog, &Becoming),
+    (previous, becoming): (&Catalog, &PendingCatalog),
     now_micros: i64,
 ) -> Result<(), InvalidDocument> {
     let target = &becoming.target;
@@ -60,13 +60,13 @@ async fn followed(
                 let touched = pairs::touched(transaction, from, &entries).await?;
                 let linked = pairs::related(transaction, database, from, &touched).await?;
                 let apart: BTreeSet<_> = touched.difference(&linked).copied().collect();
-                pairs::link(transaction, database, conversion, &apart, Are::Apart);
-                pairs::link(transaction, database, conversion, &linked, Are::Linked);
+                pairs::link(transaction, database, conversion, &apart, LinkState::Unlinked);
+                pairs::link(transaction, database, conversion, &linked, LinkState::Linked);
             }
         }
     }
-    let course = Course { previous, target, lossy: becoming.lossy };
-    let changeover = Changeover::new(database, course, now_micros, |id| records.contains_key(&id));
+    let migration = Migration { previous, target, lossy: becoming.lossy };
+    let migrator = RecordMigrator::new(database, migration, now_micros, |id| records.contains_key(&id));
     for (id, ids) in &records {
         let Some(collection) = target.collection(*id) else { continue };
         let keys: Vec<Key> = ids.iter().map(|record| key::document(database, *id, *record)).collect();
@@ -75,18 +75,18 @@ async fn followed(
         let cells = before.into_iter().zip(after);
         let records: Vec<Record> =
             ids.iter().zip(cells).map(|(id, (before, after))| Record { id: *id, before, after }).collect();
-        let Err(misfit) = changeover.records(transaction, collection, &records).await else { continue };
+        let Err(invalid) = migrator.records(transaction, collection, &records).await else { continue };
         // Whoever did not fit before is no worse now, unless it was related anew. The others have to fit.
-        let unfit = match &misfit {
-            InvalidDocument::Data(..) => changeover.unfit_before(transaction, collection, &records).await?,
+        let unfit = match &invalid {
+            InvalidDocument::Data(..) => migrator.invalid_before(transaction, collection, &records).await?,
             InvalidDocument::Consensus(_) => BTreeSet::new(),
         };
         let is_excused = |record: &Record| unfit.contains(&record.id) && !related.contains(&(*id, record.id));
         let (excused, others): (Vec<_>, Vec<_>) = records.into_iter().partition(is_excused);
         if excused.is_empty() {
-            return Err(misfit);
+            return Err(invalid);
         }
-        changeover.records(transaction, collection, &others).await?;
+        migrator.records(transaction, collection, &others).await?;
     }
     Ok(())
 }

@@ -1,9 +1,9 @@
 //! What a change means for documents that are there: which must be looked at, what is cleared away, and which catalog is
 //! served until that is done.
 
-use super::conform::Course;
+use super::document_migrator::Migration;
 use crate::Catalog;
-use crate::catalog::{Becoming, Collection, Conversion, Field, FieldKind, Owner, TypeId};
+use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, PendingCatalog, TypeId};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, IndexId};
 
@@ -14,7 +14,7 @@ pub(super) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionI
         previous.collection(collection.id).is_some_and(|known| {
             let computed = collection.fields.iter().filter(|field| field.computed.is_some());
             converts(target, collection.id)
-                || numbered_anew(previous, target, collection).next().is_some()
+                || gaining_sequences(previous, target, collection).next().is_some()
                 || collection.checks.iter().any(|check| !known.checks.contains(check))
                 || computed.into_iter().any(|field| known.field(field.id).is_none())
                 || fields_tighter(previous, target, &known.fields, &collection.fields, &mut embedded)
@@ -24,7 +24,7 @@ pub(super) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionI
 }
 
 /// Fields that are going to get numbers from a sequence, which begins behind those that are there.
-pub(super) fn numbered_anew<'c>(
+pub(super) fn gaining_sequences<'c>(
     previous: &'c Catalog,
     target: &'c Catalog,
     collection: &'c Collection,
@@ -122,9 +122,9 @@ fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
 }
 
 /// The catalog that is served while records are made over: the previous one, which knows what it becomes.
-pub(super) fn transitional(course: Course<'_>) -> Catalog {
-    let becoming = Becoming { target: course.target.clone(), lossy: course.lossy };
-    Catalog { becoming: Some(Box::new(becoming)), ..course.previous.clone() }
+pub(super) fn transitional(migration: Migration<'_>) -> Catalog {
+    let becoming = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy };
+    Catalog { becoming: Some(Box::new(becoming)), ..migration.previous.clone() }
 }
 
 /// Every index of the catalog can be read.
@@ -190,18 +190,18 @@ mod tests {
         type V { x: Int } type B @collection { id: ID! a: A @relation(inverse: \"b\") n: Int }";
 
     #[test]
-    fn the_previous_api_is_served_until_all_is_made_over() {
+    fn the_previous_api_is_served_during_the_backfill() {
         let previous = sdl::declare(BEFORE, None).unwrap();
         let target = sdl::declare(&BEFORE.replace("a: Int ", "a: String c: Int! @default(value: 2) "), Some(&previous));
         let target = target.unwrap();
-        let served = transitional(Course { previous: &previous, target: &target, lossy: false });
+        let served = transitional(Migration { previous: &previous, target: &target, lossy: false });
         assert_eq!(api::generate(&served), api::generate(&previous));
         assert_eq!(served.becoming.unwrap().target, target);
         assert!(!target.conversions.is_empty());
     }
 
     #[test]
-    fn only_what_records_may_not_fit_makes_them_be_looked_at() {
+    fn only_tightened_collections_are_validated() {
         let previous = sdl::declare(BEFORE, None).unwrap();
         let names = |after: String| {
             let target = sdl::declare(&after, Some(&previous)).unwrap();

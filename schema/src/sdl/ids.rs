@@ -1,23 +1,22 @@
 //! Numbers for everything that has a name: those of the previous catalog where a name (or the one that `@rename`
 //! gives) is still there and still holds the same kind of value, new ones otherwise. No number is ever used twice.
 
-use super::carry::Carry;
+use super::carry_over::RelationCarryOver;
 use super::computed;
-use super::known::carried;
+use super::previous::carried;
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, Shape, Shapes};
-use crate::catalog::{self, Catalog, Conversion, FieldKind, Owner};
-use crate::compute::Computed;
+use crate::catalog::{self, Catalog, Computed, Conversion, FieldKind, Owner};
 use std::collections::BTreeMap;
 use vivarium_storage::{CollectionId, FieldId};
 
 /// The numbers of a document's types, fields and enum values.
-pub(super) struct Numbers {
+pub(super) struct Ids {
     /// By place in [`Shapes::objects`]: a collection's or an embedded type's.
-    pub(super) objects: Vec<ObjectNumbers>,
+    pub(super) objects: Vec<ObjectIds>,
     /// By place in [`Shapes::enums`].
-    pub(super) enums: Vec<EnumNumbers>,
+    pub(super) enums: Vec<EnumIds>,
     pub(super) next_collection: u32,
     pub(super) next_type: u32,
     /// What `@computed` fields are made of.
@@ -27,7 +26,7 @@ pub(super) struct Numbers {
 }
 
 /// The numbers of one object type.
-pub(super) struct ObjectNumbers {
+pub(super) struct ObjectIds {
     pub(super) id: u32,
     /// By place in the type's fields.
     pub(super) fields: Vec<FieldId>,
@@ -35,13 +34,13 @@ pub(super) struct ObjectNumbers {
 }
 
 /// The numbers of one enum.
-pub(super) struct EnumNumbers {
+pub(super) struct EnumIds {
     pub(super) id: u32,
     pub(super) values: Vec<i64>,
     pub(super) next_value: i64,
 }
 
-impl Numbers {
+impl Ids {
     pub(super) fn collection(&self, object: ObjectAt) -> CollectionId {
         CollectionId(self.objects[object].id)
     }
@@ -53,13 +52,13 @@ impl Numbers {
 /// Assigns all numbers.
 pub(super) fn assign(
     shapes: &Shapes<'_>,
-    (relations, carry): (&BTreeMap<FieldAt, Relation>, &Carry),
+    (relations, carry): (&BTreeMap<FieldAt, Relation>, &RelationCarryOver),
     previous: Option<&Catalog>,
     report: &mut Report<'_>,
-) -> Numbers {
+) -> Ids {
     let empty = Catalog { next_collection: 1, next_type: 1, ..Catalog::default() };
     let previous = previous.filter(|previous| previous.version > 0).unwrap_or(&empty);
-    let mut numbers = Numbers {
+    let mut numbers = Ids {
         objects: Vec::new(),
         enums: Vec::new(),
         next_collection: previous.next_collection,
@@ -78,7 +77,7 @@ pub(super) fn assign(
             (carried(shape.name, &shape.object.uses, find), &mut numbers.next_type)
         };
         let id = known.unwrap_or_else(|| take(next));
-        numbers.objects.push(ObjectNumbers { id, fields: Vec::new(), next_field: 1 });
+        numbers.objects.push(ObjectIds { id, fields: Vec::new(), next_field: 1 });
     }
     for each in shapes.enums {
         let name = &each.definition.name;
@@ -96,7 +95,7 @@ pub(super) fn assign(
                 next_value - 1
             }));
         }
-        numbers.enums.push(EnumNumbers { id, values, next_value });
+        numbers.enums.push(EnumIds { id, values, next_value });
     }
     for at in 0..shapes.objects.len() {
         assign_fields(shapes, (relations, carry), at, previous, &mut numbers, report);
@@ -113,7 +112,7 @@ pub(super) fn assign(
 fn known_fields<'p>(
     shapes: &Shapes<'_>,
     at: ObjectAt,
-    numbers: &Numbers,
+    numbers: &Ids,
     previous: &'p Catalog,
 ) -> (&'p [catalog::Field], u16) {
     let id = numbers.objects[at].id;
@@ -126,13 +125,7 @@ fn known_fields<'p>(
 
 /// Numbers the computed fields: one that is made of the same keeps its number, so that what is stored and indexed
 /// under it stays right.
-fn assign_computed(
-    shapes: &Shapes<'_>,
-    at: ObjectAt,
-    previous: &Catalog,
-    numbers: &mut Numbers,
-    report: &mut Report<'_>,
-) {
+fn assign_computed(shapes: &Shapes<'_>, at: ObjectAt, previous: &Catalog, numbers: &mut Ids, report: &mut Report<'_>) {
     let (known, _) = known_fields(shapes, at, numbers, previous);
     for (place, field) in shapes.objects[at].fields.iter().enumerate() {
         let Some(computed) = numbers.computed.get(&(at, place)) else { continue };
@@ -167,10 +160,10 @@ fn take_field(next: &mut u16, shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
 
 fn assign_fields(
     shapes: &Shapes<'_>,
-    (relations, carry): (&BTreeMap<FieldAt, Relation>, &Carry),
+    (relations, carry): (&BTreeMap<FieldAt, Relation>, &RelationCarryOver),
     at: ObjectAt,
     previous: &Catalog,
-    numbers: &mut Numbers,
+    numbers: &mut Ids,
     report: &mut Report<'_>,
 ) {
     let shape = &shapes.objects[at];
@@ -189,7 +182,7 @@ fn assign_fields(
             && !carry.keeps_references((at, place));
         let known = carried(field.name, field.uses, find);
         let kept = known.filter(|known| !moves && known.computed.is_none());
-        if let Some(known) = kept.filter(|known| holds_the_same(field, relation, known, numbers, previous)) {
+        if let Some(known) = kept.filter(|known| has_same_storage(field, relation, known, numbers, previous)) {
             fields.push(known.id);
             continue;
         }
@@ -215,11 +208,11 @@ fn take(next: &mut u32) -> u32 {
 }
 
 /// True when documents that hold the known field's values can be read as this field's.
-fn holds_the_same(
+fn has_same_storage(
     field: &FieldShape<'_>,
     relation: Option<&Relation>,
     known: &catalog::Field,
-    numbers: &Numbers,
+    numbers: &Ids,
     previous: &Catalog,
 ) -> bool {
     if field.list.is_some() != known.list.is_some() && !matches!(field.kind, Shape::Record(_)) {

@@ -11,16 +11,16 @@ const ROWS_MIN: usize = 256;
 /// Rows of a step while only the change writes: enough to pay for its commit.
 const ROWS_MAX: usize = 4_096;
 /// How long clients have the machine for themselves after a step, measured in its length.
-const RESTS: u32 = 2;
+const PAUSE_FACTOR: u32 = 2;
 /// The longest rest: a step may have waited for something else than the machine.
-const REST_MAX: Duration = Duration::from_millis(200);
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// Rows per batch when the simulator forces tiny batches: its collections would otherwise fit one batch.
 pub(super) const TINY_BATCH_ROWS: usize = 2;
 /// How many batches stay tiny then, so that large collections still finish in time.
 const TINY_BATCHES: u32 = 16;
 
 /// The pace of one change on one node.
-pub(super) struct Pace<'a> {
+pub(super) struct Throttle<'a> {
     node: &'a Node,
     rows: usize,
     tiny_batches_left: u32,
@@ -31,11 +31,11 @@ pub(super) struct Pace<'a> {
     since: Instant,
 }
 
-impl<'a> Pace<'a> {
+impl<'a> Throttle<'a> {
     /// Begins with a small step.
-    pub(super) fn new(node: &'a Node) -> Pace<'a> {
+    pub(super) fn new(node: &'a Node) -> Throttle<'a> {
         let tiny_batches_left = if buggify("buggify: a backfill starts with tiny batches") { TINY_BATCHES } else { 0 };
-        Pace {
+        Throttle {
             node,
             rows: ROWS_MIN,
             tiny_batches_left,
@@ -69,7 +69,7 @@ impl<'a> Pace<'a> {
         self.tiny_batches_left = self.tiny_batches_left.saturating_sub(1);
         if self.is_shared {
             self.rows = ROWS_MIN.min(self.rows * 2);
-            runtime::sleep((self.since.elapsed() * RESTS).min(REST_MAX)).await;
+            runtime::sleep((self.since.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
         } else {
             self.rows = ROWS_MAX.min(self.rows * 2);
         }

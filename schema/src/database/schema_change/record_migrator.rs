@@ -1,8 +1,8 @@
 //! Makes records what they are under the next catalog, with their index entries: those that are there in batches, and those that
 //! are written meanwhile with each write. Any record may be made over twice.
 
-use super::conform::{Course, DocumentMigrator, Lost, record_name};
-use super::{pairs, work};
+use super::document_migrator::{DocumentMigrator, LostValues, Migration, record_name};
+use super::{pairs, transition};
 use crate::catalog::{Catalog, Collection, Conversion, Index};
 use crate::write::{entries, sequence_key};
 use crate::{Code, Failure, compute};
@@ -55,22 +55,22 @@ pub(super) struct Record {
 
 impl Record {
     /// True when the transaction has not written it.
-    fn is_as_stored(&self) -> bool {
+    fn is_unmodified(&self) -> bool {
         let version = |cell: &Option<Cell>| cell.as_ref().map(|cell| cell.version);
         version(&self.before) == version(&self.after)
     }
 }
 
 /// The way from one catalog to the next.
-pub(super) struct Changeover<'a> {
+pub(super) struct RecordMigrator<'a> {
     pub(super) database: DatabaseId,
-    course: Course<'a>,
-    conform: DocumentMigrator<'a>,
+    migration: Migration<'a>,
+    documents: DocumentMigrator<'a>,
 }
 
 /// What becomes of documents and entries.
 #[derive(Default)]
-struct Changes {
+struct WriteBatch {
     documents: Vec<(Key, Vec<u8>)>,
     puts: BTreeMap<Key, Put>,
     /// With the record that has the entry, where only one may.
@@ -87,15 +87,15 @@ struct Put {
 /// An index entry, key and value.
 type Entry = (Key, Vec<u8>);
 
-impl<'a> Changeover<'a> {
+impl<'a> RecordMigrator<'a> {
     /// For the collections that are `wanted`.
     pub(super) fn new(
         database: DatabaseId,
-        course: Course<'a>,
+        migration: Migration<'a>,
         now_micros: i64,
         wanted: impl Fn(CollectionId) -> bool,
-    ) -> Changeover<'a> {
-        Changeover { database, course, conform: DocumentMigrator::new(course, now_micros, wanted) }
+    ) -> RecordMigrator<'a> {
+        RecordMigrator { database, migration, documents: DocumentMigrator::new(migration, now_micros, wanted) }
     }
 
     /// Makes records of one collection over. Returns how many were written, or had entries written.
@@ -105,9 +105,9 @@ impl<'a> Changeover<'a> {
         collection: &Collection,
         records: &[Record],
     ) -> Result<u64, InvalidDocument> {
-        let made = self.documents(transaction, collection, records).await?;
-        self.number(transaction, collection, records, &made).await?;
-        self.write(transaction, collection, records, made).await
+        let migrated = self.documents(transaction, collection, records).await?;
+        self.advance_sequences(transaction, collection, records, &migrated).await?;
+        self.write(transaction, collection, records, migrated).await
     }
 
     /// Writes the entries of records that fit as they are, in every index that is not ready. Returns how many have any.
@@ -125,42 +125,43 @@ impl<'a> Changeover<'a> {
         transaction: &mut Transaction,
         collection: &Collection,
         records: &[Record],
-        made: Vec<Option<Vec<u8>>>,
+        migrated: Vec<Option<Vec<u8>>>,
     ) -> Result<u64, InvalidDocument> {
-        let mut changes = Changes::default();
+        let mut changes = WriteBatch::default();
         let mut changed = 0;
-        for (record, document) in records.iter().zip(made) {
+        for (record, document) in records.iter().zip(migrated) {
             changed += u64::from(self.record(collection, record, document, &mut changes)?);
         }
-        let holders = changes.holders(transaction).await?;
-        if let Some((name, id, holder)) = changes.taken(&holders).next() {
-            return Err(twice(collection, name, id, holder));
+        let unique_owners = changes.unique_owners(transaction).await?;
+        if let Some((name, id, holder)) = changes.collisions(&unique_owners).next() {
+            return Err(duplicate_key(collection, name, id, holder));
         }
-        changes.write(transaction, &holders);
+        changes.write(transaction, &unique_owners);
         Ok(changed)
     }
 
     /// True when what becomes of a record of a collection depends on no other one, but for keys that only one may have.
-    pub(super) fn is_record_by_record(&self, collection: &Collection) -> bool {
-        let Course { previous, target, .. } = self.course;
+    pub(super) fn has_independent_records(&self, collection: &Collection) -> bool {
+        let Migration { previous, target, .. } = self.migration;
         let is_related = |conversion: &Conversion| match conversion {
             Conversion::References { holder, .. } => *holder == collection.id,
             Conversion::Values { .. } | Conversion::Links { .. } => false,
         };
-        !target.conversions.iter().any(is_related) && work::numbered_anew(previous, target, collection).next().is_none()
+        !target.conversions.iter().any(is_related)
+            && transition::gaining_sequences(previous, target, collection).next().is_none()
     }
 
     /// Lets new sequences begin behind the numbers that records have.
-    async fn number(
+    async fn advance_sequences(
         &self,
         transaction: &mut Transaction,
         collection: &Collection,
         records: &[Record],
-        made: &[Option<Vec<u8>>],
+        migrated: &[Option<Vec<u8>>],
     ) -> Result<(), InvalidDocument> {
-        for field in work::numbered_anew(self.course.previous, self.course.target, collection) {
-            let held = records.iter().zip(made).filter_map(|(record, made)| {
-                let document = made.as_deref().or(record.after.as_ref().map(|cell| &*cell.value))?;
+        for field in transition::gaining_sequences(self.migration.previous, self.migration.target, collection) {
+            let held = records.iter().zip(migrated).filter_map(|(record, migrated)| {
+                let document = migrated.as_deref().or(record.after.as_ref().map(|cell| &*cell.value))?;
                 if let ValueRef::Int(number) = Document::trusted(document).field(field.id) {
                     Some(number)
                 } else {
@@ -179,35 +180,35 @@ impl<'a> Changeover<'a> {
     }
 
     /// What was forced out of the documents that it has made.
-    pub(super) fn lost(self) -> Lost {
-        self.conform.lost()
+    pub(super) fn lost(self) -> LostValues {
+        self.documents.lost()
     }
 
     /// Those of some records that did not fit before they were written either. A backfill will meet them, and say so.
-    pub(super) async fn unfit_before(
+    pub(super) async fn invalid_before(
         &self,
         transaction: &mut Transaction,
         collection: &Collection,
         records: &[Record],
     ) -> Result<BTreeSet<DocumentId>, InvalidDocument> {
         let mut unfit = BTreeSet::new();
-        let mut changes = Changes::default();
+        let mut changes = WriteBatch::default();
         for Record { id, before, .. } in records.iter().filter(|record| record.before.is_some()) {
             let record = [Record { id: *id, before: before.clone(), after: before.clone() }];
-            let made = match self.documents(transaction, collection, &record).await {
-                Ok(mut made) => made.pop().flatten(),
+            let migrated = match self.documents(transaction, collection, &record).await {
+                Ok(mut migrated) => migrated.pop().flatten(),
                 Err(InvalidDocument::Data(..)) => {
                     unfit.insert(*id);
                     continue;
                 }
                 Err(other) => return Err(other),
             };
-            if self.record(collection, &record[0], made, &mut changes).is_err() {
+            if self.record(collection, &record[0], migrated, &mut changes).is_err() {
                 unfit.insert(*id);
             }
         }
-        let holders = changes.holders(transaction).await?;
-        unfit.extend(changes.taken(&holders).map(|(_, id, _)| id));
+        let unique_owners = changes.unique_owners(transaction).await?;
+        unfit.extend(changes.collisions(&unique_owners).map(|(_, id, _)| id));
         Ok(unfit)
     }
 
@@ -218,27 +219,27 @@ impl<'a> Changeover<'a> {
         collection: &Collection,
         records: &[Record],
     ) -> Result<Vec<Option<Vec<u8>>>, InvalidDocument> {
-        let there = |record: &'_ Record| record.after.clone().map(|cell| (record.id, cell));
-        let cells: Vec<(DocumentId, Cell)> = records.iter().filter_map(there).collect();
+        let existing = |record: &'_ Record| record.after.clone().map(|cell| (record.id, cell));
+        let cells: Vec<(DocumentId, Cell)> = records.iter().filter_map(existing).collect();
         let documents: Vec<_> = cells.iter().map(|(id, cell)| (*id, Document::trusted(&cell.value))).collect();
-        let target = self.course.target;
+        let target = self.migration.target;
         let references = pairs::references(transaction, self.database, target, collection, &documents).await?;
-        let mut made = cells.iter().zip(references);
+        let mut migrated = cells.iter().zip(references);
         let mut all = Vec::with_capacity(records.len());
         for record in records {
-            let Some(((id, cell), references)) = record.after.is_some().then(|| made.next()).flatten() else {
+            let Some(((id, cell), references)) = record.after.is_some().then(|| migrated.next()).flatten() else {
                 all.push(None);
                 continue;
             };
-            let document = self.conform.document(collection, *id, cell, references).map_err(InvalidDocument::data)?;
-            all.push(document.map(|document| self.kept_up(collection, document)));
+            let document = self.documents.document(collection, *id, cell, references).map_err(InvalidDocument::data)?;
+            all.push(document.map(|document| self.with_previous_computed(collection, document)));
         }
         Ok(all)
     }
 
     /// A document with what the previous catalog computes of it: that may come back.
-    fn kept_up(&self, collection: &Collection, document: Vec<u8>) -> Vec<u8> {
-        let Some(known) = self.course.previous.collection(collection.id) else { return document };
+    fn with_previous_computed(&self, collection: &Collection, document: Vec<u8>) -> Vec<u8> {
+        let Some(known) = self.migration.previous.collection(collection.id) else { return document };
         let view = Document::trusted(&document);
         let mut computed = compute::stored(known, view).unwrap_or_default();
         computed.retain(|(field, _)| collection.field(*field).is_none());
@@ -256,19 +257,19 @@ impl<'a> Changeover<'a> {
         collection: &Collection,
         record: &Record,
         document: Option<Vec<u8>>,
-        changes: &mut Changes,
+        changes: &mut WriteBatch,
     ) -> Result<bool, InvalidDocument> {
         let view = |cell: &'_ Option<Cell>| cell.clone();
         let (before, after) = (view(&record.before), view(&record.after));
-        let made = document.as_deref().or(after.as_ref().map(|cell| &*cell.value)).map(Document::trusted);
+        let migrated = document.as_deref().or(after.as_ref().map(|cell| &*cell.value)).map(Document::trusted);
         let mut writes = document.is_some();
-        let previous = self.course.previous;
-        let goes = previous.collection(collection.id).map(|known| {
+        let previous = self.migration.previous;
+        let dropped = previous.collection(collection.id).map(|known| {
             let gone = known.indexes.iter().filter(|index| collection.index(index.id).is_none());
             gone.map(move |index| (previous, known, index))
         });
-        let stays = collection.indexes.iter().map(|index| (self.course.target, collection, index));
-        for (catalog, owner, index) in stays.chain(goes.into_iter().flatten()) {
+        let kept = collection.indexes.iter().map(|index| (self.migration.target, collection, index));
+        for (catalog, owner, index) in kept.chain(dropped.into_iter().flatten()) {
             // What both catalogs have is kept up by writes. It changes only with the document.
             let is_new = owner.id == collection.id && std::ptr::eq(owner, collection) && !index.ready;
             if !is_new && document.is_none() {
@@ -290,19 +291,19 @@ impl<'a> Changeover<'a> {
                     )
                 })
             };
-            let come = of(made)?;
-            let went = if document.is_none() && record.is_as_stored() { Vec::new() } else { of(held)? };
-            for (key, _) in went.into_iter().filter(|entry| come.binary_search(entry).is_err()) {
+            let added = of(migrated)?;
+            let removed = if document.is_none() && record.is_unmodified() { Vec::new() } else { of(held)? };
+            for (key, _) in removed.into_iter().filter(|entry| added.binary_search(entry).is_err()) {
                 changes.deletes.insert(key, index.unique.then_some(record.id));
             }
-            writes |= is_new && !come.is_empty();
-            for (key, value) in come {
+            writes |= is_new && !added.is_empty();
+            for (key, value) in added {
                 let put = Put { value, id: record.id, unique: index.unique.then(|| index.name.clone()) };
                 if let Some(other) = changes.puts.insert(key, put)
                     && other.id != record.id
                     && index.unique
                 {
-                    return Err(twice(collection, index.name.as_str(), record.id, other.id));
+                    return Err(duplicate_key(collection, index.name.as_str(), record.id, other.id));
                 }
             }
         }
@@ -320,46 +321,49 @@ impl<'a> Changeover<'a> {
         id: DocumentId,
         document: Document<'_>,
     ) -> Result<Vec<Entry>, InvalidDocument> {
-        let catalog: &Catalog = self.course.target;
+        let catalog: &Catalog = self.migration.target;
         Ok(entries::of_document(catalog, self.database, collection, index, id, document)?)
     }
 }
 
 /// Who has the entries that only one record may have.
-type Holders = BTreeMap<Key, DocumentId>;
+type UniqueOwners = BTreeMap<Key, DocumentId>;
 
-impl Changes {
-    async fn holders(&self, transaction: &mut Transaction) -> Result<Holders, InvalidDocument> {
+impl WriteBatch {
+    async fn unique_owners(&self, transaction: &mut Transaction) -> Result<UniqueOwners, InvalidDocument> {
         let unique = self.puts.iter().filter(|(_, put)| put.unique.is_some()).map(|(key, _)| key);
         let held = self.deletes.iter().filter(|(_, holder)| holder.is_some()).map(|(key, _)| key);
         let keys: BTreeSet<&Key> = unique.chain(held).collect();
         let keys: Vec<Key> = keys.into_iter().cloned().collect();
         let cells = transaction.get_many(Space::Index, &keys).await?;
-        let mut holders = Holders::new();
+        let mut unique_owners = UniqueOwners::new();
         for (key, cell) in keys.into_iter().zip(cells) {
             if let Some(cell) = cell {
-                holders.insert(key, key::document_id(&cell.value)?);
+                unique_owners.insert(key, key::document_id(&cell.value)?);
             }
         }
-        Ok(holders)
+        Ok(unique_owners)
     }
 
     /// Unique keys that another record has and keeps: the index, the record, and the other one.
-    fn taken<'c>(&'c self, holders: &'c Holders) -> impl Iterator<Item = (&'c str, DocumentId, DocumentId)> {
+    fn collisions<'c>(
+        &'c self,
+        unique_owners: &'c UniqueOwners,
+    ) -> impl Iterator<Item = (&'c str, DocumentId, DocumentId)> {
         self.puts.iter().filter_map(|(key, put)| {
-            let (name, holder) = (put.unique.as_deref()?, *holders.get(key)?);
-            let stays = holder != put.id && self.deletes.get(key) != Some(&Some(holder));
-            stays.then_some((name, put.id, holder))
+            let (name, holder) = (put.unique.as_deref()?, *unique_owners.get(key)?);
+            let kept = holder != put.id && self.deletes.get(key) != Some(&Some(holder));
+            kept.then_some((name, put.id, holder))
         })
     }
 
-    fn write(self, transaction: &mut Transaction, holders: &Holders) {
+    fn write(self, transaction: &mut Transaction, unique_owners: &UniqueOwners) {
         for (key, bytes) in self.documents {
             transaction.put(Space::Document, key, bytes);
         }
         for (key, holder) in self.deletes {
             // An entry that another record has by now is not this one's to take away.
-            let is_own = holder.is_none_or(|holder| holders.get(&key) == Some(&holder));
+            let is_own = holder.is_none_or(|holder| unique_owners.get(&key) == Some(&holder));
             if is_own && !self.puts.contains_key(&key) {
                 transaction.delete(Space::Index, key);
             }
@@ -371,7 +375,7 @@ impl Changes {
 }
 
 /// Two records have what only one may.
-pub(super) fn twice(collection: &Collection, name: &str, id: DocumentId, other: DocumentId) -> InvalidDocument {
+pub(super) fn duplicate_key(collection: &Collection, name: &str, id: DocumentId, other: DocumentId) -> InvalidDocument {
     let (first, second) = (id.min(other), id.max(other));
     let sentence = format!(
         "{} and {} have the same {name}, which is unique now: change or delete one of them first.",

@@ -7,14 +7,14 @@ use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 /// The relations of two catalogs.
 #[derive(Clone, Copy)]
-pub(super) struct Related<'a> {
+pub(super) struct RelationDiff<'a> {
     pub(super) previous: &'a Catalog,
     pub(super) next: &'a Catalog,
 }
 
-impl Related<'_> {
+impl RelationDiff<'_> {
     /// True where what a field related is carried over to another kind of relation.
-    pub(super) fn goes_on(&self, old: &Field) -> bool {
+    pub(super) fn is_converted(&self, old: &Field) -> bool {
         let kept = entries(old);
         self.next.conversions.iter().any(|conversion| match conversion {
             Conversion::Values { .. } => false,
@@ -34,7 +34,7 @@ impl Related<'_> {
                 _ => false,
             })
         };
-        self.goes_on(old)
+        self.is_converted(old)
             || match old.kind {
                 FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. } => {
                     holds(target, field)
@@ -58,9 +58,9 @@ impl Related<'_> {
 
     /// What becomes of what a field related, where a relation of the same name is there again.
     fn outcome(&self, owner: CollectionId, old: &Field, field: &Field) -> Outcome {
-        let after = Store::of(owner, field);
+        let after = RelationStorage::of(owner, field);
         match self.sources(after) {
-            [] if after == Store::of(owner, old) => Outcome::Kept,
+            [] if after == RelationStorage::of(owner, old) => Outcome::Kept,
             [one] if entries(old).contains(&one.index) => Outcome::Kept,
             [one, other, ..] => Outcome::Joined([one.index, other.index]),
             _ => Outcome::Replaced,
@@ -68,13 +68,13 @@ impl Related<'_> {
     }
 
     /// What a relation is made of that is kept in another place than before.
-    fn sources(&self, store: Option<Store>) -> &[Pairs] {
+    fn sources(&self, store: Option<RelationStorage>) -> &[Pairs] {
         let made = self.next.conversions.iter().find_map(|conversion| match conversion {
             Conversion::References { holder, field, from } => {
-                (store == Some(Store::References(*holder, *field))).then_some(from)
+                (store == Some(RelationStorage::References(*holder, *field))).then_some(from)
             }
             Conversion::Links { links, inverse_links, from, .. } => {
-                (store == Some(Store::Links(*links.min(inverse_links)))).then_some(from)
+                (store == Some(RelationStorage::Links(*links.min(inverse_links)))).then_some(from)
             }
             Conversion::Values { .. } => None,
         });
@@ -83,19 +83,22 @@ impl Related<'_> {
 
     /// Says what a new relation has from the beginning, where that is what its other side related.
     pub(super) fn made(&self, owner: CollectionId, field: &Field) -> Option<(Safety, String)> {
-        let is_made =
-            matches!(field.kind, FieldKind::ToOne { .. }) && !self.sources(Store::of(owner, field)).is_empty();
+        let is_made = matches!(field.kind, FieldKind::ToOne { .. })
+            && !self.sources(RelationStorage::of(owner, field)).is_empty();
         let other = other_side(self.next, field).filter(|_| is_made)?;
-        let (safety, unfit) = if field.required {
+        let (safety, unconvertible) = if field.required {
             (Safety::Breaking, "to none or to several, and creates have to give it")
         } else {
             (Safety::NeedsBackfill, "to several")
         };
-        Some((safety, format!("Adds the relation, with what {other} related; refused if a record is related {unfit}.")))
+        Some((
+            safety,
+            format!("Adds the relation, with what {other} related; refused if a record is related {unconvertible}."),
+        ))
     }
 
     /// Says what a relation has another side for from now on: other records are related by it, or more of them.
-    pub(super) fn regrouped(
+    pub(super) fn inverse_changed(
         &self,
         owner: CollectionId,
         old: &Field,
@@ -121,7 +124,7 @@ impl Related<'_> {
                 Some((Safety::Breaking, what, effect))
             }
             Outcome::Kept => {
-                let before = self.parted_from(old, field)?;
+                let before = self.split_from(old, field)?;
                 let what =
                     format!("Its other side becomes {other} instead of {before}: both relations have all links.");
                 Some((Safety::Breaking, what, Effect::None))
@@ -130,7 +133,7 @@ impl Related<'_> {
     }
 
     /// The other side that links had, where it is in another relation now that has them too.
-    fn parted_from(&self, old: &Field, field: &Field) -> Option<String> {
+    fn split_from(&self, old: &Field, field: &Field) -> Option<String> {
         let (FieldKind::ManyToMany { target, inverse, .. }, Some((_, Some(now)))) = (old.kind, field.relation()) else {
             return None;
         };
@@ -164,20 +167,22 @@ enum Outcome {
 
 /// Where a relation is kept.
 #[derive(Clone, Copy, PartialEq)]
-enum Store {
+enum RelationStorage {
     References(CollectionId, FieldId),
     /// By the lower of its two numbers.
     Links(IndexId),
 }
 
-impl Store {
-    fn of(owner: CollectionId, field: &Field) -> Option<Store> {
+impl RelationStorage {
+    fn of(owner: CollectionId, field: &Field) -> Option<RelationStorage> {
         match field.kind {
-            FieldKind::ToOne { .. } => Some(Store::References(owner, field.id)),
+            FieldKind::ToOne { .. } => Some(RelationStorage::References(owner, field.id)),
             FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. } => {
-                Some(Store::References(target, field))
+                Some(RelationStorage::References(target, field))
             }
-            FieldKind::ManyToMany { links, inverse_links, .. } => Some(Store::Links(links.min(inverse_links))),
+            FieldKind::ManyToMany { links, inverse_links, .. } => {
+                Some(RelationStorage::Links(links.min(inverse_links)))
+            }
             FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => None,
         }
     }

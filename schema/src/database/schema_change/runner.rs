@@ -1,0 +1,230 @@
+//! Runs a stored schema change to its end: backfill, catalog switch or rollback, then cleanup.
+//!
+//! Every step is an idempotent transaction, so any node can take over at any point.
+
+use super::backfill::{Backfill, BackfillError, Task, deadline};
+use super::catalog_store::{self, Build, PendingChange};
+use super::document_migrator::Migration;
+use super::progress::Board;
+use super::record_migrator::RecordMigrator;
+use super::{Error, compatibility, transition};
+use crate::catalog::{Catalog, Conversion};
+use vivarium_consensus::{CommitOptions, Consistency, Node};
+use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
+
+/// Tries against others who change the schema at the same time.
+pub(super) const TRIES_MAX: usize = 8;
+
+/// How the work of a change ends.
+pub(super) enum Finished {
+    /// With so many documents written.
+    Built(u64),
+    /// The previous catalog is back, because of this.
+    RolledBack(String),
+}
+
+/// Goes on with what a change that was interrupted still has to do. Nothing to do is the rule, and costs one read.
+///
+/// # Errors
+/// Those of the node.
+pub async fn resume(node: &Node, database: DatabaseId, report: &Board) -> Result<(), Error> {
+    match finish(node, database, report).await? {
+        Finished::Built(_) => {}
+        Finished::RolledBack(sentence) => {
+            tracing::error!(%database, %sentence, "schema change taken back")
+        }
+    }
+    Ok(())
+}
+
+/// Does whatever work is written down.
+pub(super) async fn finish(node: &Node, database: DatabaseId, report: &Board) -> Result<Finished, Error> {
+    let mut backfilled = 0;
+    let mut invalid = None;
+    loop {
+        let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+        let Some((pending, version)) = catalog_store::pending(&mut transaction, database).await? else {
+            return Ok(invalid.map_or(Finished::Built(backfilled), Finished::RolledBack));
+        };
+        let resume_point = catalog_store::resume_point(&mut transaction, database, version)
+            .await?
+            .map(|(resume_point, _)| resume_point)
+            .unwrap_or_default();
+        drop(transaction);
+        let mut backfill = Backfill::new((node, database, report), version, resume_point);
+        let Some(build) = &pending.build else {
+            match delete_dropped(&mut backfill, database, &pending).await {
+                Ok(()) => mark_done(node, database, version).await?,
+                Err(error) => superseded(error)?,
+            }
+            continue;
+        };
+        match run_backfill((node, database), &mut backfill, build).await {
+            Ok(_) if build.restores => switch_catalog(node, database, version, 0, &built(&pending, build)).await?,
+            Ok(written) => {
+                backfilled += written;
+                switch_catalog(node, database, version, build.target.version, &built(&pending, build)).await?;
+            }
+            Err(BackfillError::InvalidDocument(sentence)) if build.restores => {
+                tracing::error!(%database, %sentence, "a record does not fit the schema that came back");
+                switch_catalog(node, database, version, 0, &unrestored(&pending, build)).await?;
+            }
+            Err(BackfillError::InvalidDocument(sentence)) => {
+                let back = rolled_back(&pending, build);
+                if back.pending.build.is_some() {
+                    compatibility::check_rebuilding_rollback(node).await?;
+                }
+                switch_catalog(node, database, version, 0, &back).await?;
+                invalid = Some(format!("The data does not fit the schema; nothing was applied. {sentence}"));
+            }
+            Err(error) => superseded(error)?,
+        }
+    }
+}
+
+/// Work that another node took over, or ended, is looked at again.
+fn superseded(error: BackfillError) -> Result<(), Error> {
+    match error {
+        BackfillError::Superseded => Ok(()),
+        BackfillError::Consensus(error) => Err(error.into()),
+        BackfillError::InvalidDocument(sentence) => unreachable!("what is cleared away fits anything: {sentence}"),
+    }
+}
+
+/// Makes all records fit, with their entries and links. Returns how many were written or had entries written.
+async fn run_backfill(
+    (node, database): (&Node, DatabaseId),
+    backfill: &mut Backfill<'_>,
+    build: &Build,
+) -> Result<u64, BackfillError> {
+    let now_micros = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
+    let mut numbers = 0..;
+    for (collection, number) in build.target.collections.iter().zip(&mut numbers) {
+        let conforms = build.to_migrate.contains(&collection.id);
+        if !conforms && collection.indexes.iter().all(|index| index.ready) {
+            continue;
+        }
+        let migrator = RecordMigrator::new(database, build.migration(), now_micros, |id| id == collection.id);
+        // While an earlier release made a change, writes kept up less.
+        let fit = if conforms || !build.dual_writes { Task::Migrate } else { Task::Index };
+        backfill.run_task(number, fit(&migrator, collection), key::documents(database, collection.id)).await?;
+    }
+    for conversion in &build.target.conversions {
+        if let Conversion::Links { from, .. } = conversion {
+            for (from, number) in from.iter().zip(&mut numbers) {
+                let entries = KeyRange::prefix(&key::index(database, from.index));
+                backfill.run_task(number, Task::Link(conversion, from), entries).await?;
+            }
+        }
+    }
+    Ok(backfill.changed())
+}
+
+/// What is written when the documents fit, or do not.
+struct CatalogSwitch {
+    /// With the conversions that were made, which are not written down.
+    catalog: Catalog,
+    pending: PendingChange,
+}
+
+fn built(pending: &PendingChange, build: &Build) -> CatalogSwitch {
+    CatalogSwitch {
+        catalog: transition::ready(build.target.clone()),
+        pending: PendingChange { build: None, ..pending.clone() },
+    }
+}
+
+fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
+    let (previous, target) = (&build.previous, &build.target);
+    let drop_collections = transition::dropped_collections(target, previous);
+    let mut drop_indexes = transition::dropped_indexes(target, previous);
+    if build.dual_writes || compatibility::is_additive(previous, target) {
+        let pending = PendingChange { build: None, drop_collections, drop_indexes, runner: pending.runner };
+        return CatalogSwitch { catalog: transition::rolled_back(previous, target), pending };
+    }
+    // An earlier release began it, and served the target meanwhile: that goes on until the previous catalog is whole again.
+    let catalog = transition::restoration(previous, target);
+    drop_indexes.extend(transition::dropped_indexes(previous, &catalog));
+    let served = Catalog { conversions: Vec::new(), ..target.clone() };
+    let to_migrate = catalog.collections.iter().map(|collection| collection.id).collect();
+    let migration = Migration { previous: &served, target: &catalog, lossy: false };
+    let build = Build {
+        target: catalog.clone(),
+        previous: served.clone(),
+        to_migrate,
+        restores: true,
+        dual_writes: true,
+        lossy: false,
+    };
+    let pending = PendingChange { build: Some(build), drop_collections, drop_indexes, runner: pending.runner };
+    CatalogSwitch { catalog: transition::transitional(migration), pending }
+}
+
+/// The previous catalog as far as it came back: indexes that could not be built are not read.
+fn unrestored(pending: &PendingChange, build: &Build) -> CatalogSwitch {
+    CatalogSwitch { catalog: build.target.clone(), pending: PendingChange { build: None, ..pending.clone() } }
+}
+
+/// Writes a settlement, unless somebody else settled before. `history_version` is the version that goes into history, or 0.
+async fn switch_catalog(
+    node: &Node,
+    database: DatabaseId,
+    version: Version,
+    history_version: u32,
+    switch: &CatalogSwitch,
+) -> Result<(), Error> {
+    for _ in 0..TRIES_MAX {
+        let deadline = deadline();
+        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
+        match catalog_store::pending(&mut transaction, database).await? {
+            Some((_, found)) if found == version => {}
+            _ => return Ok(()),
+        }
+        catalog_store::carry_sequences(&mut transaction, database, &switch.catalog).await?;
+        let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };
+        catalog_store::put_catalog(&mut transaction, database, &catalog);
+        if history_version > 0 {
+            catalog_store::put_history(&mut transaction, database, &switch.catalog, node.runtime().now_micros());
+        }
+        catalog_store::put_pending(&mut transaction, database, &switch.pending);
+        match transaction.commit(CommitOptions::default(), deadline).await {
+            Ok(_) => return Ok(()),
+            Err(vivarium_consensus::Error::Conflict | vivarium_consensus::Error::UnknownOutcome) => {}
+            Err(other) => return Err(other.into()),
+        }
+    }
+    Err(Error::Consensus(vivarium_consensus::Error::Conflict))
+}
+
+/// Removes documents and entries that no catalog speaks of.
+async fn delete_dropped(
+    backfill: &mut Backfill<'_>,
+    database: DatabaseId,
+    pending: &PendingChange,
+) -> Result<(), BackfillError> {
+    let documents = pending.drop_collections.iter().map(|id| (Space::Document, key::documents(database, *id)));
+    let entries = pending.drop_indexes.iter().map(|id| (Space::Index, KeyRange::prefix(&key::index(database, *id))));
+    for (number, (space, range)) in (0..).zip(documents.chain(entries)) {
+        backfill.run_task(number, Task::Clear(space), range).await?;
+    }
+    Ok(())
+}
+
+/// Forgets work that is done, unless another node did before.
+async fn mark_done(node: &Node, database: DatabaseId, version: Version) -> Result<(), Error> {
+    for _ in 0..TRIES_MAX {
+        let deadline = deadline();
+        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
+        if catalog_store::pending_version(&mut transaction, database).await? != Some(version) {
+            return Ok(());
+        }
+        let done = PendingChange { build: None, drop_collections: Vec::new(), drop_indexes: Vec::new(), runner: None };
+        catalog_store::put_pending(&mut transaction, database, &done);
+        match transaction.commit(CommitOptions::default(), deadline).await {
+            Ok(_) => return Ok(()),
+            Err(vivarium_consensus::Error::Conflict | vivarium_consensus::Error::UnknownOutcome) => {}
+            Err(other) => return Err(other.into()),
+        }
+    }
+    Err(Error::Consensus(vivarium_consensus::Error::Conflict))
+}
