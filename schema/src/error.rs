@@ -55,15 +55,15 @@ pub struct Failure {
     pub path: Vec<PathItem>,
     /// Further members of `extensions`: `inputPath`, `constraint`, `fields`, `cost`, `limit`, ...
     pub extra: Vec<(&'static str, serde_json::Value)>,
-    /// What else is wrong: all of it is told at once.
+    /// Further failures, reported in the same response.
     pub next: Option<Box<Failure>>,
 }
 
-/// Failures of one answer: of a thousand wrong records the last ones tell a client nothing new.
+/// The most failures per response: more would add no information.
 const REPORTED_MAX: usize = 50;
 
 impl Failure {
-    /// A failure without a place yet.
+    /// A failure without a location.
     pub fn new(code: Code, message: impl Into<String>) -> Failure {
         Failure {
             code,
@@ -80,7 +80,7 @@ impl Failure {
         self
     }
 
-    /// The same, and another one that came later.
+    /// Appends a later failure.
     pub(crate) fn and(mut self, other: Failure) -> Failure {
         let (mut end, mut count) = (&mut self.next, 1);
         while end.is_some() && count < REPORTED_MAX {
@@ -91,7 +91,7 @@ impl Failure {
         self
     }
 
-    /// It and what else is wrong, one by one.
+    /// Flattens the chain of failures.
     pub(crate) fn all(self) -> Vec<Failure> {
         let mut next = Some(Box::new(self));
         let mut one = || {
@@ -102,7 +102,7 @@ impl Failure {
         std::iter::from_fn(&mut one).take(REPORTED_MAX).collect()
     }
 
-    /// Changes it and what else is wrong.
+    /// Modifies every failure in the chain.
     pub(crate) fn each(&mut self, change: &mut dyn FnMut(&mut Failure)) {
         let mut next = Some(self);
         while let Some(failure) = next {
@@ -111,7 +111,7 @@ impl Failure {
         }
     }
 
-    /// Says which field is wrong, where that is not said.
+    /// Names the offending field, unless one is named already.
     pub(crate) fn of_field(mut self, name: &str) -> Failure {
         self.each(&mut |failure| {
             if failure.extra.iter().all(|(member, _)| *member != "fields") {
@@ -122,12 +122,12 @@ impl Failure {
     }
 }
 
-/// Gathers what is wrong with one input.
+/// Collects the failures of one input.
 #[derive(Default)]
 pub(crate) struct FailureCollector(Option<Failure>);
 
 impl FailureCollector {
-    /// Takes what was read, or why it cannot be.
+    /// Returns the value, or records the failure.
     pub(crate) fn take<T>(&mut self, read: Result<T, Failure>) -> Option<T> {
         match read {
             Ok(value) => Some(value),
@@ -142,18 +142,18 @@ impl FailureCollector {
     }
 
     /// # Errors
-    /// All that was gathered.
+    /// Fails with the collected failures, if there are any.
     pub(crate) fn end(self) -> Result<(), Failure> {
         self.0.map_or(Ok(()), Err)
     }
 }
 
-/// What ends a transaction's work: something to tell the client, or something to retry or reroute.
+/// Why a transaction ends early: a failure for the client, or an error to retry or reroute.
 #[derive(Debug)]
 pub enum Abort {
-    /// Tell the client; everything is rolled back.
+    /// Reported to the client; everything is rolled back.
     Failed(Box<Failure>),
-    /// The layer below: conflict (run again), unavailable, storage.
+    /// A node error: conflict (retry), unavailability or storage.
     Consensus(vivarium_consensus::Error),
 }
 

@@ -1,6 +1,6 @@
-//! "Did you mean": which of the names that there are may have been meant.
+//! "Did you mean" suggestions for misspelled names.
 
-/// So alike two names have to be, from 0 (nothing in common) to 1 (the same).
+/// The least similarity for a suggestion, from 0 (nothing in common) to 1 (equal).
 const SIMILARITY_MIN: f64 = 0.8;
 
 /// Words that other APIs have for ours.
@@ -31,7 +31,7 @@ pub(crate) fn did_you_mean<'k>(given: &str, known: impl IntoIterator<Item = &'k 
 pub(crate) fn nearest<'k>(given: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let given = given.to_lowercase();
     let alike = |name: &'k str| (similarity(&given, name), name);
-    // Of equals the first counts: names stand in the order in which they were declared.
+    // Ties go to the name declared first.
     let nearer = |best: (f64, &'k str), next: (f64, &'k str)| if next.0 > best.0 { next } else { best };
     known.into_iter().map(alike).reduce(nearer).filter(|(alike, _)| *alike >= SIMILARITY_MIN).map(|(_, name)| name)
 }

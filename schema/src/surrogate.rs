@@ -1,29 +1,29 @@
-//! Halves of characters in JSON: what JavaScript leaves of an emoji when a string is cut by its length, and `JSON.stringify`
-//! writes as one `\uD83D` without the `\uDE80` that belongs to it.
+//! Detects lone UTF-16 surrogates in JSON. JavaScript produces them when a string is cut inside an emoji: `\uD83D`
+//! without its `\uDE80`.
 
 use crate::PathItem;
 use serde_json::Value;
 
-/// What a message says of one.
+/// The message fragment for a lone surrogate.
 pub const HALF: &str = "holds half of a character, as JavaScript's slice leaves it where it cuts an emoji: cut between \
                         characters (Intl.Segmenter, Array.from), or send text.toWellFormed()";
 
-/// Stands for a half. No text that people write has these two in a row: they are no characters.
+/// Replaces a lone surrogate: two Unicode noncharacters, which real text does not contain.
 const MARK: &str = "\u{FFFF}\u{FFFE}";
 
-/// Where in a JSON text the first half of a character stands; `None` when there is none, or the text is no JSON for other reasons.
+/// The path of the first lone surrogate; `None` if there is none, or the JSON is invalid for another reason.
 pub(crate) fn find(json: &str) -> Option<Vec<PathItem>> {
     let marked: Value = serde_json::from_str(&marked(json)?).ok()?;
     let mut path = Vec::new();
     is_below(&marked, &mut path).then_some(path)
 }
 
-/// True when a JSON text has a half of a character.
+/// Whether a JSON text contains a lone surrogate.
 pub fn has_half(json: &str) -> bool {
     marked(json).is_some()
 }
 
-/// The text with a mark for each half; `None` when there is none.
+/// The text with each lone surrogate replaced by the mark; `None` if there is none.
 fn marked(json: &str) -> Option<String> {
     let (mut marked, mut copied, mut at) = (String::new(), 0, 0);
     while let Some(found) = json[at..].find('\\') {

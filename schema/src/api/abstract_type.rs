@@ -1,10 +1,11 @@
-//! Interfaces and unions: their types, and lists of all their records with filters and sort keys of what these share.
+//! API types for interfaces and unions: the type itself, its connection, and filters and sort keys over the shared
+//! fields.
 
 use super::collection::*;
 use super::definition::{Definition, Form, Member};
 use crate::catalog::{AbstractType, Catalog, Field};
 
-/// The root field that lists the records of a family.
+/// The root field that lists the records of an abstract type.
 pub(super) fn root(abstract_type: &AbstractType) -> Member {
     let of = format!("{}!", abstract_type.connection_type());
     let arguments = list_arguments(abstract_type.where_type(), &abstract_type.order_type());
@@ -12,7 +13,7 @@ pub(super) fn root(abstract_type: &AbstractType) -> Member {
     Member::new(&abstract_type.plural, of).with(arguments).described(description).by(&abstract_type.name)
 }
 
-/// The types of a family.
+/// The API types of an abstract type.
 pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Vec<Definition> {
     let declared = |form, name: String, members| Definition::new(form, name, members).by(&abstract_type.name);
     let mut filters = logic(&abstract_type.where_type());
@@ -51,7 +52,7 @@ fn itself(catalog: &Catalog, abstract_type: &AbstractType) -> Definition {
     definition.by(&abstract_type.name)
 }
 
-/// The fields that all members share, as the first of them has them: only their types are asked for.
+/// The shared fields, taken from the first member: only their types matter.
 fn shared<'a>(catalog: &'a Catalog, abstract_type: &'a AbstractType) -> impl Iterator<Item = &'a Field> {
     let first = catalog.members(abstract_type).next().expect("a family has members");
     abstract_type

@@ -1,4 +1,4 @@
-//! What records are folded to: aggregates, groups, and what has to hold of them.
+//! API types for aggregates, groups and `having` filters.
 
 use super::collection::value_type;
 use super::definition::{Definition, Form, Member};
@@ -6,7 +6,7 @@ use super::filter;
 use crate::catalog::{Aggregation, Catalog, Collection, Field};
 use crate::plan::Limits;
 
-/// The fields of a connection that fold its records.
+/// A connection's `aggregate` and `groups` fields.
 pub(super) fn members(collection: &Collection) -> Vec<Member> {
     if !collection.operations.aggregate {
         return Vec::new();
@@ -32,7 +32,7 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
     members
 }
 
-/// The types that the records of a collection are folded to.
+/// The aggregate and group types of a collection.
 pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     if !collection.operations.aggregate {
         return Vec::new();
@@ -89,7 +89,7 @@ fn of_aggregation(aggregation: Aggregation) -> Definition {
 fn filter_of(aggregation: Aggregation) -> Option<Definition> {
     let name = aggregation.filter_type()?;
     let sum = filter::single_type(aggregation.sum()?);
-    // An average of whole numbers is compared with digits behind the point.
+    // An average of integers is compared as a Decimal.
     let average = match aggregation {
         Aggregation::Float => filter::single_type(crate::catalog::Scalar::Float),
         _ => filter::single_type(crate::catalog::Scalar::Decimal),
@@ -128,7 +128,7 @@ fn order(collection: &Collection) -> Vec<Member> {
     let mut names = vec!["count".to_owned()];
     names.extend(collection.fields.iter().filter(|field| field.orders_groups()).map(|field| field.name.clone()));
     for sum in collection.fields.iter().filter_map(Field::sum_order) {
-        // A field that has the name already is ordered by itself.
+        // A declared field of the same name takes precedence.
         if !names.contains(&sum) {
             names.push(sum);
         }

@@ -1,10 +1,10 @@
-//! What is read: records, connections, filters and sort keys of collections, embedded values and enums.
+//! API types for reads: records, connections, filters and sort keys of collections, embedded values and enums.
 
 use super::definition::{Definition, Form, Member};
 use super::filter;
 use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, Scalar};
 
-/// Records of a page when nothing is said, unless the server is told otherwise.
+/// The default page size, unless the server is configured otherwise.
 const PAGE_DEFAULT: usize = crate::plan::Limits::PAGE_DEFAULT;
 
 /// The arguments of every list of records.
@@ -138,7 +138,7 @@ fn connection(collection: &Collection) -> Definition {
     Definition::new(Form::Object(&[]), collection.connection_type(), members).by(&collection.name)
 }
 
-/// What every list of records has.
+/// The fields of every connection.
 pub(super) fn connection_members(of: &str, edge_type: &str) -> Vec<Member> {
     vec![
         Member::new("edges", format!("[{edge_type}!]!")),
@@ -152,7 +152,7 @@ fn edge(collection: &Collection) -> Definition {
     Definition::new(Form::Object(&[]), collection.edge_type(), edge_members(&collection.name)).by(&collection.name)
 }
 
-/// What every edge has.
+/// The fields of every edge.
 pub(super) fn edge_members(of: &str) -> Vec<Member> {
     vec![
         Member::new("cursor", "String!"),
@@ -179,7 +179,7 @@ fn predicate(catalog: &Catalog, collection: &Collection) -> Definition {
     Definition::new(Form::Input, collection.where_type(), members).by(&collection.name)
 }
 
-/// True where some relation may lead to no record of this collection.
+/// Whether some relation may lead to no record of this collection.
 fn is_optional_target(catalog: &Catalog, collection: &Collection) -> bool {
     let own = catalog.collections.iter().flat_map(|each| &each.fields);
     let inner = catalog.embedded.iter().flat_map(|each| &each.fields);

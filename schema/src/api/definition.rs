@@ -1,4 +1,4 @@
-//! A type of the API before it is text, and how it becomes text.
+//! Type definitions of the API, and their printing as SDL.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ pub(super) struct Definition {
     pub(super) description: Option<String>,
     /// Fields, arguments or values.
     pub(super) members: Vec<Member>,
-    /// The declared type that it is made for; empty for what every API has.
+    /// The declared type that it is generated for; empty for built-in types.
     pub(super) declared_by: String,
     /// Further interfaces that it has, or the members of a union.
     pub(super) types: Vec<String>,
@@ -108,7 +108,7 @@ impl Member {
     }
 }
 
-/// Writes what the roots and directives reach, in order.
+/// Prints the definitions reachable from the roots and directives, in order.
 pub(super) fn write(definitions: &[Definition]) -> String {
     let reached = reached(definitions);
     let mut out = String::new();

@@ -1,4 +1,4 @@
-//! Filters of scalars and of lists of them, as the contract has them.
+//! Filter types for scalars, enums and lists of them.
 
 use super::definition::{Definition, Form, Member};
 use crate::catalog::{EnumType, Scalar};

@@ -1,4 +1,4 @@
-//! What is written: keys, creates and updates of collections, inputs of embedded values.
+//! API types for writes: keys, create and update inputs, and inputs of embedded values.
 
 use super::collection::{target, value_type};
 use super::definition::{Definition, Form, Member, write_text};
@@ -27,7 +27,7 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
     definitions
 }
 
-/// True where `CustomerUpdate` has a field.
+/// Whether `CustomerUpdate` has a field.
 pub(super) fn can_be_updated(collection: &Collection) -> bool {
     collection.fields.iter().any(Field::is_written)
 }
@@ -212,7 +212,7 @@ fn created_field(catalog: &Catalog, field: &Field) -> Member {
     if let Some(Default::Value(value)) = &field.default {
         write_literal(&as_given(catalog, field, value), &mut literal);
     }
-    // Client tools cannot read the objects and lists of a scalar in a schema: those are said in words.
+    // Client tools cannot parse object or list defaults of a scalar, so those go into the description.
     let in_words = field.kind == FieldKind::Scalar(Scalar::Json) && literal.starts_with(['{', '[']);
     let filled_elsewhere = field.default == Some(Default::Now) || field.auto_increment.is_some() || in_words;
     let required = if field.required && !filled_elsewhere { "!" } else { "" };
@@ -281,7 +281,7 @@ fn relation_inputs(catalog: &Catalog, collection: &Collection, field: &Field) ->
         |name: &str, of: &str| Member::new(name, if field.is_to_many() { format!("[{of}!]") } else { of.to_owned() });
     let connect = || named("connect", &target.key_type());
     let mut creates = Vec::new();
-    // Related records are written as far as they may be written by themselves.
+    // Nested writes offer only the operations that the related collection allows.
     if target.operations.create {
         let inverse = inverse.and_then(|inverse| target.field(inverse));
         let of = inverse.map_or_else(|| target.create_type(), |inverse| target.create_without_type(inverse));

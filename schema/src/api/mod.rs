@@ -17,14 +17,14 @@ use apollo_compiler::validation::Valid;
 use definition::{Definition, Member};
 use std::collections::BTreeMap;
 
-/// Two things of the API that would have one name.
+/// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Clash {
-    /// The declared type that has to give way.
+    /// The declared type that has to change.
     pub(crate) declared_by: String,
     /// What clashes, and what to do.
     pub(crate) sentence: String,
-    /// The name of the declared type itself is taken: only another one helps.
+    /// The declared type's own name collides, so it must be renamed.
     own_name: bool,
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn is_valid(catalog: &Catalog) -> bool {
     Schema::parse_and_validate(generate(catalog), "api.graphql").is_ok()
 }
 
-/// Names that the API would have to give twice, now or, for names that the next releases need, later.
+/// All name collisions, including those with names reserved for future releases.
 pub(crate) fn clashes(catalog: &Catalog) -> Vec<Clash> {
     let mut clashes = Vec::new();
     let definitions = definitions(catalog);
@@ -99,7 +99,7 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<Clash> {
             }
         }
     }
-    // Advice for a type that has to be called otherwise anyway would lead nowhere.
+    // Other advice is useless for a type that must be renamed anyway.
     let renamed: Vec<String> =
         clashes.iter().filter(|clash| clash.own_name).map(|clash| clash.declared_by.clone()).collect();
     clashes.retain(|clash| clash.own_name || !renamed.contains(&clash.declared_by));
@@ -110,7 +110,7 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<Clash> {
 /// Root fields that a coming release has for key-value data.
 const KEY_VALUE_FIELDS: [&str; 5] = ["kv", "kvs", "putKv", "incrementKv", "deleteKv"];
 
-/// What is allowed and will be regretted: a sentence for each name that a coming release would use.
+/// A warning for each allowed name that a future release will use.
 pub fn warnings(catalog: &Catalog) -> Vec<String> {
     let roots =
         root::definitions(catalog).into_iter().filter(|each| ["Query", "Mutation"].contains(&each.name.as_str()));

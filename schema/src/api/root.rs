@@ -5,12 +5,12 @@ use super::definition::{Definition, Form, Member};
 use super::{abstract_type, input};
 use crate::catalog::{Catalog, Collection};
 
-/// What a database without collections says of itself.
+/// The API description of a database without collections.
 const EMPTY: &str = "This database declares no collections yet. Write a schema, for example \
     `type Note @collection { id: ID! text: String! }`, save it as schema.graphql, \
     and apply it: `vivarium schema apply schema.graphql`.";
 
-/// Records that a write of several changes, unless it is told that it may change more or fewer.
+/// The default of `maxAffected` in bulk updates and deletes.
 const AFFECTED_DEFAULT: usize = 1_000;
 
 /// `Query`, `Mutation` and what mutations answer.
@@ -28,7 +28,7 @@ pub(super) fn definitions(catalog: &Catalog) -> Vec<Definition> {
     definitions
 }
 
-/// True where some collection can be written.
+/// Whether some collection can be written.
 pub(super) fn has_mutations(catalog: &Catalog) -> bool {
     catalog.collections.iter().any(|collection| !mutations(collection).is_empty())
 }

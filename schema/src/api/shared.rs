@@ -1,11 +1,11 @@
-//! What every API has: directives, scalars, the Relay types, and the names that the next releases need.
+//! Definitions common to every API: directives, scalars, the Relay types, and reserved names.
 
 use super::definition::{Definition, Form, Member};
 use crate::catalog::{Scalar, capitalize};
 use crate::{Catalog, scalar};
 use std::collections::BTreeMap;
 
-/// Directives of operations, those that are executed.
+/// The executable directives.
 pub(super) fn directives(catalog: &Catalog) -> Vec<Definition> {
     if catalog.collections.is_empty() {
         return Vec::new();
@@ -85,8 +85,8 @@ fn scalar(scalar: Scalar) -> Option<Definition> {
     }
 }
 
-/// Names of types that the contract has and that later releases bring, with the declared type that each is for
-/// (empty for those that every API has). A declared type may not take them, or the next release would break it.
+/// Type names reserved for future releases, each with the declared type that it derives from (empty for built-in
+/// types). Declared types may not use them, or an upgrade would break the schema.
 pub(super) fn reserved(catalog: &Catalog) -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     let shared = [

@@ -1,12 +1,12 @@
-//! What the records of a collection can be folded to: the generator and the planner both take it from here.
+//! Which aggregates and group keys each field supports. Shared by the API generator and the planner.
 
 use super::{Collection, Field, FieldKind, Scalar};
 use crate::scalar::Representation;
 
-/// What the values of a field can be folded to.
+/// The set of aggregate functions that a field supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Aggregation {
-    /// Values are counted, and no more.
+    /// Counts only.
     Count,
     /// `Int`.
     Int,
@@ -72,12 +72,12 @@ impl Aggregation {
         self.is_number().then(|| format!("{}Filter", self.type_name()))
     }
 
-    /// True of what can be averaged.
+    /// Whether values can be averaged.
     pub fn is_number(self) -> bool {
         self.average().is_some()
     }
 
-    /// What `min` and `max` are.
+    /// The type of `min` and `max`.
     pub fn extreme(self) -> Option<Scalar> {
         match self {
             Aggregation::Count => None,
@@ -91,7 +91,7 @@ impl Aggregation {
         }
     }
 
-    /// What `sum` is. The sum of many an Int is none.
+    /// The type of `sum`. A sum of Ints can exceed 32 bits.
     pub fn sum(self) -> Option<Scalar> {
         match self {
             Aggregation::Int | Aggregation::BigInt => Some(Scalar::BigInt),
@@ -100,7 +100,7 @@ impl Aggregation {
         }
     }
 
-    /// What `avg` is.
+    /// The type of `avg`.
     pub fn average(self) -> Option<Scalar> {
         match self {
             Aggregation::Int | Aggregation::BigInt | Aggregation::Float => Some(Scalar::Float),
@@ -110,14 +110,14 @@ impl Aggregation {
     }
 }
 
-/// What a key of `groups` says of a field.
+/// How a field is used as a key of `groups`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyForm {
     /// Records with the same value, or the same record referred to, are one group.
     Same,
-    /// Those within one part of the calendar are.
+    /// Instants in the same calendar bucket are one group.
     DateTime,
-    /// The same, of days.
+    /// Dates in the same calendar bucket are one group.
     Date,
 }
 
@@ -149,11 +149,11 @@ impl KeyForm {
     }
 }
 
-/// A name that `CustomerAggregate` and `CustomerGroupOrder` have for something else.
+/// Reserved in `CustomerAggregate` and `CustomerGroupOrder` for the record count.
 const COUNT: &str = "count";
 
 impl Field {
-    /// What the field can be folded to; `None` for lists, JSON, embedded values and what others hold.
+    /// The field's aggregates; `None` for lists, JSON, embedded values and relations stored elsewhere.
     pub fn aggregation(&self) -> Option<Aggregation> {
         if self.hidden || self.list.is_some() || self.name == COUNT {
             return None;
@@ -177,7 +177,7 @@ impl Field {
         }
     }
 
-    /// True where groups are ordered by the field as a key: not by records, and not where the name is taken.
+    /// Whether groups can be sorted by this key: not by references, nor by a field with a reserved name.
     pub fn orders_groups(&self) -> bool {
         self.key_form().is_some() && !matches!(self.kind, FieldKind::ToOne { .. }) && self.name != COUNT
     }
@@ -205,7 +205,7 @@ impl Collection {
     pub fn group_key_type(&self) -> String {
         format!("{}GroupKey", self.name)
     }
-    /// `CustomerHaving`: what has to hold of a group.
+    /// `CustomerHaving`: a filter on groups.
     pub fn having_type(&self) -> String {
         format!("{}Having", self.name)
     }

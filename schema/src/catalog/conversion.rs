@@ -1,13 +1,13 @@
-//! How what one schema stores becomes what the next one stores.
+//! Conversions of stored data from one schema to the next.
 //!
-//! `sdl::declare` finds out; a schema change carries it out, for the records that are there and for every write that is made
-//! meanwhile. What is applied has none.
+//! `sdl::declare` derives them; a schema change applies them to existing records and concurrent writes. An applied
+//! catalog has none.
 
 use super::{Catalog, TypeId};
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
-/// Something that is stored in another form than before, under a number of its own, so that both can be there at once.
+/// Data that changes its stored form. The new form has its own ID, so that both can coexist.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Conversion {
     /// A field's values.
@@ -25,7 +25,7 @@ pub enum Conversion {
         holder: CollectionId,
         /// Its `ToOne` field.
         field: FieldId,
-        /// What was related, seen from the holder.
+        /// The source pairs, with the holder as the near end.
         from: Vec<Pairs>,
     },
     /// Links.
@@ -38,7 +38,7 @@ pub enum Conversion {
         links: IndexId,
         /// Entries keyed by the far end.
         inverse_links: IndexId,
-        /// What was related, seen from the near end.
+        /// The source pairs.
         from: Vec<Pairs>,
     },
 }
@@ -63,7 +63,7 @@ pub struct Pairs {
     pub held: Option<FieldId>,
 }
 
-/// What a database is about to be, as the catalog that is served meanwhile knows it.
+/// The target of a running schema change, attached to the catalog being served.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PendingCatalog {
     /// The catalog that follows, with its conversions.
@@ -73,7 +73,7 @@ pub struct PendingCatalog {
 }
 
 impl Catalog {
-    /// The field whose values a new field gets, if it gets any: what changes its type without losing what it holds.
+    /// The old field that `field` is converted from, if any.
     pub fn converted_from(&self, owner: Owner, field: FieldId) -> Option<FieldId> {
         self.conversions.iter().find_map(|conversion| match conversion {
             Conversion::Values { owner: at, from, to } if *at == owner && *to == field => Some(*from),

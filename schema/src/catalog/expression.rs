@@ -6,13 +6,13 @@ use vivarium_storage::FieldId;
 /// What a field is computed from.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Computed {
-    /// The names in it resolved: another name for a field that it uses does not change it.
+    /// Refers to fields by ID, so renames do not change it.
     pub expression: Expression,
-    /// Worked out when the record is written, and kept; else when it is read.
+    /// If true, evaluated on write and stored; otherwise evaluated on read.
     pub stored: bool,
 }
 
-/// An expression whose types fit.
+/// A type-checked expression.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Expression {
     /// `null`.
@@ -25,14 +25,14 @@ pub enum Expression {
     Decimal {
         /// All its digits.
         digits: i64,
-        /// How many of them stand behind the point.
+        /// How many of them stand after the point.
         scale: u32,
     },
     /// A string.
     Text(String),
     /// A field of the record, through embedded values.
     Field(Vec<FieldId>),
-    /// All elements of a list, or what a path through lists leads to.
+    /// An aggregate over a list, or over a path through lists.
     #[serde(rename = "Fold")]
     ListAggregate(ListAggregate, Vec<FieldId>),
     /// An operator or a function, applied to its operands.
@@ -40,7 +40,7 @@ pub enum Expression {
 }
 
 impl Expression {
-    /// Adds the fields of the record that it looks at, as often as it does.
+    /// Appends the top-level fields that it reads, with duplicates.
     pub(crate) fn fields(&self, found: &mut Vec<FieldId>) {
         match self {
             Expression::Field(path) | Expression::ListAggregate(_, path) => found.extend(path.first()),
@@ -54,24 +54,24 @@ impl Expression {
     }
 }
 
-/// What becomes of the elements of a list. Nulls among them do not count.
+/// An aggregate function over list elements. Nulls are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListAggregate {
-    /// Their sum; of none, zero.
+    /// Zero for an empty list.
     Sum,
-    /// Null of none.
+    /// Null for an empty list.
     Average,
-    /// Null of none.
+    /// Null for an empty list.
     Least,
-    /// Null of none.
+    /// Null for an empty list.
     Greatest,
     /// How many there are.
     Count,
-    /// Texts, with this between them.
+    /// Joins strings with this separator.
     Join(String),
 }
 
-/// Operators and functions. But for `And`, `Or`, `If` and `Coalesce`, what is applied to null is null.
+/// Operators and functions. All propagate null except `And`, `Or`, `If` and `Coalesce`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "named after what they are written as")]
 pub enum Function {

@@ -12,7 +12,7 @@ impl Catalog {
     pub fn collection(&self, id: CollectionId) -> Option<&Collection> {
         self.collections.binary_search_by_key(&id, |collection| collection.id).ok().map(|at| &self.collections[at])
     }
-    /// The collections of a family, ascending.
+    /// The members of an interface or union, ascending by id.
     pub fn members<'a>(&'a self, abstract_type: &'a AbstractType) -> impl Iterator<Item = &'a Collection> {
         abstract_type.members.iter().map(|id| self.collection(*id).expect("a catalog resolves its own families"))
     }

@@ -1,4 +1,4 @@
-//! The catalog: what a database declares, with every name resolved to a number that is never reused.
+//! The catalog: a database's schema, with every name resolved to an ID that is never reused.
 //!
 //! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that the next release reads it.
 
@@ -45,10 +45,10 @@ pub struct Catalog {
     pub next_type: TypeId,
     /// The next number for an index.
     pub next_index: u32,
-    /// How what the previous catalog stored becomes what this one stores. Of what is applied, nothing is left to convert.
+    /// Conversions from the previous catalog. Empty once this one is applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conversions: Vec<Conversion>,
-    /// The catalog that takes the place of this one when all that is stored fits it.
+    /// The catalog that replaces this one when the running backfill completes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub becoming: Option<Box<PendingCatalog>>,
 }
@@ -60,9 +60,9 @@ pub struct Collection {
     pub id: CollectionId,
     /// The GraphQL type: "Customer".
     pub name: String,
-    /// The field of one: "customer".
+    /// The root field for one record: "customer".
     pub singular: String,
-    /// The field of many: "customers".
+    /// The root field for a list: "customers".
     pub plural: String,
     /// The SDL's description.
     pub description: Option<String>,
@@ -78,17 +78,16 @@ pub struct Collection {
     pub next_field: u16,
 }
 
-/// An interface or a union: records of several collections that are listed together. It has nothing of its own, so that
-/// it has no number.
+/// An interface or a union of collections. It stores nothing, so it has no ID.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AbstractType {
     /// The GraphQL type: "Authored".
     pub name: String,
-    /// The field of many: "authoreds".
+    /// The root field for a list: "authoreds".
     pub plural: String,
     /// The SDL's description.
     pub description: Option<String>,
-    /// Those of an interface are in its type; those of a union are what all its members have alike.
+    /// True for an interface, which declares its fields. A union's fields are those common to its members.
     pub interface: bool,
     /// The fields that all members have, `id` left out, in SDL order.
     pub fields: Vec<SharedField>,
@@ -96,18 +95,18 @@ pub struct AbstractType {
     pub members: Vec<CollectionId>,
 }
 
-/// A field that all members of a family have, with the same type.
+/// A field that all members of an abstract type have, with the same type.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SharedField {
     /// Its GraphQL name.
     pub name: String,
-    /// What the interface says of it.
+    /// Its description in the interface.
     pub description: Option<String>,
 }
 
 /// Which root fields a collection has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "named after CollectionOperation in the contract")]
+#[allow(missing_docs, reason = "named after the SDL's operations")]
 pub struct Operations {
     pub get: bool,
     pub list: bool,
@@ -189,7 +188,7 @@ pub struct Field {
     pub hidden: bool,
     /// `@precision`: digits and scale of a Decimal.
     pub precision: Option<Precision>,
-    /// `@computed`: what the server works out from the rest of the record.
+    /// `@computed`: an expression over the record's other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<Computed>,
 }
@@ -251,19 +250,19 @@ pub enum FieldKind {
         links: IndexId,
         /// Entries keyed by the other side.
         inverse_links: IndexId,
-        /// `RESTRICT` only where the SDL says so; otherwise links go with their ends.
+        /// `RESTRICT` only if declared; otherwise links are deleted with their records.
         on_delete: OnDelete,
     },
 }
 
-/// What happens to those who refer to a record that is deleted.
+/// What happens to the records that refer to a deleted record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnDelete {
     /// The delete is refused.
     Restrict,
     /// They are deleted too.
     Cascade,
-    /// Their reference becomes null (of a link: the link goes).
+    /// Their reference becomes null, or the link is deleted.
     SetNull,
 }
 
@@ -281,7 +280,7 @@ pub enum Default {
 pub struct Check {
     /// A predicate in the type's Where language: `{ stock: { gte: 0 } }`.
     pub predicate: Input,
-    /// What to tell the client; else the predicate is printed.
+    /// The error message; by default the predicate is printed.
     pub message: Option<String>,
     /// The field that it was declared on, for `extensions.fields`.
     pub field: Option<FieldId>,
@@ -313,7 +312,7 @@ pub struct Index {
 pub struct IndexElement {
     /// From the document to the value: one field, or through embedded values.
     pub path: Vec<FieldId>,
-    /// From a JSON field at the end of the path further inwards: names of members, places in lists.
+    /// A path inside the JSON field that `path` ends at: member names and list positions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub json: Vec<String>,
     /// Which way it sorts.

@@ -30,7 +30,7 @@ fn screaming_snake_case(name: &str) -> String {
     converted
 }
 
-/// Names as values of an enum. Where two are alike the later one gets a number.
+/// Converts names to enum values, with a numeric suffix on collisions.
 fn enum_names<T>(names: impl Iterator<Item = (String, T)>) -> Vec<(String, T)> {
     let mut taken = BTreeSet::new();
     let distinct = |(name, what): (String, T)| {
@@ -46,8 +46,8 @@ fn enum_names<T>(names: impl Iterator<Item = (String, T)>) -> Vec<(String, T)> {
     names.map(distinct).collect()
 }
 
-/// True where the writer knows the defaults of an input's fields, and whether they were given: those of records and values
-/// that are made.
+/// Whether an input type creates a record or embedded value. The writer applies those defaults itself, because it must
+/// know which fields were given.
 pub(crate) fn is_made_whole(type_name: &str) -> bool {
     type_name.ends_with("Create") || type_name.ends_with("Input") || type_name.contains("CreateWithout")
 }
@@ -89,7 +89,7 @@ impl Collection {
     pub fn update_in_type(&self) -> String {
         format!("{}UpdateIn", self.name)
     }
-    /// `CustomerConflict`: what `createCustomers` does with records that are there.
+    /// `CustomerConflict`: how `createCustomers` treats existing records.
     pub fn conflict_type(&self) -> String {
         format!("{}Conflict", self.name)
     }
@@ -274,26 +274,26 @@ impl EnumType {
 }
 
 impl Field {
-    /// True where clients write the field: the server does not set it itself.
+    /// Whether clients write the field: the server does not set it itself.
     pub fn is_written(&self) -> bool {
         !self.read_only && !self.updated_at && self.computed.is_none()
     }
-    /// True where `increment` adds to the field.
+    /// Whether `increment` adds to the field.
     pub fn takes_increments(&self) -> bool {
         let number = matches!(self.kind, FieldKind::Scalar(scalar) if scalar.info().incrementable);
         number && self.list.is_none() && self.is_written()
     }
-    /// True where `push` and `pull` change the field.
+    /// Whether `push` and `pull` change the field.
     pub fn takes_list_changes(&self) -> bool {
         let stored = matches!(self.kind, FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_));
         stored && self.list.is_some() && self.is_written()
     }
-    /// True where `merge` changes the field.
+    /// Whether `merge` changes the field.
     pub fn takes_merges(&self) -> bool {
         let merged = matches!(self.kind, FieldKind::Scalar(Scalar::Json) | FieldKind::Embedded(_));
         merged && self.list.is_none() && self.is_written()
     }
-    /// True where the document holds the field: not the far side of a relation, not links, not what is computed when
+    /// Whether the document holds the field: not the far side of a relation, not links, not what is computed when
     /// it is read.
     pub fn is_stored(&self) -> bool {
         self.computed.as_ref().is_none_or(|computed| computed.stored)
@@ -314,7 +314,7 @@ impl Field {
             FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => None,
         }
     }
-    /// True where both are in the output, with the same type.
+    /// Whether both are in the output, with the same type.
     pub fn is_shown_like(&self, other: &Field) -> bool {
         let target = |field: &Field| field.relation().map(|(target, _)| target);
         let same_type = match target(self) {
@@ -323,7 +323,7 @@ impl Field {
         };
         same_type && self.required == other.required && self.list == other.list && !self.hidden && !other.hidden
     }
-    /// True where the API answers with a connection.
+    /// Whether the API answers with a connection.
     pub fn is_to_many(&self) -> bool {
         matches!(self.kind, FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. })
     }

@@ -1,4 +1,4 @@
-//! The value of an expression for one document. Arithmetic is exact where its type is; what does not fit is an error.
+//! Evaluates an expression for one document. Integer and Decimal arithmetic is exact; overflow is an error.
 
 use super::{Expression, Function, ListAggregate};
 use crate::catalog::{Field, FieldKind, Scalar};
@@ -64,7 +64,7 @@ fn apply(function: Function, operands: &[Expression], document: Document<'_>) ->
             }
             return Ok(Value::Null);
         }
-        // As in SQL: what is decided stays decided, whatever is unknown.
+        // Three-valued logic, as in SQL.
         Function::And | Function::Or => {
             let decided = Value::Bool(function == Function::Or);
             let mut unknown = false;
@@ -111,7 +111,7 @@ fn strict(function: Function, values: Vec<Value>) -> Result<Value, String> {
         },
         (Function::Add | Function::Subtract | Function::Multiply | Function::Divide, [first, rest @ ..]) => {
             rest.iter().try_fold(first.clone(), |left, right| match left {
-                // What was divided by zero.
+                // The result of a division by zero.
                 Value::Null => Ok(Value::Null),
                 left => arithmetic(function, &left, right),
             })
@@ -158,7 +158,7 @@ fn arithmetic(function: Function, left: &Value, right: &Value) -> Result<Value, 
                 Function::Add => (left.checked_add(right), wider),
                 Function::Subtract => (left.checked_sub(right), wider),
                 Function::Multiply => (left.checked_mul(right), left.scale() + right.scale()),
-                // The digits that a quotient needs, and no zeros behind them.
+                // Quotients have no trailing zeros.
                 _ => (left.checked_div(right).map(|quotient| quotient.normalize()), 0),
             };
             let mut result = result.ok_or_else(|| "a Decimal has more than 28 digits".to_owned())?;
@@ -171,7 +171,7 @@ fn arithmetic(function: Function, left: &Value, right: &Value) -> Result<Value, 
     }
 }
 
-/// The elements of a list, none of them null, as one value.
+/// Aggregates the non-null elements of a list.
 fn aggregated(aggregate: &ListAggregate, values: Vec<Value>) -> Result<Value, String> {
     let sum =
         |values: Vec<Value>| values.iter().try_fold(Value::Int(0), |sum, value| arithmetic(Function::Add, &sum, value));
@@ -236,7 +236,7 @@ fn number_as_float(number: &Value) -> f64 {
     }
 }
 
-/// A Float, with one zero only.
+/// A Float, with negative zero normalized.
 fn float(number: f64) -> Result<Value, String> {
     let number = if number == 0.0 { 0.0 } else { number };
     if number.is_finite() { Ok(Value::Float(number)) } else { Err("a Float becomes infinite".to_owned()) }

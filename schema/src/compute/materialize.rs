@@ -1,4 +1,4 @@
-//! A document with what is computed of it: the values that are kept, and those that are worked out when it is read.
+//! Materializes computed fields: stored ones on write, virtual ones on read.
 //!
 //! Invariant: stored documents hold the stored computed fields and no others.
 
@@ -9,13 +9,13 @@ use vivarium_storage::engine::Bytes;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value};
 
-/// True where a field is worked out when its record is read.
+/// Whether a field is computed on read.
 pub(crate) fn is_virtual(field: &Field) -> bool {
     field.computed.as_ref().is_some_and(|computed| !computed.stored)
 }
 
-/// What a document that is going to be stored must hold in its computed fields: their values, or null where they are
-/// worked out when it is read. Those that it holds already are left out.
+/// The updates that a document's computed fields need before it is stored: values for stored fields, null for virtual
+/// ones. Unchanged fields are omitted.
 ///
 /// # Errors
 /// The field, and a fragment that says why it has no value.
@@ -26,7 +26,7 @@ pub(crate) fn stored<'c>(
     let mut values = Vec::new();
     for field in &collection.fields {
         let Some(computed) = &field.computed else { continue };
-        // A planted bug: what is kept stays as it was when its record changes.
+        // Planted bug: stored computed fields are not refreshed on update.
         if computed.stored && !document.field(field.id).is_null() && mutant("comp-01") {
             continue;
         }
@@ -39,7 +39,7 @@ pub(crate) fn stored<'c>(
     Ok(values)
 }
 
-/// Whether a document holds the value as it would be stored: a Decimal with the same digits behind the point.
+/// Value equality that also compares the scale of Decimals.
 fn is_kept(held: &Value, value: &Value) -> bool {
     match (held, value) {
         (Value::Decimal(held), Value::Decimal(value)) => held == value && held.scale() == value.scale(),
@@ -47,9 +47,9 @@ fn is_kept(held: &Value, value: &Value) -> bool {
     }
 }
 
-/// A cell as it is read: with what is worked out then.
+/// A cell with its virtual fields filled in.
 pub(crate) fn with_computed(collection: &Collection, cell: Cell) -> Cell {
-    // A planted bug: what is worked out when a record is read is not, of what the transaction wrote itself.
+    // Planted bug: a transaction's own writes lack their virtual fields.
     if cell.version == Transaction::OWN && mutant("comp-02") {
         return cell;
     }
@@ -59,21 +59,21 @@ pub(crate) fn with_computed(collection: &Collection, cell: Cell) -> Cell {
     }
 }
 
-/// A document as it is read, with what is worked out then. `None` where its collection has nothing of the kind.
+/// A document with its virtual fields filled in; `None` if the collection has none.
 pub(crate) fn read(collection: &Collection, document: Document<'_>) -> Option<Vec<u8>> {
     let mut computed = collection.fields.iter().filter(|field| is_virtual(field)).peekable();
     computed.peek()?;
     let mut fields = DocumentBuilder::from_document(document);
     for field in computed {
         let expression = &field.computed.as_ref().expect("only computed fields are left").expression;
-        // Writes and schema changes refuse what has no value; what they could not refuse reads as null.
+        // Writes and schema changes reject evaluation errors; any that remain read as null.
         fields.set(field.id, evaluate::value(field, expression, document).unwrap_or(Value::Null));
     }
     // A document that becomes too long with it was refused when it was written.
     fields.finish(document.schema(), document.created()).ok()
 }
 
-/// True where an index has something that is worked out when it is read.
+/// Whether an index includes a virtual field.
 pub(crate) fn is_over_virtual(collection: &Collection, index: &Index) -> bool {
     let first = |element: &IndexElement| element.path.first().and_then(|id| collection.field(*id));
     index.elements.iter().filter_map(first).any(is_virtual)

@@ -1,6 +1,6 @@
-//! `@computed`: expressions over one record, parsed and typed when a schema is declared, worked out when it is written.
+//! `@computed`: expressions over one record, parsed and type-checked with the schema, evaluated on write or read.
 //!
-//! A value depends on the fields of its own record and on nothing else, so that it can be stored, indexed and made again.
+//! A value depends only on its own record, so it can be stored, indexed and recomputed.
 
 mod evaluate;
 mod materialize;

@@ -13,7 +13,7 @@ pub(super) enum Syntax {
     /// By its digits.
     Number(String),
     Text(String),
-    /// Names with points between them.
+    /// A dotted path.
     Path(Vec<String>),
     Call(String, Vec<Syntax>),
     Unary(&'static str, Box<Syntax>),
@@ -30,7 +30,7 @@ enum Token {
 
 /// Operators of arithmetic from the loosest to the tightest.
 const CHAINS: &[&[&str]] = &[&["+", "-"], &["*", "/"]];
-/// The longest first: what begins alike is told apart so.
+/// Longest first, so that no operator is mistaken for its prefix.
 const SIGNS: &[&str] = &["==", "!=", "<=", ">=", "<", ">", "+", "-", "*", "/", "(", ")", ",", "."];
 
 /// Reads an expression.
@@ -154,7 +154,7 @@ impl Parser {
         }
     }
 
-    /// At most one comparison: `a < b < c` means something else than anybody thinks.
+    /// Comparisons do not chain: `a < b < c` would be misleading.
     fn compared(&mut self) -> Result<Syntax, String> {
         let left = self.chain(CHAINS)?;
         match self.take(&["==", "!=", "<=", ">=", "<", ">"]) {
@@ -163,7 +163,7 @@ impl Parser {
         }
     }
 
-    /// Operators that bind alike, from the left.
+    /// Left-associative operators of equal precedence.
     fn chain(&mut self, levels: &[&[&'static str]]) -> Result<Syntax, String> {
         let Some((operators, tighter)) = levels.split_first() else { return self.operand() };
         let mut left = self.chain(tighter)?;

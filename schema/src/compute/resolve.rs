@@ -1,16 +1,16 @@
-//! Syntax tree to expression: names become fields, types are inferred, and what may be null is known.
+//! Resolves a syntax tree to an expression: binds names to fields, and infers types and nullability.
 
 use super::parse::{Syntax, parse};
 use super::{Expression, Function, ListAggregate};
 use crate::scalar::{Operators, Representation, Scalar};
 use vivarium_storage::FieldId;
 
-/// Operators within operators. The catalog is read as JSON, which nests to a bound, three levels for each of these.
+/// The deepest operator nesting. Each level takes three in the catalog's JSON, whose parser has a depth limit.
 const DEPTH_MAX: usize = 32;
 /// Digits after the point that a Decimal has at most.
 const SCALE_MAX: u32 = 28;
 
-/// What a type holds the values of.
+/// The type of an expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Type {
     /// Of `null` alone.
@@ -20,7 +20,7 @@ enum Type {
     Decimal,
     Float,
     Text,
-    /// Values that are compared and handed on, and nothing else.
+    /// Opaque values, which can only be compared and passed through.
     Other(Scalar),
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct ResolvedPath {
     pub(crate) holds: PathTarget,
     /// It may be null, or something on the way may be.
     pub(crate) nullable: bool,
-    /// A list is met on the way, or it is one.
+    /// The path ends at or passes through a list.
     pub(crate) listed: bool,
 }
 
@@ -42,7 +42,7 @@ pub(crate) enum PathTarget {
     Embedded,
 }
 
-/// Finds what a path leads to, or says in a fragment why there is nothing to compute with.
+/// Resolves a path, or returns a message fragment that says why it is unusable.
 pub(crate) type PathResolver<'n> = dyn Fn(&[String]) -> Result<ResolvedPath, String> + 'n;
 
 struct Typed {
@@ -303,14 +303,14 @@ impl Resolver<'_> {
     }
 }
 
-/// The function over its operands, null where one of them is. What is associative has all operands in one place.
+/// Applies a null-propagating function, flattening nested calls of an associative one.
 fn apply(function: Function, operands: Vec<Typed>, of: Type) -> Typed {
     let nullable = operands.iter().any(|operand| operand.nullable);
     let flat = matches!(function, Function::Concatenate | Function::And | Function::Or | Function::Add);
     let mut expressions = Vec::with_capacity(operands.len());
     for (at, operand) in operands.into_iter().enumerate() {
         match operand.expression {
-            // From the left, as it would have been done anyway.
+            // Flattening the left operand preserves the evaluation order.
             Expression::Apply(inner, parts) if flat && at == 0 && inner == function => expressions = parts,
             expression => expressions.push(expression),
         }

@@ -1,6 +1,6 @@
-//! Removes links that are dead: those of records that had too many to be removed with them.
+//! Garbage-collects dead links: those hidden by a tombstone because there were too many to delete in one commit.
 //!
-//! Whatever is removed was hidden before, so a sweep may run on any node, at any time, twice, and end in a crash.
+//! Dead links are already invisible, so a sweep may run on any node at any time, repeat, or crash.
 
 use super::Inner;
 use std::sync::Weak;
@@ -11,16 +11,16 @@ use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
 use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version};
 
-/// Between two looks for work: one small read of the node that leads.
+/// Each poll is one small read on the leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Links that one commit removes, two keys each: little enough for others to come in between.
+/// Links deleted per commit, two keys each: few enough not to delay other commits.
 const BATCH: usize = 2_000;
 /// Tombstones that are read at once.
 const TOMBSTONES: usize = 1_000;
 /// How long one batch may take, waiting included.
 const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Looks for work for as long as the database lives.
+/// Sweeps periodically until the database is dropped.
 pub(super) async fn run(database: Weak<Inner>) {
     loop {
         sleep(POLL_INTERVAL).await;
@@ -33,12 +33,12 @@ pub(super) async fn run(database: Weak<Inner>) {
     }
 }
 
-/// Removes all links that are dead now, where this node leads.
+/// Deletes all currently dead links, if this node is the leader.
 async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
     if node.status().role != Role::Leader {
         return Ok(());
     }
-    // On behind the last one: reading from the beginning passes all that were removed before.
+    // Continue after the last row: rescanning from the start would step over all deleted ones.
     let mut range = tombstones(database);
     loop {
         let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
@@ -60,7 +60,7 @@ async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
     }
 }
 
-/// Removes the links of one record that are older than its tombstone, and then that.
+/// Deletes a record's links that are older than its tombstone, then the tombstone.
 async fn remove(node: &Node, unlinked: &Unlinked, tombstone: Version) -> Result<(), Error> {
     let mut rest = KeyRange::prefix(&unlinked.near());
     let mut turn = Turn::default();
@@ -70,7 +70,7 @@ async fn remove(node: &Node, unlinked: &Unlinked, tombstone: Version) -> Result<
         transaction.see_dead_links();
         let stored = transaction.get_many(Space::Index, &[unlinked.key()]).await?.pop().flatten();
         if stored.is_none_or(|stored| stored.version != tombstone) {
-            // Another sweep was faster, or all links were taken away once more.
+            // Another sweep finished first, or a newer tombstone replaced this one.
             return Ok(());
         }
         let next = batch(&mut transaction, unlinked, tombstone, &rest).await?;
@@ -87,7 +87,7 @@ async fn remove(node: &Node, unlinked: &Unlinked, tombstone: Version) -> Result<
     Ok(())
 }
 
-/// Removes the first dead links of a range, and says what is left of it.
+/// Deletes the first dead links of a range, and returns the remaining range.
 async fn batch(
     transaction: &mut Transaction,
     unlinked: &Unlinked,

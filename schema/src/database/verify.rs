@@ -48,7 +48,7 @@ pub struct IndexInfo {
     pub relation: bool,
 }
 
-/// The most problems that a report lists: the first ones tell what happened.
+/// The most problems that a report lists; the first ones suffice for a diagnosis.
 const PROBLEMS_MAX: usize = 100;
 
 /// Rows that are looked at together: enough for one sorted batch, little enough to hold.
@@ -61,14 +61,14 @@ impl Database {
     /// Reads everything at one snapshot and compares.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub async fn verify(&self) -> Result<VerifyReport, Error> {
         verify(self.node(), self.id()).await
     }
     /// All indexes.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub async fn indexes(&self) -> Result<Vec<IndexInfo>, Error> {
         let mut transaction = begin(self.node(), Consistency::Strong).await?;
         let catalog = catalog(&mut transaction, self.id()).await?;
@@ -86,7 +86,7 @@ impl Database {
             each.filter(|(_, index)| wanted(index)).map(|(each, index)| of(catalog, each, index)).collect()
         };
         let mut found = all(&catalog, |_| true);
-        // Those that a schema change is building. While one goes on that an earlier release began, they are among the others.
+        // Add the indexes being built. Under the legacy protocol they are in the served catalog already.
         let building = catalog.becoming.iter().flat_map(|becoming| all(&becoming.target, |index| !index.ready));
         let building: Vec<_> = building.filter(|index| found.iter().all(|known| known.id != index.id)).collect();
         found.extend(building);
@@ -96,7 +96,7 @@ impl Database {
     /// All collections, by number, with their type names.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub async fn collections(&self) -> Result<Vec<(CollectionId, String)>, Error> {
         let mut transaction = begin(self.node(), Consistency::Strong).await?;
         let catalog = catalog(&mut transaction, self.id()).await?;
@@ -111,7 +111,7 @@ fn fields(catalog: &Catalog, collection: &Collection, index: &Index) -> Vec<Stri
 /// Reads everything that this node has of a database at one snapshot and compares. Needs no other node.
 ///
 /// # Errors
-/// Those of the node.
+/// Node errors.
 pub async fn verify(node: &Node, database: DatabaseId) -> Result<VerifyReport, Error> {
     let mut transaction = begin(node, Consistency::Stale).await?;
     let catalog = catalog(&mut transaction, database).await?;
@@ -187,7 +187,8 @@ impl<'c> Verification<'c> {
         Ok(Cells { keys, cells })
     }
 
-    /// Every document opens, is of its collection's types, has all its entries, and refers to what is there.
+    /// Checks that every document decodes, has the right types and all its index entries, and has no dangling
+    /// references.
     async fn documents(&mut self, collection: &Collection) -> Result<(), Error> {
         let mut range = key::documents(self.database, collection.id);
         loop {
@@ -282,7 +283,7 @@ impl<'c> Verification<'c> {
         Ok(())
     }
 
-    /// Every entry of an index is one that its document has.
+    /// Checks that every entry of an index matches its document.
     async fn entries(&mut self, collection: &Collection, index: &Index) -> Result<(), Error> {
         let mut range = KeyRange::prefix(&key::index(self.database, index.id));
         loop {
@@ -324,7 +325,7 @@ impl<'c> Verification<'c> {
         }
     }
 
-    /// Every link has both its ends and its other direction.
+    /// Checks that every link has both its records and its inverse entry.
     async fn links(&mut self, side: &LinkSide<'_>) -> Result<(), Error> {
         let (near, far) = (self.collection(side.collection), self.collection(side.other));
         let of = format!("{}.{}", side.declared.name, side.name);
@@ -402,7 +403,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Says what of a document is not of its collection's types.
+/// Type-checks a document against its collection.
 fn fits(catalog: &Catalog, collection: &Collection, document: Document<'_>) -> Result<(), String> {
     // A document written under an earlier schema may lack what a later one requires.
     let complete = document.schema() == catalog.version;

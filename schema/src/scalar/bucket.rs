@@ -1,11 +1,11 @@
-//! Parts of the calendar, in UTC. Weeks begin on Monday.
+//! Calendar buckets in UTC. Weeks begin on Monday.
 
 use super::time::{MICROS_PER_DAY, calendar, days_since_1970};
 use std::ops::Range;
 
 const MICROS_PER_HOUR: i64 = MICROS_PER_DAY / 24;
 
-/// A part of the calendar that instants or days are gathered by.
+/// A calendar unit that instants or dates are grouped by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bucket {
     Hour,

@@ -1,6 +1,6 @@
 //! Scalars: from input to stored value, from stored value to JSON.
 //!
-//! What `coerce` takes, `write_json` gives back in one canonical form, which `coerce` takes again.
+//! `write_json` prints every value in a canonical form that `coerce` accepts.
 
 mod bucket;
 mod json;
@@ -19,7 +19,7 @@ pub(crate) use number::{exact, is_integer as is_whole};
 pub(crate) use table::{Definition, Operators};
 pub use table::{Representation, Scalar};
 
-/// Gives an input the stored type of a scalar. Null is not a scalar's business: handle it before.
+/// Coerces an input to a scalar's stored type. The caller handles null.
 ///
 /// # Errors
 /// A sentence that says what was expected and what was found.

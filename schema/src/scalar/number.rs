@@ -57,7 +57,7 @@ pub(super) fn coerce_float(input: &Input) -> Result<Value, String> {
         .ok_or_else(|| format!("A Float is at most 1.7976931348623157e308 in size, which {} is not.", found(input)))
 }
 
-/// The number, with one zero only, so that equal numbers are stored alike; `None` when it is no number or infinite.
+/// Normalizes negative zero, so that equal numbers are stored alike; `None` for NaN and infinities.
 pub(super) fn finite(value: f64) -> Option<f64> {
     value.is_finite().then_some(if value == 0.0 { 0.0 } else { value })
 }
@@ -137,7 +137,7 @@ fn whole(input: &Input) -> Option<i64> {
     }
 }
 
-/// Digits, perhaps behind a minus.
+/// Digits with an optional minus sign.
 pub(crate) fn is_integer(text: &str) -> bool {
     let digits = text.strip_prefix('-').unwrap_or(text);
     !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())

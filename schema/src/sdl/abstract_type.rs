@@ -19,7 +19,7 @@ pub(super) struct AbstractTypeShape<'a> {
     pub(super) members: Vec<ObjectAt>,
 }
 
-/// Resolves all families. Those that are wrong were reported and are left out.
+/// Resolves all interfaces and unions. Invalid ones are reported and omitted.
 pub(super) fn resolve<'a>(
     document: &Document<'a>,
     shapes: &Shapes<'_>,
@@ -168,7 +168,7 @@ fn interface<'a>(
     Some(abstract_type((name, description), &each.uses, true, (fields, members), report))
 }
 
-/// The fields that all members of a union have with one type, and show.
+/// The visible fields that all members of a union have with the same type.
 fn common(shapes: &Shapes<'_>, members: &[ObjectAt]) -> Vec<SharedField> {
     let (first, others) = members.split_first().expect("a union has members");
     let fields = shapes.objects[*first].fields.iter();

@@ -1,4 +1,4 @@
-//! The catalog itself, from what the stages before found: fields, indexes with their numbers, defaults, checks.
+//! Builds the catalog from the results of the earlier passes: fields, indexes, defaults and checks.
 
 use super::abstract_type::AbstractTypeShape;
 use super::carry_over::RelationCarryOver;
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
-/// Where `@autoIncrement` begins when nothing is said.
+/// The default start of `@autoIncrement`.
 const AUTO_INCREMENT_START: i64 = 1;
 
 struct Builder<'a, 'b> {
@@ -181,7 +181,7 @@ impl Builder<'_, '_> {
         });
         match known {
             Some(known) => Index { id: known.id, name, elements, unique, relation, ready: known.ready },
-            // A collection that was not there has no documents to read.
+            // An index of a new collection needs no backfill.
             None => Index { id: self.take_index(), name, elements, unique, relation, ready: collection.is_none() },
         }
     }
@@ -192,7 +192,7 @@ impl Builder<'_, '_> {
         id
     }
 
-    /// The entries of links: those that the relation goes on with, else new ones.
+    /// Assigns index IDs to links: those carried over, or new ones.
     fn number_links(&mut self) {
         for (at, relation) in self.relations {
             let Relation::Links { inverse, .. } = relation else { continue };
@@ -208,7 +208,7 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// What is stored in another form than before.
+    /// The conversions from the previous catalog.
     fn conversions(&self) -> Vec<Conversion> {
         let mut conversions = self.numbers.conversions.clone();
         for (at, relation) in self.relations {
@@ -388,7 +388,7 @@ fn check_predicates(catalog: &Catalog, shapes: &Shapes<'_>, numbers: &Ids, repor
     }
 }
 
-/// No two things of the API may have one name, and none may have the name of a type that every API has.
+/// Reports name collisions in the generated API, including with built-in types.
 fn check_api_names(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<'_>) {
     for clash in crate::api::clashes(catalog) {
         let name = shapes

@@ -1,5 +1,5 @@
-//! What becomes of related records when relations change their shape: a relation goes on with the references or links that it
-//! had, or gets its own from all that it was before.
+//! Carries related pairs over when relations change shape: a relation reuses its references or links, or gets new
+//! storage that is populated from the old.
 
 use super::previous::PreviousCatalog;
 use super::relation::Relation;
@@ -13,7 +13,7 @@ use vivarium_storage::{CollectionId, FieldId, IndexId};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum RelationStorage {
     References(CollectionId, FieldId),
-    /// By the lower of its two numbers, so that both sides say the same.
+    /// Identified by the lower of the two index IDs, so that both sides agree.
     Links(IndexId),
 }
 
@@ -24,17 +24,17 @@ enum End {
     Far,
 }
 
-/// How a relation that has two sides stands to what one of them related before.
+/// A two-sided relation's claim on the pairs that one of its sides had before.
 #[derive(Clone, Copy, PartialEq)]
 enum Ownership {
     /// The side held it, alone or together with the other side.
     Own,
-    /// The side shared it with a field that is not the other side: the relation has it only if the other side brings nothing
+    /// The side shared them with a field that is no longer its inverse. They are used only if the new inverse has none
     /// of its own.
     Shared,
 }
 
-/// What each relation goes on with. Keyed by the field that holds the references, or by the first side of links.
+/// What each relation inherits. Keyed by the field that holds the references, or by the first side of links.
 #[derive(Default)]
 pub(super) struct RelationCarryOver {
     references: BTreeSet<FieldAt>,
@@ -43,17 +43,17 @@ pub(super) struct RelationCarryOver {
 }
 
 impl RelationCarryOver {
-    /// True where a field goes on holding the references that it held.
+    /// Whether a field keeps its stored references.
     pub(super) fn keeps_references(&self, at: FieldAt) -> bool {
         self.references.contains(&at)
     }
 
-    /// The entries that links go on with: those of this side, and those of the other.
+    /// The link indexes that are reused: this side's, then the inverse's.
     pub(super) fn links(&self, at: FieldAt) -> Option<(IndexId, IndexId)> {
         self.links.get(&at).copied()
     }
 
-    /// What a relation that begins anew was before.
+    /// The sources that populate a relation with new storage.
     pub(super) fn pairs(&self, at: FieldAt) -> Option<&[Pairs]> {
         self.pairs.get(&at).map(Vec::as_slice)
     }
@@ -74,7 +74,7 @@ pub(super) fn resolve(
     for (at, relation) in relations {
         let inverse = match relation {
             Relation::Reference { inverse, .. } => *inverse,
-            // The first side speaks for both.
+            // Links are handled once, at their first side.
             Relation::Links { inverse, .. } if inverse.is_none_or(|other| *at < other) => *inverse,
             _ => continue,
         };
@@ -108,12 +108,12 @@ pub(super) fn resolve(
             sometimes("two relations become one");
         }
         if !found.is_empty() {
-            // A planted bug: of two relations that become one, the first is kept.
+            // Planted bug: of two relations that become one, the first is kept.
             let kept = if mutant("conv-07") { 1 } else { found.len() };
             carry.pairs.insert(*at, found.into_values().take(kept).collect());
         }
     }
-    // Two relations that were one cannot both go on with its links. The order of declarations has no say in it.
+    // When a relation is split, only one half can reuse its links. The choice is independent of declaration order.
     let number = |at: FieldAt| known.relation(shapes, at).map(numbers);
     claims.sort_by_key(|(lower, at, _)| (*lower, number(*at).is_none(), number(*at)));
     claims.dedup_by_key(|(lower, ..)| *lower);
@@ -125,8 +125,8 @@ pub(super) fn resolve(
     carry
 }
 
-/// How a relation stands to what a field related, of which `opposite` is the other side now. `None` where the references stay with the
-/// field that holds them, which is in another relation.
+/// The claim on a field's old pairs, given its new inverse `opposite`. `None` if the references stay with their holding
+/// field, which is now in another relation.
 fn ownership(
     places: &BTreeMap<(CollectionId, FieldId), FieldAt>,
     field: &Field,
@@ -139,7 +139,7 @@ fn ownership(
         FieldKind::ManyToMany { target, inverse: Some(inverse), .. } => ((target, inverse), false),
         _ => return Some(Ownership::Own),
     };
-    // A field without another side keeps what it showed.
+    // A field without an inverse keeps its pairs.
     let Some(opposite) = opposite else { return Some(Ownership::Own) };
     match places.get(&shared_with) {
         Some(place) if *place == opposite => Some(Ownership::Own),
@@ -148,7 +148,7 @@ fn ownership(
     }
 }
 
-/// Where a field kept what it related, and the entries that say so, seen from the near end.
+/// A field's previous storage and the index that lists its pairs, seen from the near end.
 fn kept(previous: &Catalog, owner: &Collection, field: &Field, end: End) -> Option<(RelationStorage, Pairs)> {
     let over = |holder: CollectionId, index: IndexId, reference: FieldId, held_near: bool| {
         let unique = previous.collection(holder)?.index(index)?.unique;
@@ -168,7 +168,7 @@ fn kept(previous: &Catalog, owner: &Collection, field: &Field, end: End) -> Opti
     }
 }
 
-/// Both numbers of links, that of the side that `index` is keyed by first.
+/// Both index IDs of a link relation, `index` first.
 fn sides(previous: &Catalog, index: IndexId) -> (IndexId, IndexId) {
     let fields = previous.collections.iter().flat_map(|collection| &collection.fields);
     let mut found = fields.filter_map(|field| match field.kind {

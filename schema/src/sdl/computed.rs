@@ -1,4 +1,4 @@
-//! `@computed`: what an expression's names lead to, with the numbers that they have.
+//! Resolves the names in `@computed` expressions to field IDs.
 
 use super::ids::Ids;
 use super::report::Report;

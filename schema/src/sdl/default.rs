@@ -1,4 +1,5 @@
-//! What fills or limits a field: `@default`, `@updatedAt`, `@autoIncrement`, `@readOnly`, `@hidden`, `@precision`.
+//! Directives that fill or constrain a field: `@default`, `@updatedAt`, `@autoIncrement`, `@readOnly`, `@hidden`,
+//! `@precision`.
 
 use super::directive::DirectiveUse;
 use super::report::Report;
@@ -12,7 +13,7 @@ use apollo_compiler::ast::Value;
 /// Digits that a Decimal holds without rounding.
 const PRECISION_DIGITS_MAX: i64 = 28;
 
-/// Checks that what a field's directives say fits the field and each other.
+/// Checks that a field's directives suit its type and each other.
 pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) {
     let field = shapes.field(at);
     let name = shapes.coordinate(at);

@@ -1,11 +1,11 @@
-//! The directives that a developer may write: where, with which arguments, and which of them later releases bring.
+//! The SDL directives: their locations and arguments, and which are reserved for future releases.
 
 use super::report::Report;
 use apollo_compiler::Node;
 use apollo_compiler::ast::{Directive, DirectiveList, Value};
 use apollo_compiler::parser::SourceSpan;
 
-/// What a directive stands on.
+/// Where a directive may appear.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Location {
     Object,
@@ -50,7 +50,7 @@ struct Rule {
     repeatable: bool,
     /// Name, type, required.
     arguments: &'static [(&'static str, ArgumentType, bool)],
-    /// `Some` for one of a later release: its name in a sentence.
+    /// Reserved for a future release.
     later: bool,
 }
 
@@ -152,7 +152,7 @@ const RULES: &[Rule] = &[
     later("deprecated"),
 ];
 
-/// The directives on one thing. Those that are wrong were reported and are left out.
+/// The directives on one definition. Invalid ones were reported and are omitted.
 pub(super) struct Directives<'a> {
     uses: Vec<DirectiveUse<'a>>,
 }
@@ -164,7 +164,7 @@ pub(super) struct DirectiveUse<'a> {
 }
 
 impl<'a> Directives<'a> {
-    /// A directive that stands at most once.
+    /// A non-repeatable directive.
     pub(super) fn one(&self, name: &str) -> Option<DirectiveUse<'a>> {
         self.uses.iter().find(|each| each.directive.name == name).copied()
     }
@@ -211,11 +211,11 @@ impl<'a> DirectiveUse<'a> {
     pub(super) fn number(&self, argument: &str) -> Option<i64> {
         self.value(argument).and_then(|value| as_number(value))
     }
-    /// True where a boolean was given as true.
+    /// Whether a boolean was given as true.
     pub(super) fn is_true(&self, argument: &str) -> bool {
         self.value(argument).and_then(|value| value.to_bool()) == Some(true)
     }
-    /// Where an argument stands, or else the directive.
+    /// The source location of an argument, or else of the directive.
     pub(super) fn place(&self, argument: &str) -> Option<SourceSpan> {
         self.value(argument).map_or_else(|| self.directive.location(), |value| value.location())
     }

@@ -1,6 +1,6 @@
 //! An SDL document, parsed and sorted into collections, embedded types and enums.
 //!
-//! What this release does not know is refused here, by name and place.
+//! Unsupported constructs are reported here, with their names and locations.
 
 use super::SchemaError;
 use super::directive::{self, Directives, Location};
@@ -13,7 +13,7 @@ use apollo_compiler::diagnostic::ToCliReport;
 use apollo_compiler::{Name, Node};
 use std::collections::BTreeMap;
 
-/// More text than anybody writes by hand; parsing it takes some tens of milliseconds.
+/// Larger than any handwritten schema; parsing this much takes tens of milliseconds.
 const SDL_BYTES_MAX: usize = 1 << 20;
 /// Deeper nesting than any default value needs, and far from the end of the stack.
 const RECURSION_MAX: usize = 64;
@@ -99,7 +99,7 @@ pub(super) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
         let mut report = Report::new(&failed.partial.sources);
         let mut lines = std::collections::BTreeSet::new();
         for diagnostic in failed.errors.iter() {
-            // What follows on the same line is mostly the parser losing its way after the first.
+            // Further errors on the same line are mostly consequences of the first.
             let line = diagnostic.line_column_range().map(|range| range.start.line);
             if lines.insert(line) {
                 let text = diagnostic.error.to_string();
@@ -300,7 +300,7 @@ fn field_name(object: &Name, name: &Name, report: &mut Report<'_>) {
     }
 }
 
-/// The scalars of the contract that later releases bring.
+/// Scalar names reserved for future releases.
 pub(super) const RESERVED_SCALARS: [&str; 3] = ["GeoPoint", "GeoShape", "Vector"];
 
 fn refuse(definition: &Definition, report: &mut Report<'_>) {

@@ -1,5 +1,5 @@
-//! Numbers for everything that has a name: those of the previous catalog where a name (or the one that `@rename`
-//! gives) is still there and still holds the same kind of value, new ones otherwise. No number is ever used twice.
+//! Assigns IDs to types, fields and enum values. An ID is kept if its name (or `@rename` source) remains and its stored
+//! form is unchanged; otherwise a new one is allocated. IDs are never reused.
 
 use super::carry_over::RelationCarryOver;
 use super::computed;
@@ -11,29 +11,29 @@ use crate::catalog::{self, Catalog, Computed, Conversion, FieldKind, Owner};
 use std::collections::BTreeMap;
 use vivarium_storage::{CollectionId, FieldId};
 
-/// The numbers of a document's types, fields and enum values.
+/// The IDs of a document's types, fields and enum values.
 pub(super) struct Ids {
-    /// By place in [`Shapes::objects`]: a collection's or an embedded type's.
+    /// By position in [`Shapes::objects`]: a collection's or an embedded type's.
     pub(super) objects: Vec<ObjectIds>,
-    /// By place in [`Shapes::enums`].
+    /// By position in [`Shapes::enums`].
     pub(super) enums: Vec<EnumIds>,
     pub(super) next_collection: u32,
     pub(super) next_type: u32,
-    /// What `@computed` fields are made of.
+    /// The expressions of `@computed` fields.
     pub(super) computed: BTreeMap<FieldAt, Computed>,
-    /// Fields that get the values of those that they were, in another form.
+    /// Value conversions from old fields to new ones.
     pub(super) conversions: Vec<Conversion>,
 }
 
-/// The numbers of one object type.
+/// The IDs of one object type.
 pub(super) struct ObjectIds {
     pub(super) id: u32,
-    /// By place in the type's fields.
+    /// By position in the type's fields.
     pub(super) fields: Vec<FieldId>,
     pub(super) next_field: u16,
 }
 
-/// The numbers of one enum.
+/// The IDs of one enum.
 pub(super) struct EnumIds {
     pub(super) id: u32,
     pub(super) values: Vec<i64>,
@@ -49,7 +49,7 @@ impl Ids {
     }
 }
 
-/// Assigns all numbers.
+/// Assigns all IDs.
 pub(super) fn assign(
     shapes: &Shapes<'_>,
     (relations, carry): (&BTreeMap<FieldAt, Relation>, &RelationCarryOver),
@@ -100,7 +100,7 @@ pub(super) fn assign(
     for at in 0..shapes.objects.len() {
         assign_fields(shapes, (relations, carry), at, previous, &mut numbers, report);
     }
-    // What they are made of is told by the numbers of the others.
+    // Computed fields come last, because their expressions refer to the other fields' IDs.
     numbers.computed = computed::resolve(shapes, &numbers, report);
     for at in 0..shapes.objects.len() {
         assign_computed(shapes, at, previous, &mut numbers, report);
@@ -108,7 +108,7 @@ pub(super) fn assign(
     numbers
 }
 
-/// The known fields of an object, and the next number.
+/// An object's fields in the previous catalog, and its next field ID.
 fn known_fields<'p>(
     shapes: &Shapes<'_>,
     at: ObjectAt,
@@ -123,8 +123,8 @@ fn known_fields<'p>(
     }
 }
 
-/// Numbers the computed fields: one that is made of the same keeps its number, so that what is stored and indexed
-/// under it stays right.
+/// Assigns IDs to computed fields. A field keeps its ID only if its expression is unchanged, so that stored values and
+/// index entries stay valid.
 fn assign_computed(shapes: &Shapes<'_>, at: ObjectAt, previous: &Catalog, numbers: &mut Ids, report: &mut Report<'_>) {
     let (known, _) = known_fields(shapes, at, numbers, previous);
     for (place, field) in shapes.objects[at].fields.iter().enumerate() {
@@ -171,7 +171,7 @@ fn assign_fields(
     let mut fields = Vec::new();
     for (place, field) in shape.fields.iter().enumerate() {
         if field.uses.one("computed").is_some() {
-            // It gets its number when all others have theirs.
+            // A placeholder until `assign_computed`.
             fields.push(FieldId(0));
             continue;
         }
@@ -187,7 +187,8 @@ fn assign_fields(
             continue;
         }
         let to = take_field(&mut next, shapes, (at, place), report);
-        // A reference is an id. What others hold, and links, are no values. What was computed is kept as it is now.
+        // References convert as IDs, and computed fields with their current values. Inverse sides and links have no
+        // values.
         let has_values = |known: &&catalog::Field| known.is_stored() || known.computed.is_some();
         if let Some(known) = known.filter(|known| relation.is_none() && has_values(known)) {
             let id = numbers.objects[at].id;
@@ -207,7 +208,7 @@ fn take(next: &mut u32) -> u32 {
     number
 }
 
-/// True when documents that hold the known field's values can be read as this field's.
+/// Whether the old field's stored values can be read as the new field's.
 fn has_same_storage(
     field: &FieldShape<'_>,
     relation: Option<&Relation>,

@@ -30,7 +30,7 @@ pub(super) struct Element {
     pub(super) path: Vec<FieldAt>,
     /// From a JSON field further inwards.
     pub(super) json: Vec<String>,
-    /// A list is met on the way.
+    /// The path passes through a list.
     pub(super) each: bool,
 }
 

@@ -1,4 +1,4 @@
-//! SDL to catalog: what a developer wrote, checked and resolved, every error with its place.
+//! Compiles SDL to a catalog, reporting every error with its source location.
 //!
 //! A document goes one way: `document` (parse, sort into types) -> `directive` (arguments) -> `shape` (what each
 //! field is) -> `relation` -> `ids` -> `build` (the catalog), each stage adding what is wrong.
@@ -44,10 +44,10 @@ impl std::fmt::Display for SchemaError {
 /// Reads an SDL document into the catalog that follows `previous`: what keeps its name (or is renamed with
 /// `@rename`) keeps its numbers. The same text gives `previous` again.
 ///
-/// Indexes of collections that `previous` has and that it does not have itself come out as not ready.
+/// New indexes of existing collections are marked as not ready.
 ///
 /// # Errors
-/// Everything that is wrong with it, not only the first, in order of place.
+/// All errors, in source order.
 pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<SchemaError>> {
     if let Some(previous) = previous
         && previous.sdl == sdl

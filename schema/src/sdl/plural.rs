@@ -14,7 +14,7 @@ const IRREGULAR: [(&str, &str); 10] = [
     ("matrix", "matrices"),
 ];
 
-/// The field of one record: `MediaType` gives `mediaType`, `URLPattern` gives `urlPattern`.
+/// The singular root field: `MediaType` gives `mediaType`, `URLPattern` gives `urlPattern`.
 pub(super) fn singular(type_name: &str) -> String {
     let letters: Vec<char> = type_name.chars().collect();
     let upper = letters.iter().take_while(|letter| letter.is_ascii_uppercase()).count();
@@ -30,7 +30,7 @@ pub(super) fn singular(type_name: &str) -> String {
         .collect()
 }
 
-/// The field of many. A name that ends in a single `s` already reads as many and comes back unchanged.
+/// The plural root field. A name that ends in a single `s` already reads as plural and is returned unchanged.
 pub(super) fn plural(singular: &str) -> String {
     for (one, many) in IRREGULAR {
         if let Some(stem) = strip_word(singular, one) {

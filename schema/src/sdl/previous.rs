@@ -1,5 +1,4 @@
-//! What the previous catalog has of the types and fields of a document: under their names, or under those that
-//! `@rename` gives.
+//! Finds a document's types and fields in the previous catalog, by name or by `@rename` source.
 
 use super::directive::Directives;
 use super::shape::{FieldAt, ObjectAt, Shapes};
@@ -17,7 +16,7 @@ impl<'p> PreviousCatalog<'p> {
         carried(shapes.objects[at].name, &shapes.objects[at].object.uses, |name| previous.collection_named(name))
     }
 
-    /// A field of a collection that led to the collection that it leads to now.
+    /// The previous version of a relation field, if its target is unchanged.
     pub(super) fn relation(self, shapes: &Shapes<'_>, at: FieldAt) -> Option<(&'p Collection, &'p Field)> {
         let super::shape::Shape::Record(target) = shapes.field(at).kind else { return None };
         let owner = self.collection(shapes, at.0)?;
@@ -26,14 +25,14 @@ impl<'p> PreviousCatalog<'p> {
         (self.collection(shapes, target)?.id == led_to).then_some((owner, field))
     }
 
-    /// Where a field kept its references, if it did. Orders fields whatever the order of declarations.
+    /// The IDs under which a field stored references, if it did. They order fields independently of declaration order.
     pub(super) fn reference(self, shapes: &Shapes<'_>, at: FieldAt) -> Option<(CollectionId, FieldId)> {
         let (owner, field) = self.relation(shapes, at)?;
         matches!(field.kind, FieldKind::ToOne { .. }).then_some((owner.id, field.id))
     }
 }
 
-/// What is known under this name, or under the name that it was renamed from.
+/// Looks up a name, or the name that it was renamed from.
 pub(super) fn carried<T>(name: &str, uses: &Directives<'_>, find: impl Fn(&str) -> Option<T>) -> Option<T> {
     find(name).or_else(|| find(uses.renamed_from()?))
 }

@@ -1,4 +1,4 @@
-//! Relations: which side holds the reference, what goes with it, and whether the two sides agree.
+//! Resolves relations: which side holds the reference, its delete rule, and whether the two sides agree.
 
 use super::previous::PreviousCatalog;
 use super::report::Report;
@@ -7,7 +7,7 @@ use crate::catalog::OnDelete;
 use apollo_compiler::parser::SourceSpan;
 use std::collections::BTreeMap;
 
-/// What a field that leads to records is.
+/// The role of a relation field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Relation {
     /// Holds the reference. `unique` when the relation is one to one.
@@ -20,7 +20,7 @@ pub(super) enum Relation {
     Links { inverse: Option<FieldAt>, on_delete: OnDelete },
 }
 
-/// Resolves all relations. What is stored stays where it is, as far as it can.
+/// Resolves all relations, keeping existing storage where possible.
 pub(super) fn resolve(
     shapes: &Shapes<'_>,
     known: PreviousCatalog<'_>,
@@ -255,7 +255,7 @@ fn stated(shapes: &Shapes<'_>, at: FieldAt) -> Option<OnDelete> {
     }
 }
 
-/// What happens to the holder of a reference: said on either side, and not differently on both.
+/// A reference's delete rule. Either side may declare it; if both do, they must agree.
 fn reference_on_delete(
     shapes: &Shapes<'_>,
     at: FieldAt,

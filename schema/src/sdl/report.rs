@@ -1,4 +1,4 @@
-//! Collects what is wrong with an SDL document, each with its place.
+//! Collects the errors of an SDL document, with their source locations.
 
 use super::SchemaError;
 use apollo_compiler::parser::{SourceMap, SourceSpan};
@@ -27,7 +27,7 @@ impl<'a> Report<'a> {
         self.errors.len()
     }
 
-    /// All errors in order of place, if there are any: what follows builds on a document without them.
+    /// Fails with all errors in source order, if there are any: later passes assume a valid document.
     pub(super) fn stop_on_errors(&mut self) -> Result<(), Vec<SchemaError>> {
         if self.errors.is_empty() {
             return Ok(());

@@ -10,9 +10,9 @@ use apollo_compiler::Name;
 use apollo_compiler::ast::Type;
 use std::collections::BTreeMap;
 
-/// A type's place in [`Shapes::objects`].
+/// An index into [`Shapes::objects`].
 pub(super) type ObjectAt = usize;
-/// A field: its type's place, and its own there.
+/// A field, as the index of its type and its index within that type.
 pub(super) type FieldAt = (ObjectAt, usize);
 
 /// Embedded values inside embedded values, at most.
@@ -56,7 +56,7 @@ pub(super) struct FieldShape<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
     Scalar(Scalar),
-    /// A place in [`Shapes::enums`].
+    /// An index into [`Shapes::enums`].
     Enum(usize),
     Embedded(ObjectAt),
     /// One record, or many where [`FieldShape::list`] is `Some`.
@@ -308,7 +308,7 @@ fn unknown_type<'b>(
     report.add(type_name.location(), "unknown-type", message);
 }
 
-/// `@rename(from:)` names something that is gone, not something that is still there.
+/// Checks that the source of each `@rename(from:)` is no longer declared.
 fn check_renames(document: &Document<'_>, report: &mut Report<'_>) {
     let types: Vec<&str> = document
         .objects
@@ -370,7 +370,7 @@ fn check_embedded_cycles(shapes: &Shapes<'_>, report: &mut Report<'_>) {
     }
 }
 
-/// How far the search for cycles is with a type.
+/// A type's state in the cycle search.
 #[derive(Clone, Copy)]
 enum Visit {
     Ahead,

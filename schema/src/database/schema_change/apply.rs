@@ -1,8 +1,7 @@
-//! Applies a schema, step by step, each step a transaction that can be repeated:
-//! 1. the previous catalog, which knows what it becomes, and the work written down; 2. documents and entries, in batches;
-//! 3. the catalog as declared, and its place in history; 4. what is gone is cleared away.
+//! Starts a schema change: diffs the catalogs, validates existing data, and commits the transitional catalog together
+//! with the pending change. The runner does the rest.
 //!
-//! A crash between two steps or batches leaves the work and its place written down: [`resume`] goes on there.
+//! After a crash, [`resume`] continues from the stored change and its resume point.
 
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
@@ -16,17 +15,17 @@ use crate::{Catalog, sdl};
 use vivarium_consensus::{CommitOptions, Consistency, Node};
 use vivarium_storage::DatabaseId;
 
-/// Earlier schemas that a text is compared with: more than a fleet of servers lags behind.
+/// How many earlier schemas `only_newer` compares with: more than any fleet of servers lags behind.
 const OUTDATED_MAX: usize = 100;
 
-/// How one try ends.
+/// The result of one attempt.
 enum Attempt {
     Done(Applied),
-    /// Somebody else was faster, or nobody knows: look again.
+    /// A concurrent change won, or the commit's outcome is unknown.
     Retry,
 }
 
-/// As [`crate::Database::apply_schema`], without a database that serves it.
+/// Like [`crate::Database::apply_schema`], without an open `Database`.
 ///
 /// # Errors
 /// As [`crate::Database::apply_schema`].
@@ -63,7 +62,7 @@ async fn try_apply(
     let previous = stored.clone().unwrap_or_default();
     let found = previous.version;
     let gone = options.expected_version.filter(|expected| *expected != found);
-    // After an outcome that nobody knew, the version that the caller expects may be gone because of us.
+    // After an unknown outcome, this call's own commit may have advanced the version.
     if let (Some(expected), None) = (gone, &unconfirmed) {
         return Err(Error::VersionMismatch { expected, found });
     }
@@ -73,7 +72,7 @@ async fn try_apply(
         let changes = unconfirmed.take().unwrap_or_default();
         return Ok(Attempt::Done(Applied { version: previous.version, changes, backfilled: 0 }));
     }
-    // It is gone because of another client, whose schema must not be undone.
+    // Another client advanced the version; its schema must not be undone.
     if let Some(expected) = gone {
         return Err(Error::VersionMismatch { expected, found });
     }
@@ -140,13 +139,13 @@ async fn try_apply(
         Finished::Built(backfilled) if is_applied(node, database, &target).await? => {
             Ok(Attempt::Done(Applied { version: target.version, changes, backfilled }))
         }
-        // Somebody else worked on it too, and took it back: the next try finds why.
+        // Another node rolled the change back. The next attempt finds the reason.
         Finished::Built(_) => Ok(Attempt::Retry),
         Finished::RolledBack(sentence) => Err(Error::Refused(sentence)),
     }
 }
 
-/// True when a target was applied: whatever came after it, history has it under its version.
+/// Whether `target` was applied. Checks the history, because later changes may have replaced it.
 async fn is_applied(node: &Node, database: DatabaseId, target: &Catalog) -> Result<bool, Error> {
     let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
     transaction.read_only();
@@ -155,7 +154,7 @@ async fn is_applied(node: &Node, database: DatabaseId, target: &Catalog) -> Resu
         .is_some_and(|sdl| sdl == target.sdl))
 }
 
-/// Refuses what breaks and was not accepted.
+/// Refuses breaking changes that were not accepted.
 fn refuse_breaking(changes: &[Change], options: &ApplyOptions) -> Result<(), Error> {
     if options.force || options.dry_run {
         return Ok(());

@@ -1,8 +1,8 @@
-//! Works through rows that are there in bounded batches, each its own transaction: fills fields, writes index entries and links,
-//! clears away what is gone. The next batch is read while the last one commits.
+//! Processes existing rows in bounded batches, one transaction each: migrates documents, writes index entries and
+//! links, and deletes dropped data. The next batch is read while the previous one commits.
 //!
-//! Invariant: what lies before the place that is written down is done. Each batch writes it with its work, so that a node that goes
-//! on with a change begins there. Any batch may run twice.
+//! Invariant: all rows before the stored resume point are done. Each batch commits it atomically with its writes, and
+//! is idempotent.
 
 use super::catalog_store::{self, ResumePoint};
 use super::pairs::{self, LinkState};
@@ -19,25 +19,25 @@ use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::{self, Instant};
 use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version, key};
 
-/// Rows that are worked on before others have their turn.
+/// Rows processed before yielding to other tasks.
 const SCAN_ROWS: usize = 256;
-/// Bytes of rows after which a batch is full, however few rows that are.
+/// A batch ends at this many bytes, however few rows it has.
 const BATCH_BYTES: usize = 1 << 20;
-/// Tries of one batch. Each conflict halves it; one document alone conflicts only with itself.
+/// Attempts per batch. Each conflict halves the batch, down to a single document.
 const BATCH_TRIES_MAX: u32 = 50;
 /// How long one batch may take.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a batch waits after its n-th failure, times n.
+/// Linear backoff: a batch waits n times this after its n-th failure.
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Why a backfill ends early.
 #[derive(Debug)]
 pub(super) enum BackfillError {
-    /// A document does not fit, in a sentence.
+    /// A document violates the target schema; holds the message.
     InvalidDocument(String),
-    /// Another node finished or took back the change.
+    /// Another node finished, rolled back or took over the change.
     Superseded,
-    /// The layer below.
+    /// A node error.
     Consensus(Error),
 }
 
@@ -61,14 +61,14 @@ pub(super) fn deadline() -> Instant {
     runtime::now() + BATCH_TIMEOUT
 }
 
-/// The work of a schema change, as one node does it.
+/// One node's execution of a pending change.
 pub(super) struct Backfill<'a> {
     node: &'a Node,
     database: DatabaseId,
     report: &'a Board,
-    /// The commit that wrote the work down: while it is the newest of that cell, the work is ours.
+    /// The version of the pending change's cell. The backfill is superseded when it changes.
     pending_version: Version,
-    /// How far it is.
+    /// Progress so far.
     resume_point: ResumePoint,
     throttle: Throttle<'a>,
 }
@@ -76,13 +76,13 @@ pub(super) struct Backfill<'a> {
 /// What is done with the rows of a range.
 #[derive(Clone, Copy)]
 pub(super) enum Task<'a> {
-    /// Records are made to fit, and get their entries in every index that is not ready.
+    /// Migrate records, and add them to every index that is not ready.
     Migrate(&'a RecordMigrator<'a>, &'a Collection),
-    /// Records fit already, and get these entries.
+    /// Only add records to the indexes that are not ready.
     Index(&'a RecordMigrator<'a>, &'a Collection),
-    /// Records that were related get links, from one of the places that say so.
+    /// Create links from one source of related pairs.
     Link(&'a Conversion, &'a Pairs),
-    /// What no catalog speaks of goes.
+    /// Delete the rows of a dropped collection or index.
     Clear(Space),
 }
 
@@ -101,12 +101,12 @@ struct Batch {
     transaction: Transaction,
     rows: u64,
     changed: u64,
-    /// Where the next one begins; `None` behind the last one.
+    /// The start of the next batch; `None` after the last.
     next: Option<Key>,
 }
 
 impl<'a> Backfill<'a> {
-    /// Goes on with the work that a commit wrote down, from a place on.
+    /// Continues a pending change at a resume point.
     pub(super) fn new(
         (node, database, report): (&'a Node, DatabaseId, &'a Board),
         pending_version: Version,
@@ -115,12 +115,12 @@ impl<'a> Backfill<'a> {
         Backfill { node, database, report, pending_version, resume_point, throttle: Throttle::new(node) }
     }
 
-    /// How many records were written or had entries written, before an interruption too.
+    /// The number of records rewritten or indexed, including before any interruption.
     pub(super) fn changed(&self) -> u64 {
         self.resume_point.changed
     }
 
-    /// Does a part of the work, or what is left of it. A part has the same number whenever the work goes on.
+    /// Runs the remainder of a task. Task numbers must be the same on every resume.
     pub(super) async fn run_task(
         &mut self,
         number: u32,
@@ -154,7 +154,7 @@ impl<'a> Backfill<'a> {
         self.batches(task, range).await
     }
 
-    /// Works through a range, a batch at a time, each as small as it must be.
+    /// Processes a range batch by batch, shrinking batches that fail.
     async fn batches(&mut self, task: Task<'_>, mut range: KeyRange) -> Result<(), BackfillError> {
         let (mut prefetch, mut tries) = (None, 0);
         loop {
@@ -182,8 +182,7 @@ impl<'a> Backfill<'a> {
         }
     }
 
-    /// Commits a batch, with the place behind it. Returns the rest of its range, and the batch that follows if that was read
-    /// meanwhile.
+    /// Commits a batch with its resume point. Returns the remaining range and the prefetched batch, if any.
     async fn commit(
         &mut self,
         task: Task<'_>,
@@ -210,8 +209,7 @@ impl<'a> Backfill<'a> {
         Ok((rest, following))
     }
 
-    /// The batch that follows, read while the one before it commits. None beside clients, who need the machine, or where it would
-    /// conflict with that one.
+    /// Prepares the next batch while the current one commits, unless clients are writing or the two would conflict.
     async fn prefetch(&self, task: Task<'_>, rest: &KeyRange) -> Option<Batch> {
         let is_independent = match task {
             Task::Migrate(migrator, collection) => migrator.has_independent_records(collection),
@@ -220,20 +218,20 @@ impl<'a> Backfill<'a> {
         if self.throttle.is_shared() || rest.is_empty() || !is_independent {
             return None;
         }
-        // What does not fit yet may fit after that commit: it is looked at again.
+        // An error may disappear after that commit, so the batch is simply read again.
         self.batch(task, rest, self.throttle.rows()).await.ok()
     }
 
-    /// Waits after an error that the next try may not meet.
+    /// Backs off after a retryable error, and returns any other.
     async fn failed(&mut self, error: Error, tries: u32) -> Result<(), BackfillError> {
         match error {
             _ if tries >= BATCH_TRIES_MAX => return Err(error.into()),
             Error::TooLarge { .. } if !self.throttle.shrink() => return Err(error.into()),
-            // Every batch may run twice, so an unknown outcome is a try like any other.
+            // Batches are idempotent, so an unknown outcome can be retried.
             Error::TooLarge { .. } | Error::Conflict | Error::UnknownOutcome => {
                 self.throttle.shrink();
             }
-            // The cluster gets another leader, or the node another store.
+            // An election or a store replacement is in progress.
             Error::Unavailable { retry_after } => runtime::sleep(retry_after).await,
             Error::Reopened => {}
             other => return Err(other.into()),
@@ -245,7 +243,7 @@ impl<'a> Backfill<'a> {
     /// Works on the first rows of a range.
     async fn batch(&self, task: Task<'_>, range: &KeyRange, rows_max: usize) -> Result<Batch, BackfillError> {
         let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
-        // A commit of another node that changes the schema conflicts with this one.
+        // Reading the catalog version makes this batch conflict with any catalog change.
         transaction.catalog_version(self.database);
         if catalog_store::pending_version(&mut transaction, self.database).await? != Some(self.pending_version) {
             return Err(BackfillError::Superseded);
@@ -303,7 +301,7 @@ impl<'a> Backfill<'a> {
         let ends: Vec<Key> = found.iter().flat_map(|(one, other)| [end(*near, *one), end(*far, *other)]).collect();
         let ends = transaction.get_many(Space::Document, &ends).await?;
         let alive = found.into_iter().zip(ends.chunks(2)).filter(|(_, ends)| ends.iter().all(Option::is_some));
-        // A planted bug: of the links of a batch, the first one is forgotten.
+        // Planted bug: the first link of each batch is lost.
         let forgotten = usize::from(runtime::mutant("conv-03"));
         let mut alive: BTreeSet<_> = alive.map(|(pair, _)| pair).collect();
         alive = alive.into_iter().skip(forgotten).collect();
@@ -315,7 +313,7 @@ impl<'a> Backfill<'a> {
     }
 }
 
-/// Stored rows as records that their transaction has not written.
+/// Wraps stored rows as unmodified records.
 pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
     let record = |(row, cell): &(Bytes, Cell)| -> Result<Record, Error> {
         Document::open(&cell.value)?;
@@ -324,7 +322,8 @@ pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
     rows.iter().map(record).collect()
 }
 
-/// The part of a range that has rows now. Those that come later fit already, so that work on it ends however fast others write.
+/// Cuts a range after its current last row. Writers migrate later rows themselves, so a backfill terminates under any
+/// write load.
 pub(super) async fn occupied_range(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
     let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
     transaction.read_only();

@@ -1,6 +1,6 @@
-//! Where a schema is kept: the catalog, the schemas applied so far, the work that a change still has to do, and how far that is.
+//! Storage of the catalog, the schema history, the pending change and its resume point.
 //!
-//! All are in `Space::Meta`, the first three as JSON. The catalog's key is the store's own business ([`engine::catalog_key`]).
+//! All are in `Space::Meta`, the first three as JSON. The store defines the catalog's key ([`engine::catalog_key`]).
 
 use super::SchemaVersion;
 use super::document_migrator::Migration;
@@ -13,39 +13,40 @@ use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::{self, Scan};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, Space, Version};
 
-/// Kinds of keys in [`Space::Meta`] begin with a byte; these are never reused.
+/// Key prefixes in [`Space::Meta`]; never reused.
 const HISTORY: u8 = 5;
 const PENDING: u8 = 6;
 const RESUME_POINT: u8 = 10;
 
-/// What a schema change still has to do. Kept until it is done, so that it survives a crash.
+/// The remaining work of a schema change, stored so that it survives a crash.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct PendingChange {
-    /// What is being made true of the documents. `None` once it is: what is left is to clear away.
+    /// The backfill; `None` once only cleanup remains.
     pub(super) build: Option<Build>,
-    /// Collections whose documents go.
+    /// Collections whose documents are to be deleted.
     pub(super) drop_collections: Vec<CollectionId>,
-    /// Indexes and links whose entries go.
+    /// Indexes and links whose entries are to be deleted.
     pub(super) drop_indexes: Vec<IndexId>,
-    /// The node that began the change. Releases before it was noted did not say.
+    /// The node that runs the change. Early releases did not record it.
     #[serde(default)]
     pub(super) runner: Option<u64>,
 }
 
-/// The first half of a change.
+/// The backfill phase of a change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Build {
     /// The catalog that is applied when all documents fit it.
     pub(super) target: Catalog,
-    /// The catalog to go back to when one does not.
+    /// The catalog to roll back to if a document does not fit.
     pub(super) previous: Catalog,
-    /// Collections whose documents have to be looked at.
+    /// Collections whose documents must be validated and migrated.
     #[serde(rename = "conform")]
     pub(super) to_migrate: Vec<CollectionId>,
-    /// A change was taken back, and this makes good what writes did not keep up while it was made.
+    /// This backfill is part of a rollback: it rebuilds what writes did not maintain during a legacy change.
     #[serde(default)]
     pub(super) restores: bool,
-    /// Writes are followed by what they become. Earlier releases served the target instead, without what was not true yet.
+    /// The previous catalog is served, and writes are also migrated to the target. If false, the legacy protocol
+    /// applies: the target is served with its unfinished parts hidden.
     #[serde(default, rename = "follows")]
     pub(super) dual_writes: bool,
     /// Values that do not fit become null.
@@ -54,22 +55,22 @@ pub(super) struct Build {
 }
 
 impl Build {
-    /// From what to what the records go.
+    /// The migration that this backfill performs.
     pub(super) fn migration(&self) -> Migration<'_> {
         Migration { previous: &self.previous, target: &self.target, lossy: self.lossy }
     }
 }
 
-/// How far the work of a change has come: what lies before is done.
+/// The progress of a pending change: everything before this point is done.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ResumePoint {
-    /// Which part of the work, from 0.
+    /// The current task, from 0.
     pub(super) task: u32,
-    /// Rows of the part that are done.
+    /// Rows completed in this task.
     pub(super) rows: u64,
-    /// Records that were written or had entries written, in all parts.
+    /// Records rewritten or indexed, over all tasks.
     pub(super) changed: u64,
-    /// The key at which the part goes on; empty at its beginning.
+    /// The key at which the task continues; empty at its start.
     pub(super) next: Key,
 }
 
@@ -85,12 +86,12 @@ pub(super) fn history_key(database: DatabaseId, version: u32) -> Key {
     [&[HISTORY][..], &database.0.to_be_bytes(), &version.to_be_bytes()].concat().into()
 }
 
-/// `[6][database]`: what the last change still has to do.
+/// `[6][database]`: the pending change.
 pub(super) fn pending_key(database: DatabaseId) -> Key {
     [&[PENDING][..], &database.0.to_be_bytes()].concat().into()
 }
 
-/// `[10][database]`: how far that is.
+/// `[10][database]`: the pending change's resume point.
 fn resume_point_key(database: DatabaseId) -> Key {
     [&[RESUME_POINT][..], &database.0.to_be_bytes()].concat().into()
 }
@@ -100,7 +101,7 @@ pub(super) async fn catalog(transaction: &mut Transaction, database: DatabaseId)
     Ok(read(transaction, engine::catalog_key(database), "catalog").await?.map(|(catalog, _)| catalog))
 }
 
-/// The work that is left, and the commit that wrote it down.
+/// The pending change and its commit version.
 pub(super) async fn pending(
     transaction: &mut Transaction,
     database: DatabaseId,
@@ -108,20 +109,20 @@ pub(super) async fn pending(
     read(transaction, pending_key(database), "schema work").await
 }
 
-/// The commit that wrote down the work that is left.
+/// The commit version of the pending change.
 pub(super) async fn pending_version(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Version>> {
     let cell = transaction.get_many(Space::Meta, &[pending_key(database)]).await?.pop().flatten();
     Ok(cell.map(|cell| cell.version))
 }
 
-/// How far the work has come that a commit wrote down, and the last commit that says so.
+/// The resume point of the change stored at version `pending`, and the resume point's own version.
 pub(super) async fn resume_point(
     transaction: &mut Transaction,
     database: DatabaseId,
     pending: Version,
 ) -> Result<Option<(ResumePoint, Version)>> {
     let cell = transaction.get_many(Space::Meta, &[resume_point_key(database)]).await?.pop().flatten();
-    // An older place is that of other work: earlier releases write down new work and leave it there.
+    // An older resume point belongs to another change: earlier releases do not delete it.
     let Some(cell) = cell.filter(|cell| cell.version >= pending) else { return Ok(None) };
     let resume_point =
         postcard::from_bytes(&cell.value).map_err(|error| corrupt("place of schema work", error.to_string()))?;
@@ -137,7 +138,7 @@ pub(super) fn put_catalog(transaction: &mut Transaction, database: DatabaseId, c
     transaction.put(Space::Meta, engine::catalog_key(database), json(catalog));
 }
 
-/// Writes down what is left, or that nothing is. It begins at its beginning.
+/// Stores the pending change, or deletes it if no work remains. Resets the resume point.
 pub(super) fn put_pending(transaction: &mut Transaction, database: DatabaseId, pending: &PendingChange) {
     transaction.delete(Space::Meta, resume_point_key(database));
     if pending.build.is_none() && pending.drop_collections.is_empty() && pending.drop_indexes.is_empty() {
@@ -147,14 +148,14 @@ pub(super) fn put_pending(transaction: &mut Transaction, database: DatabaseId, p
     }
 }
 
-/// Remembers a schema as applied now.
+/// Appends a schema to the history.
 pub(super) fn put_history(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog, now_micros: u64) {
     let applied_micros = i64::try_from(now_micros).unwrap_or(i64::MAX);
     let entry = Entry { applied_micros, sdl: catalog.sdl.clone() };
     transaction.put(Space::Meta, history_key(database, catalog.version), json(&entry));
 }
 
-/// Lets `@autoIncrement` fields that have another number under a new catalog go on where they were.
+/// Continues the sequences of `@autoIncrement` fields that a conversion gives a new field ID.
 pub(super) async fn carry_sequences(
     transaction: &mut Transaction,
     database: DatabaseId,

@@ -1,6 +1,6 @@
-//! A value of one type as a value of another: what clients would have to write to say the same.
+//! Converts values between types, by way of the input that a client would write for them.
 //!
-//! Nothing is rounded, cut or guessed: what has no equal in the new type does not fit.
+//! Nothing is rounded, truncated or guessed: a value without an exact equivalent is an error.
 
 use crate::catalog::{Catalog, Field, FieldKind, Precision, Scalar};
 use crate::scalar::Representation;
@@ -11,7 +11,7 @@ use vivarium_storage::{Value, ValueRef};
 
 const MICROS_A_DAY: i64 = 86_400_000_000;
 
-/// The value of a field of the previous catalog as one of a field of the next. Null stays null.
+/// Converts a value of the old field to the type of the new one. Null stays null.
 ///
 /// # Errors
 /// A sentence that says what does not fit.
@@ -27,21 +27,22 @@ pub(super) fn value(
         (ValueRef::List(items), None) if old.list.is_some() && !is_json(new) => match items.len() {
             0 => Ok(Value::Null),
             1 => items.iter().next().map_or(Ok(Value::Null), one),
-            // A planted bug: of several elements the first one is kept.
+            // Planted bug: of several elements the first one is kept.
             _ if mutant("conv-04") => items.iter().next().map_or(Ok(Value::Null), one),
             many => Err(format!("It has {many} elements where one may be.")),
         },
         (ValueRef::List(items), Some(list)) if list.element_required && items.iter().any(|item| item.is_null()) => {
             Err("One of its elements is null.".to_owned())
         }
-        // The elements of JSON take the new type one by one, whatever they were.
+        // Elements are converted one by one, including those of a JSON array.
         (ValueRef::List(items), Some(_)) => items.iter().map(one).collect::<Result<_, _>>().map(Value::List),
         (value, Some(_)) => Ok(Value::List(vec![one(value)?])),
         (value, None) => one(value),
     }
 }
 
-/// What is left of a value that does not fit: of a list whose elements may be null, those that do.
+/// The result of forcing an unconvertible value: null, except that a list of nullable elements keeps those that
+/// convert.
 pub(super) fn forced(
     (previous, old): (&Catalog, &Field),
     (next, new): (&Catalog, &Field),
@@ -67,7 +68,7 @@ fn element(
             Ok(Value::DateTime(i64::from(days) * MICROS_A_DAY))
         }
         (ValueRef::DateTime(micros), FieldKind::Scalar(Scalar::Date)) => {
-            // A planted bug: the time of day is cut off.
+            // Planted bug: the time of day is cut off.
             let is_whole = micros % MICROS_A_DAY == 0 || mutant("conv-05");
             let days = i32::try_from(micros.div_euclid(MICROS_A_DAY)).ok().filter(|_| is_whole);
             days.map(Value::Date).ok_or_else(|| "A Date has no time of day.".to_owned())
@@ -112,7 +113,7 @@ fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
     }
 }
 
-/// What was said, in a field's type.
+/// Coerces an input to a field's type.
 fn from_input(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, String> {
     match field.kind {
         FieldKind::Scalar(kind) => scalar_from_input(kind, field.precision, input),
@@ -187,7 +188,7 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
                 input => coerce(input),
             }
         }
-        // Other texts may look like base64, and mean something else.
+        // Not stringified: numbers and enum names can look like base64 by accident.
         Representation::Bytes => coerce(input),
         Representation::String
         | Representation::DateTime
@@ -200,7 +201,7 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
     }
 }
 
-/// The same with texts for the values of enums, which JSON does not know.
+/// Replaces enum values, which JSON lacks, with strings.
 fn enums_to_strings(input: &Input) -> Input {
     match input {
         Input::Enum(name) => Input::String(name.clone()),
@@ -212,7 +213,7 @@ fn enums_to_strings(input: &Input) -> Input {
     }
 }
 
-/// What is said as a number.
+/// A numeric input as a Decimal.
 fn number(input: &Input) -> Option<Decimal> {
     match input {
         Input::Int(number) => Some(Decimal::from(*number)),
@@ -225,7 +226,7 @@ fn decimal(digits: &str) -> Option<Decimal> {
     Decimal::from_str_exact(digits).or_else(|_| Decimal::from_scientific(digits)).ok()
 }
 
-/// What is said as one word; `None` of lists and objects.
+/// A scalar input as text; `None` for null, lists and objects.
 fn text(input: &Input) -> Option<String> {
     match input {
         Input::String(text) | Input::Enum(text) | Input::Number(text) => Some(text.clone()),
@@ -235,7 +236,7 @@ fn text(input: &Input) -> Option<String> {
     }
 }
 
-/// JSON's grammar of a number: "007" is a text, and would lose two of its letters.
+/// Follows JSON's number grammar, so "007" is rejected: it would lose its zeros.
 fn is_number(text: &str) -> bool {
     serde_json::from_str::<serde_json::Number>(text).is_ok() && text.trim() == text
 }

@@ -1,5 +1,5 @@
-//! What a document of the previous catalog is under the next one: its values converted, what a default can fill filled, and
-//! said in a sentence what does not fit.
+//! Migrates one document to the target catalog: converts values, fills defaults, computes fields and validates the
+//! result.
 
 use super::convert;
 use crate::catalog::{Catalog, Collection, Conversion, Default, EnumType, Field, FieldKind, Owner, Scalar, TypeId};
@@ -11,7 +11,7 @@ use vivarium_consensus::Transaction;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef, runtime};
 
-/// From what, to what, and how.
+/// The source and target of a migration.
 #[derive(Clone, Copy)]
 pub(super) struct Migration<'a> {
     pub(super) previous: &'a Catalog,
@@ -21,7 +21,7 @@ pub(super) struct Migration<'a> {
     pub(super) lossy: bool,
 }
 
-/// Makes documents of one catalog.
+/// Migrates documents to one target catalog.
 pub(super) struct DocumentMigrator<'a> {
     previous: &'a Catalog,
     catalog: &'a Catalog,
@@ -33,14 +33,14 @@ pub(super) struct DocumentMigrator<'a> {
     lost: Mutex<LostValues>,
 }
 
-/// How many values were forced out of each field of the previous catalog.
+/// The number of values that a forced change discarded, per field of the previous catalog.
 pub(super) type LostValues = BTreeMap<(Owner, FieldId), u64>;
 
 /// When a document was last written: what a new `@updatedAt` starts with.
 type WrittenMicros = i64;
 
 impl<'a> DocumentMigrator<'a> {
-    /// For the collections that are `wanted`: compiling checks takes time.
+    /// Prepares only the `wanted` collections, because compiling checks is expensive.
     pub(super) fn new(
         migration: Migration<'a>,
         now_micros: i64,
@@ -75,12 +75,12 @@ impl<'a> DocumentMigrator<'a> {
         }
     }
 
-    /// What was lost of all documents that it has made.
+    /// The values discarded so far.
     pub(super) fn lost(self) -> LostValues {
         self.lost.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The document as it must be stored to fit, if it has to change. `references` are those that it gets from elsewhere.
+    /// The migrated document; `None` if it is unchanged. `references` come from converted relations.
     ///
     /// # Errors
     /// A sentence that names the record and what is wrong with it.
@@ -113,7 +113,7 @@ impl<'a> DocumentMigrator<'a> {
         let computed = compute::stored(collection, filled).map_err(|(field, fragment)| {
             named(format!("has no {}, which cannot be computed: {fragment}.", field.name))
         })?;
-        // A planted bug: another expression holds for what is written from then on.
+        // Planted bug: existing records are not recomputed.
         let computed = if runtime::mutant("comp-03") { Vec::new() } else { computed };
         if !computed.is_empty() {
             runtime::sometimes("a record that is there is computed anew");
@@ -127,7 +127,7 @@ impl<'a> DocumentMigrator<'a> {
         Ok(replaced)
     }
 
-    /// What is wrong where a required relation has the name of a field whose values lead nowhere.
+    /// The error for a required relation that replaces a field whose values cannot become references.
     fn unconnected(&self, collection: &Collection, field: &Field, document: Document<'_>) -> Option<String> {
         let (target, _) = field.relation()?;
         let target = &self.catalog.collection(target)?.name;
@@ -142,7 +142,7 @@ impl<'a> DocumentMigrator<'a> {
         })
     }
 
-    /// The document with other values, if there are any.
+    /// Applies changes to a document; `None` if there are none.
     fn changed(
         &self,
         document: Document<'_>,
@@ -156,12 +156,12 @@ impl<'a> DocumentMigrator<'a> {
         for (field, value) in changes {
             builder.set(field, value);
         }
-        // What the transaction creates has its own version from the commit.
+        // A record created in this transaction gets its creation version at commit.
         let created = document.created().or((cell.version != Transaction::OWN).then_some(cell.version));
         builder.finish(self.catalog.version, created).map(Some).map_err(|error| error.to_string())
     }
 
-    /// The values that fields get from those that they were, in the collection and in the embedded values of its documents.
+    /// The converted values of a document's fields, including those inside embedded values.
     fn converted(&self, collection: &Collection, document: Document<'_>) -> Result<Vec<(FieldId, Value)>, String> {
         if self.catalog.conversions.is_empty() {
             return Ok(Vec::new());
@@ -179,7 +179,7 @@ impl<'a> DocumentMigrator<'a> {
         let document = seen.as_deref().map_or(document, Document::trusted);
         let mut values = self.values(owner, (&known.fields, &collection.fields), |field| document.field(field))?;
         for field in &collection.fields {
-            // What is embedded anew was converted as a whole.
+            // A field with a new ID was converted as a whole above.
             if let (FieldKind::Embedded(id), Some(_)) = (field.kind, known.field(field.id)) {
                 let value = self.inside(id, document.field(field.id));
                 let value = value.map_err(|problem| format!("{problem} This is inside {}.", field.name))?;
@@ -224,12 +224,12 @@ impl<'a> DocumentMigrator<'a> {
         Ok(values)
     }
 
-    /// A value of an embedded type, or a list of them, with what is converted in it; `None` where nothing is.
+    /// Converts the fields inside an embedded value or a list of them; `None` if nothing changes.
     fn inside(&self, id: TypeId, value: ValueRef<'_>) -> Result<Option<Value>, String> {
         let (Some(known), Some(embedded)) = (self.previous.embedded(id), self.catalog.embedded(id)) else {
             return Ok(None);
         };
-        // A planted bug: only the fields of the record itself are converted.
+        // Planted bug: only the fields of the record itself are converted.
         if runtime::mutant("conv-06") {
             return Ok(None);
         }
@@ -255,7 +255,7 @@ impl<'a> DocumentMigrator<'a> {
         }
     }
 
-    /// What a field must hold instead of what it holds, if that does not fit.
+    /// Validates a field's value, and returns a replacement if it needs one.
     fn field(&self, field: &Field, value: ValueRef<'_>, written: WrittenMicros) -> Result<Option<Value>, String> {
         if !field.is_stored() || field.computed.is_some() {
             return Ok(None);
@@ -292,7 +292,7 @@ impl<'a> DocumentMigrator<'a> {
             (FieldKind::Scalar(Scalar::Decimal), ValueRef::Decimal(decimal)) => {
                 let fits = scalar::coerce(Scalar::Decimal, field.precision, &Input::String(decimal.to_string()));
                 let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;
-                // With a precision all values have as many digits behind the point.
+                // `@precision` gives all values the same scale.
                 Ok((!is_identical(value, &fits)).then_some(fits))
             }
             (FieldKind::Embedded(id), ValueRef::Record(record)) => {
@@ -312,7 +312,7 @@ impl<'a> DocumentMigrator<'a> {
         }
     }
 
-    /// What fills a required field that holds nothing.
+    /// The value for a required field that is null.
     fn filled(&self, field: &Field, written: WrittenMicros) -> Result<Value, String> {
         match &field.default {
             _ if field.updated_at => Ok(Value::DateTime(written)),
@@ -423,7 +423,7 @@ fn with(record: RecordRef<'_>, changes: impl IntoIterator<Item = (FieldId, Value
     Value::Record(fields.into_iter().collect())
 }
 
-/// Whether a document holds the value as it would be stored: a Decimal with the same digits behind the point.
+/// Value equality that also compares the scale of Decimals.
 fn is_identical(held: ValueRef<'_>, value: &Value) -> bool {
     match (held, value) {
         (ValueRef::Decimal(held), Value::Decimal(value)) => held == *value && held.scale() == value.scale(),
@@ -433,7 +433,7 @@ fn is_identical(held: ValueRef<'_>, value: &Value) -> bool {
 
 const MICROS_A_DAY: i64 = 24 * 60 * 60 * 1_000_000;
 
-/// `Customer AAAAA...`: a record as a sentence names it.
+/// `Customer AAAAA...`: a record's name in messages.
 pub(super) fn record_name(collection: &Collection, id: DocumentId) -> String {
     format!("{} {}", collection.name, GlobalId { collection: collection.id, document: id })
 }

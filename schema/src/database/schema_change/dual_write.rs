@@ -1,6 +1,6 @@
-//! Writes that are made while the schema changes, followed by what they become under the next one.
+//! Dual writes: during a schema change, each transaction also migrates its writes to the target catalog.
 //!
-//! Invariant: what a backfill has made over stays so, whatever is written after it.
+//! Invariant: a record that the backfill has migrated stays migrated, whatever is written later.
 
 use super::document_migrator::Migration;
 use super::pairs::{self, LinkState};
@@ -13,17 +13,17 @@ use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, key};
 
-/// Follows all that a transaction has written under a catalog, as the last thing before it commits.
+/// Migrates a transaction's writes to the pending catalog, if there is one. Must be the last step before commit.
 ///
 /// # Errors
-/// `CHECK_VIOLATION` or `UNIQUE_VIOLATION` where a write does not fit the next schema, and those of the node.
+/// `CHECK_VIOLATION` or `UNIQUE_VIOLATION` where a write does not fit the next schema, and node errors.
 pub(in crate::database) async fn follow(
     database: &Database,
     transaction: &mut Transaction,
     catalog: &Catalog,
 ) -> Result<(), Abort> {
     let Some(becoming) = &catalog.becoming else { return Ok(()) };
-    // A planted bug: what is written while a schema changes is not made over.
+    // Planted bug: writes during a schema change are not migrated.
     if transaction.is_read_only() || mutant("idx-06") {
         return Ok(());
     }
@@ -76,7 +76,7 @@ async fn migrate_writes(
         let records: Vec<Record> =
             ids.iter().zip(cells).map(|(id, (before, after))| Record { id: *id, before, after }).collect();
         let Err(invalid) = migrator.records(transaction, collection, &records).await else { continue };
-        // Whoever did not fit before is no worse now, unless it was related anew. The others have to fit.
+        // Records that were already invalid are excused, unless their relations changed. All others must be valid.
         let unfit = match &invalid {
             InvalidDocument::Data(..) => migrator.invalid_before(transaction, collection, &records).await?,
             InvalidDocument::Consensus(_) => BTreeSet::new(),
@@ -91,7 +91,7 @@ async fn migrate_writes(
     Ok(())
 }
 
-/// The documents that a transaction has written, those that it removed too.
+/// The documents that a transaction has written or deleted.
 fn written_records(
     transaction: &Transaction,
     database: DatabaseId,

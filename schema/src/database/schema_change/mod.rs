@@ -1,4 +1,6 @@
-//! Schema changes: compare, try, apply, remember.
+//! Online schema changes: `diff` -> `validate` -> `apply` -> `runner` -> `backfill`, with `dual_write` for concurrent
+//! writes.
+//! This folder implements part of [`Database`], so it and its parent module import each other.
 
 mod apply;
 mod backfill;
@@ -52,7 +54,7 @@ pub struct Change {
     pub description: String,
     /// What it costs.
     pub safety: Safety,
-    /// Of something that goes: what is added in its place, and may be the same under another name.
+    /// For a removal: an addition that may be a rename of it.
     pub successor: Option<String>,
 }
 
@@ -69,16 +71,16 @@ pub struct ApplyOptions {
     pub dry_run: bool,
     /// Also apply all breaking changes.
     pub force: bool,
-    /// Also apply the breaking changes at these schema coordinates: "Customer.email". One that nothing breaks is no error,
-    /// so that the same call can be made again.
+    /// Also apply the breaking changes at these schema coordinates: "Customer.email". Unused coordinates are ignored,
+    /// so that the call can be repeated.
     pub accept: Vec<String>,
     /// Refuse when the schema is at another version.
     pub expected_version: Option<u32>,
-    /// Refuse a text that was the schema once, and whose place another one has taken: it knows nothing of what came since.
+    /// Refuse an SDL text that was applied earlier and has been superseded, since it would undo later changes.
     pub only_newer: bool,
 }
 
-/// What an application did.
+/// The result of applying a schema.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Applied {
     /// The schema version now (of a dry run: what it would be).
@@ -104,7 +106,7 @@ impl Database {
     /// The SDL that is applied and its version; empty and 0 before the first.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub async fn schema(&self) -> Result<(String, u32), Error> {
         let catalog = applied(self.node(), self.id()).await?;
         Ok((catalog.sdl, catalog.version))
@@ -113,7 +115,7 @@ impl Database {
     /// What applying `sdl` would change.
     ///
     /// # Errors
-    /// `Schema`, and those of the node.
+    /// `Schema`, and node errors.
     pub async fn diff_schema(&self, sdl: &str) -> Result<Vec<Change>, Error> {
         let previous = applied(self.node(), self.id()).await?;
         let next = sdl::declare(sdl, Some(&previous)).map_err(Error::Schema)?;
@@ -124,13 +126,13 @@ impl Database {
     /// Applies a schema: catalog, then index entries of existing documents, then the indexes may be read.
     ///
     /// # Errors
-    /// `Schema`, `Breaking`, `Refused` (the data does not fit: says which record), `VersionMismatch`.
+    /// `Schema`, `Breaking`, `VersionMismatch`, and `Refused`, which names the invalid records or the outdated members.
     pub async fn apply_schema(&self, sdl: &str, options: ApplyOptions) -> Result<Applied, Error> {
         let guard = self.inner.active_changes.begin().await;
         apply::apply(self.node(), self.id(), guard.report(), sdl, options).await
     }
 
-    /// How far the schema change that this node makes has come; `None` when it makes none, or has not met a record yet.
+    /// The progress of this node's schema change; `None` if there is none, or it has not reached any records yet.
     pub fn schema_progress(&self) -> Option<Progress> {
         self.inner.active_changes.report().read()
     }
@@ -138,7 +140,7 @@ impl Database {
     /// Schemas applied so far, newest first, at most `limit`.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub async fn schema_history(&self, limit: usize) -> Result<Vec<SchemaVersion>, Error> {
         let mut transaction = self.node().begin(Consistency::Strong, backfill::deadline()).await?;
         transaction.read_only();

@@ -1,4 +1,4 @@
-//! Pairs of related records, read from whatever keeps them, for relations that are kept in another way from the next schema on.
+//! Reads pairs of related records from references or links, for relations whose storage changes.
 
 use super::document_migrator::record_name;
 use super::record_migrator::InvalidDocument;
@@ -15,7 +15,7 @@ use vivarium_storage::{
 /// Two related records: the near one, and the far one.
 pub(super) type Pair = (DocumentId, DocumentId);
 
-/// The pair that an entry tells of; `None` for a reference that is null.
+/// Decodes an index entry; `None` for a null reference.
 pub(super) fn pair(from: &Pairs, key: &[u8], cell: &Cell) -> Result<Option<Pair>> {
     let mut rest = &key[key::index(DatabaseId(0), from.index).len()..];
     let Value::Uuid(one) = key::decode(&mut rest, Direction::Ascending)? else { return Ok(None) };
@@ -23,7 +23,7 @@ pub(super) fn pair(from: &Pairs, key: &[u8], cell: &Cell) -> Result<Option<Pair>
     Ok(Some(if from.held.is_some() { (other, one) } else { (one, other) }))
 }
 
-/// The entry that tells of a pair.
+/// The index key of a pair.
 fn entry(database: DatabaseId, from: &Pairs, (near, far): Pair) -> Key {
     let (one, other) = if from.held.is_some() { (far, near) } else { (near, far) };
     let mut key = entries::under(database, from.index, one);
@@ -33,7 +33,7 @@ fn entry(database: DatabaseId, from: &Pairs, (near, far): Pair) -> Key {
     key.into_boxed_slice()
 }
 
-/// The pairs that a transaction has made or undone so far.
+/// The pairs that a transaction has added or removed so far.
 pub(super) async fn touched(transaction: &mut Transaction, from: &[Pairs], written: &[Key]) -> Result<BTreeSet<Pair>> {
     let mut touched = BTreeSet::new();
     for from in from {
@@ -53,7 +53,7 @@ pub(super) async fn touched(transaction: &mut Transaction, from: &[Pairs], writt
     Ok(touched)
 }
 
-/// Those of some pairs that are related, as the transaction sees it.
+/// The subset of `pairs` that is related in the transaction's view.
 pub(super) async fn related(
     transaction: &mut Transaction,
     database: DatabaseId,
@@ -73,7 +73,7 @@ pub(super) async fn related(
     Ok(found)
 }
 
-/// Writes links, or takes them away.
+/// Writes or deletes links.
 pub(super) fn link(
     transaction: &mut Transaction,
     database: DatabaseId,
@@ -92,14 +92,14 @@ pub(super) fn link(
     }
 }
 
-/// How two records stand.
+/// Whether a link should exist.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum LinkState {
     Linked,
     Unlinked,
 }
 
-/// The references that records of a collection get from what they were related to.
+/// The references that records get from converted relations.
 ///
 /// # Errors
 /// A record that is related to several.
@@ -139,7 +139,7 @@ pub(super) async fn references(
     Ok(given)
 }
 
-/// What records are related to: as many as tell whether it is one.
+/// The records related to each record: at most two per source, which is enough to detect more than one.
 async fn far_ends(
     transaction: &mut Transaction,
     database: DatabaseId,

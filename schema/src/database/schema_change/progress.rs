@@ -1,4 +1,4 @@
-//! How far the schema change that this node makes has come, for whoever waits for it.
+//! Progress reporting for the schema change that runs on this node.
 
 use crate::database::Size;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,41 +6,41 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// What is done with the records of a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Each is read: does it fit?
+    /// Validating records.
     Check,
-    /// Each is made to fit, and its index entries are written.
+    /// Migrating and indexing records.
     Fill,
 }
 
 /// How far a schema change has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// The collection that it is at, by its type name.
+    /// The type name of the current collection.
     pub collection: String,
-    /// What it does there.
+    /// The current step.
     pub step: Step,
     /// Records that are done.
     pub records: u64,
-    /// Records that there were when it began there, and bytes of their keys.
+    /// The collection's size at the start of the step.
     pub of: Size,
 }
 
-/// Where whoever makes a change writes how far it is. Of several, it shows what was written last.
+/// Shared progress: written by the running change, read by the control plane. The last write wins.
 #[derive(Debug, Default)]
 pub struct Board(Mutex<Option<Progress>>);
 
 impl Board {
-    /// What is written there.
+    /// The latest progress.
     pub fn read(&self) -> Option<Progress> {
         self.lock().clone()
     }
 
-    /// Wipes it: nothing is under way any more.
+    /// Marks that no change is running.
     pub fn clear(&self) {
         *self.lock() = None;
     }
 
-    /// A step begins, or goes on behind so many `records`.
+    /// Starts a step, with `records` already done if it is resumed.
     pub(super) fn begin(&self, collection: &str, step: Step, records: u64, of: Size) {
         *self.lock() = Some(Progress { collection: collection.to_owned(), step, records, of });
     }
@@ -52,7 +52,7 @@ impl Board {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Progress>> {
-        // A panic while it was written leaves numbers that are numbers all the same.
+        // The counters stay usable after a writer's panic.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,5 +1,4 @@
-//! Makes records what they are under the next catalog, with their index entries: those that are there in batches, and those that
-//! are written meanwhile with each write. Any record may be made over twice.
+//! Migrates records and their index entries to the target catalog, for the backfill and for dual writes. Idempotent.
 
 use super::document_migrator::{DocumentMigrator, LostValues, Migration, record_name};
 use super::{pairs, transition};
@@ -13,12 +12,12 @@ use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, Key, Space, ValueRef, key,
 };
 
-/// Why a record cannot be made over.
+/// Why a record cannot be migrated.
 #[derive(Debug)]
 pub(super) enum InvalidDocument {
-    /// It does not fit, in a sentence that names it.
+    /// It violates the target schema; the message names the record.
     Data(Code, String),
-    /// The layer below.
+    /// A node error.
     Consensus(Error),
 }
 
@@ -46,7 +45,7 @@ impl From<Failure> for InvalidDocument {
     }
 }
 
-/// A record as it is stored, and as a transaction leaves it. Alike where it was not written.
+/// A record before and after a transaction's writes.
 pub(super) struct Record {
     pub(super) id: DocumentId,
     pub(super) before: Option<Cell>,
@@ -54,33 +53,33 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// True when the transaction has not written it.
+    /// Whether the transaction has not written it.
     fn is_unmodified(&self) -> bool {
         let version = |cell: &Option<Cell>| cell.as_ref().map(|cell| cell.version);
         version(&self.before) == version(&self.after)
     }
 }
 
-/// The way from one catalog to the next.
+/// Migrates records from one catalog to the next.
 pub(super) struct RecordMigrator<'a> {
     pub(super) database: DatabaseId,
     migration: Migration<'a>,
     documents: DocumentMigrator<'a>,
 }
 
-/// What becomes of documents and entries.
+/// Buffered writes of documents and index entries.
 #[derive(Default)]
 struct WriteBatch {
     documents: Vec<(Key, Vec<u8>)>,
     puts: BTreeMap<Key, Put>,
-    /// With the record that has the entry, where only one may.
+    /// With the owning record, for unique entries.
     deletes: BTreeMap<Key, Option<DocumentId>>,
 }
 
 struct Put {
     value: Vec<u8>,
     id: DocumentId,
-    /// The name of the index, where only one record may have the entry.
+    /// The index name, for unique entries.
     unique: Option<String>,
 }
 
@@ -98,7 +97,7 @@ impl<'a> RecordMigrator<'a> {
         RecordMigrator { database, migration, documents: DocumentMigrator::new(migration, now_micros, wanted) }
     }
 
-    /// Makes records of one collection over. Returns how many were written, or had entries written.
+    /// Migrates records of one collection. Returns how many were rewritten or indexed.
     pub(super) async fn records(
         &self,
         transaction: &mut Transaction,
@@ -110,7 +109,7 @@ impl<'a> RecordMigrator<'a> {
         self.write(transaction, collection, records, migrated).await
     }
 
-    /// Writes the entries of records that fit as they are, in every index that is not ready. Returns how many have any.
+    /// Adds records that need no migration to every index that is not ready. Returns how many have entries.
     pub(super) async fn entries(
         &self,
         transaction: &mut Transaction,
@@ -140,7 +139,7 @@ impl<'a> RecordMigrator<'a> {
         Ok(changed)
     }
 
-    /// True when what becomes of a record of a collection depends on no other one, but for keys that only one may have.
+    /// Whether the collection's records migrate independently of each other, apart from unique keys.
     pub(super) fn has_independent_records(&self, collection: &Collection) -> bool {
         let Migration { previous, target, .. } = self.migration;
         let is_related = |conversion: &Conversion| match conversion {
@@ -151,7 +150,7 @@ impl<'a> RecordMigrator<'a> {
             && transition::gaining_sequences(previous, target, collection).next().is_none()
     }
 
-    /// Lets new sequences begin behind the numbers that records have.
+    /// Advances new sequences past the numbers that the records hold.
     async fn advance_sequences(
         &self,
         transaction: &mut Transaction,
@@ -179,12 +178,12 @@ impl<'a> RecordMigrator<'a> {
         Ok(())
     }
 
-    /// What was forced out of the documents that it has made.
+    /// The values discarded so far.
     pub(super) fn lost(self) -> LostValues {
         self.documents.lost()
     }
 
-    /// Those of some records that did not fit before they were written either. A backfill will meet them, and say so.
+    /// The records that were invalid even before this transaction. The backfill will report them.
     pub(super) async fn invalid_before(
         &self,
         transaction: &mut Transaction,
@@ -212,7 +211,7 @@ impl<'a> RecordMigrator<'a> {
         Ok(unfit)
     }
 
-    /// The documents as they are going to be, where they change.
+    /// The migrated documents; `None` for those that are unchanged or deleted.
     pub(super) async fn documents(
         &self,
         transaction: &mut Transaction,
@@ -237,7 +236,7 @@ impl<'a> RecordMigrator<'a> {
         Ok(all)
     }
 
-    /// A document with what the previous catalog computes of it: that may come back.
+    /// Refreshes the previous catalog's computed fields, which a rollback needs.
     fn with_previous_computed(&self, collection: &Collection, document: Vec<u8>) -> Vec<u8> {
         let Some(known) = self.migration.previous.collection(collection.id) else { return document };
         let view = Document::trusted(&document);
@@ -251,7 +250,7 @@ impl<'a> RecordMigrator<'a> {
         fields.finish(view.schema(), view.created()).unwrap_or(document)
     }
 
-    /// Collects what one record's entries become; true when anything is written.
+    /// Buffers one record's document and index changes. Returns whether there are any.
     fn record(
         &self,
         collection: &Collection,
@@ -270,12 +269,12 @@ impl<'a> RecordMigrator<'a> {
         });
         let kept = collection.indexes.iter().map(|index| (self.migration.target, collection, index));
         for (catalog, owner, index) in kept.chain(dropped.into_iter().flatten()) {
-            // What both catalogs have is kept up by writes. It changes only with the document.
+            // Writers maintain the existing indexes, which need updating here only if the document changes.
             let is_new = owner.id == collection.id && std::ptr::eq(owner, collection) && !index.ready;
             if !is_new && document.is_none() {
                 continue;
             }
-            // A planted bug: references that stay are not found from the other side.
+            // Planted bug: a rebuilt relation index stays empty.
             if is_new && index.relation && mutant("conv-08") {
                 continue;
             }
@@ -313,7 +312,7 @@ impl<'a> RecordMigrator<'a> {
         Ok(writes)
     }
 
-    /// Entries of the indexes that are still to be built, of a record as it is going to be.
+    /// A migrated record's entries in an index that is being built.
     pub(super) fn new_entries(
         &self,
         collection: &Collection,
@@ -326,7 +325,7 @@ impl<'a> RecordMigrator<'a> {
     }
 }
 
-/// Who has the entries that only one record may have.
+/// The record that owns each unique entry.
 type UniqueOwners = BTreeMap<Key, DocumentId>;
 
 impl WriteBatch {
@@ -345,7 +344,7 @@ impl WriteBatch {
         Ok(unique_owners)
     }
 
-    /// Unique keys that another record has and keeps: the index, the record, and the other one.
+    /// Unique keys that another record owns and keeps: the index, the claiming record and the owner.
     fn collisions<'c>(
         &'c self,
         unique_owners: &'c UniqueOwners,
@@ -362,7 +361,7 @@ impl WriteBatch {
             transaction.put(Space::Document, key, bytes);
         }
         for (key, holder) in self.deletes {
-            // An entry that another record has by now is not this one's to take away.
+            // Never delete a unique entry that another record owns.
             let is_own = holder.is_none_or(|holder| unique_owners.get(&key) == Some(&holder));
             if is_own && !self.puts.contains_key(&key) {
                 transaction.delete(Space::Index, key);
@@ -374,7 +373,7 @@ impl WriteBatch {
     }
 }
 
-/// Two records have what only one may.
+/// The error for two records with the same unique key.
 pub(super) fn duplicate_key(collection: &Collection, name: &str, id: DocumentId, other: DocumentId) -> InvalidDocument {
     let (first, second) = (id.min(other), id.max(other));
     let sentence = format!(

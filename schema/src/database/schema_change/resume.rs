@@ -1,7 +1,7 @@
-//! Finishes schema changes that were interrupted. A node goes on with those that it began, also after a restart; the leader
-//! takes over those of a node that cannot be reached.
+//! Resumes interrupted schema changes. A node resumes its own, even after a restart; the leader takes over those of an
+//! unreachable node.
 //!
-//! Two nodes may work on one change, but their writes conflict: being wrong about the other one costs time, never correctness.
+//! Two nodes may run the same change, but their writes conflict: a wrong takeover costs time, never correctness.
 
 use super::progress::Board;
 use super::{backfill, catalog_store, runner};
@@ -15,20 +15,20 @@ use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, Node, R
 use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
 use vivarium_storage::{DatabaseId, Version};
 
-/// Between two looks for work: one small read of the node's own store.
+/// Each poll is one small local read.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// How long work lies untouched before it is taken over from a node that cannot be reached, or that is this one and does
-/// not work on it: a leader hears from every node within a second.
+/// How long a change may be idle when its runner is unreachable, or is this node and not running it. A leader hears
+/// from every live node within a second.
 const ABANDONED_TIMEOUT: Duration = Duration::from_secs(2);
-/// As before, from a node that can be reached. It goes on by itself, unless it never gets to serve. An earlier release works for
-/// longer without a sign.
+/// How long a change may be idle when its runner is reachable. That node resumes it itself unless it never starts
+/// serving, and earlier releases record no progress while they work.
 const STALLED_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Changes that this node works on now, and how far it is.
+/// The changes running or queued on this node, and their progress.
 #[derive(Default)]
 pub(crate) struct ActiveChanges {
     changes: AtomicUsize,
-    /// Held by the one that is made: two at once would conflict with each other.
+    /// Serializes changes, which would otherwise conflict.
     lock: Mutex<()>,
     report: Board,
 }
@@ -71,16 +71,16 @@ impl Drop for ChangeGuard<'_> {
     }
 }
 
-/// Work that was seen.
+/// What earlier polls saw of a pending change.
 struct Observation {
     /// The last commit that worked on it.
     touched: Version,
     since: Instant,
-    /// Since when its node cannot be reached, or is this one and does not work on it.
+    /// Since when its runner has been unreachable, or has been this node without running it.
     abandoned_since: Option<Instant>,
 }
 
-/// Looks for work for as long as the database lives.
+/// Polls for interrupted changes until the database is dropped.
 pub(in crate::database) async fn resume_interrupted(database: Weak<Inner>) {
     let mut seen: Option<Observation> = None;
     if mutant("steward-01") {
@@ -127,17 +127,17 @@ async fn poll(inner: &Arc<Inner>, seen: &mut Option<Observation>) -> Result<(), 
     Ok(())
 }
 
-/// True when the node that began a change can be reached, and so may work on it. It is not this one: that knows.
+/// Whether the runner is another node that is reachable, and so may still be working.
 fn is_runner_reachable(node: &Node, runner: Option<u64>) -> Result<bool, Error> {
     let Some(runner) = runner.filter(|runner| *runner != node.status().node) else { return Ok(false) };
     let members = node.members()?;
     Ok(members.iter().any(|member| member.node == runner && member.active == Some(true)))
 }
 
-/// What a change still has to do.
+/// The state of a pending change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct PendingStatus {
-    /// The commit that wrote it down.
+    /// The commit that stored it.
     work: Version,
     /// The last commit that worked on it.
     touched: Version,
@@ -145,7 +145,7 @@ struct PendingStatus {
     runner: Option<u64>,
 }
 
-/// What a change still has to do, as far as this node has applied the log.
+/// The pending change, by a stale local read.
 async fn read_pending(node: &Node, database: DatabaseId) -> Result<Option<PendingStatus>, Error> {
     let mut transaction = node.begin(Consistency::Stale, backfill::deadline()).await?;
     transaction.read_only();
@@ -155,11 +155,11 @@ async fn read_pending(node: &Node, database: DatabaseId) -> Result<Option<Pendin
     Ok(Some(PendingStatus { work: version, touched, runner: work.runner }))
 }
 
-/// Lets writes be followed from now on by what they become, where an earlier release began a change and that is not finished: it
-/// served the next schema meanwhile, without what was not true yet.
+/// Turns on dual writes for a pending change of the legacy protocol, which serves the target with its unfinished parts
+/// hidden.
 ///
 /// # Errors
-/// Those of the node.
+/// Node errors.
 pub(in crate::database) async fn adopt(node: &Node, database: DatabaseId) -> Result<(), Error> {
     let deadline = backfill::deadline();
     loop {
@@ -179,15 +179,14 @@ pub(in crate::database) async fn adopt(node: &Node, database: DatabaseId) -> Res
             &Catalog { becoming: Some(Box::new(becoming)), ..served },
         );
         match transaction.commit(CommitOptions::default(), deadline).await {
-            // Another node was faster, or this one was and does not know it.
+            // Another node was first, or this commit succeeded unconfirmed: read again.
             Err(NodeError::Conflict | NodeError::UnknownOutcome) => {}
             committed => return Ok(committed.map(|_| ())?),
         }
     }
 }
 
-/// Writes down that this node works on a change from now on, at the place where it is. Not if that went on meanwhile: then its node
-/// lives.
+/// Makes this node the runner, keeping the resume point. Conflicts if the old runner commits a batch concurrently.
 async fn take_over(node: &Node, database: DatabaseId, pending: PendingStatus) -> Result<(), Error> {
     let deadline = backfill::deadline();
     let mut transaction = node.begin(Consistency::Strong, deadline).await?;

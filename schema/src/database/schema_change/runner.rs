@@ -12,21 +12,21 @@ use crate::catalog::{Catalog, Conversion};
 use vivarium_consensus::{CommitOptions, Consistency, Node};
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
 
-/// Tries against others who change the schema at the same time.
+/// Attempts per step, for conflicts with concurrent schema changes.
 pub(super) const TRIES_MAX: usize = 8;
 
-/// How the work of a change ends.
+/// The outcome of a change.
 pub(super) enum Finished {
-    /// With so many documents written.
+    /// Holds the number of records rewritten or indexed.
     Built(u64),
-    /// The previous catalog is back, because of this.
+    /// Holds the reason.
     RolledBack(String),
 }
 
-/// Goes on with what a change that was interrupted still has to do. Nothing to do is the rule, and costs one read.
+/// Finishes the pending change. Usually there is none, which costs one read.
 ///
 /// # Errors
-/// Those of the node.
+/// Node errors, and `Refused` if a rollback has to wait for outdated members.
 pub async fn resume(node: &Node, database: DatabaseId, report: &Board) -> Result<(), Error> {
     match finish(node, database, report).await? {
         Finished::Built(_) => {}
@@ -37,7 +37,7 @@ pub async fn resume(node: &Node, database: DatabaseId, report: &Board) -> Result
     Ok(())
 }
 
-/// Does whatever work is written down.
+/// Runs the pending change until none is left.
 pub(super) async fn finish(node: &Node, database: DatabaseId, report: &Board) -> Result<Finished, Error> {
     let mut backfilled = 0;
     let mut invalid = None;
@@ -82,7 +82,7 @@ pub(super) async fn finish(node: &Node, database: DatabaseId, report: &Board) ->
     }
 }
 
-/// Work that another node took over, or ended, is looked at again.
+/// Ignores `Superseded`, so that the caller reloads the pending change.
 fn superseded(error: BackfillError) -> Result<(), Error> {
     match error {
         BackfillError::Superseded => Ok(()),
@@ -91,7 +91,7 @@ fn superseded(error: BackfillError) -> Result<(), Error> {
     }
 }
 
-/// Makes all records fit, with their entries and links. Returns how many were written or had entries written.
+/// Migrates all records, index entries and links. Returns how many records were rewritten or indexed.
 async fn run_backfill(
     (node, database): (&Node, DatabaseId),
     backfill: &mut Backfill<'_>,
@@ -105,7 +105,7 @@ async fn run_backfill(
             continue;
         }
         let migrator = RecordMigrator::new(database, build.migration(), now_micros, |id| id == collection.id);
-        // While an earlier release made a change, writes kept up less.
+        // Under the legacy protocol, concurrent writes were not migrated.
         let fit = if conforms || !build.dual_writes { Task::Migrate } else { Task::Index };
         backfill.run_task(number, fit(&migrator, collection), key::documents(database, collection.id)).await?;
     }
@@ -120,9 +120,9 @@ async fn run_backfill(
     Ok(backfill.changed())
 }
 
-/// What is written when the documents fit, or do not.
+/// The commit that ends a backfill, by applying or rolling back the change.
 struct CatalogSwitch {
-    /// With the conversions that were made, which are not written down.
+    /// Includes the completed conversions, which are removed before it is stored.
     catalog: Catalog,
     pending: PendingChange,
 }
@@ -142,7 +142,7 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
         let pending = PendingChange { build: None, drop_collections, drop_indexes, runner: pending.runner };
         return CatalogSwitch { catalog: transition::rolled_back(previous, target), pending };
     }
-    // An earlier release began it, and served the target meanwhile: that goes on until the previous catalog is whole again.
+    // The legacy protocol served the target, and it stays in service until the previous catalog is rebuilt.
     let catalog = transition::restoration(previous, target);
     drop_indexes.extend(transition::dropped_indexes(previous, &catalog));
     let served = Catalog { conversions: Vec::new(), ..target.clone() };
@@ -160,12 +160,12 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
     CatalogSwitch { catalog: transition::transitional(migration), pending }
 }
 
-/// The previous catalog as far as it came back: indexes that could not be built are not read.
+/// Ends a failed restoration: the previous catalog returns with its rebuilt indexes not ready.
 fn unrestored(pending: &PendingChange, build: &Build) -> CatalogSwitch {
     CatalogSwitch { catalog: build.target.clone(), pending: PendingChange { build: None, ..pending.clone() } }
 }
 
-/// Writes a settlement, unless somebody else settled before. `history_version` is the version that goes into history, or 0.
+/// Commits a catalog switch, unless another node already has. `history_version` is 0 if no history entry is due.
 async fn switch_catalog(
     node: &Node,
     database: DatabaseId,
@@ -196,7 +196,7 @@ async fn switch_catalog(
     Err(Error::Consensus(vivarium_consensus::Error::Conflict))
 }
 
-/// Removes documents and entries that no catalog speaks of.
+/// Deletes the rows of dropped collections and indexes.
 async fn delete_dropped(
     backfill: &mut Backfill<'_>,
     database: DatabaseId,
@@ -210,7 +210,7 @@ async fn delete_dropped(
     Ok(())
 }
 
-/// Forgets work that is done, unless another node did before.
+/// Deletes the pending change, unless another node already has.
 async fn mark_done(node: &Node, database: DatabaseId, version: Version) -> Result<(), Error> {
     for _ in 0..TRIES_MAX {
         let deadline = deadline();

@@ -1,25 +1,25 @@
-//! How fast a schema change goes: as fast as it can while only it writes, and beside clients in small steps with a rest after each.
+//! Throttles a schema change: full speed while it is the only writer, small batches with pauses while clients write.
 //!
-//! A commit is applied as a whole, and those of clients wait behind it.
+//! Commits are applied one at a time, so a large batch delays client commits.
 
 use std::time::Duration;
 use vivarium_consensus::Node;
 use vivarium_storage::runtime::{self, Instant, buggify};
 
-/// Rows of a step beside clients, and of the first one: few enough to be applied in a moment, and to conflict rarely.
+/// The initial batch size, and the size under client load: quick to apply and unlikely to conflict.
 const ROWS_MIN: usize = 256;
-/// Rows of a step while only the change writes: enough to pay for its commit.
+/// The batch size without client load: large enough to amortize the commit.
 const ROWS_MAX: usize = 4_096;
-/// How long clients have the machine for themselves after a step, measured in its length.
+/// The pause after a batch under client load, as a multiple of the batch's duration.
 const PAUSE_FACTOR: u32 = 2;
-/// The longest rest: a step may have waited for something else than the machine.
+/// Caps the pause, because a slow batch may have been waiting rather than working.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// Rows per batch when the simulator forces tiny batches: its collections would otherwise fit one batch.
 pub(super) const TINY_BATCH_ROWS: usize = 2;
 /// How many batches stay tiny then, so that large collections still finish in time.
 const TINY_BATCHES: u32 = 16;
 
-/// The pace of one change on one node.
+/// The throttle of one change on one node.
 pub(super) struct Throttle<'a> {
     node: &'a Node,
     rows: usize,
@@ -56,12 +56,12 @@ impl<'a> Throttle<'a> {
         }
     }
 
-    /// True when clients wrote during the last step.
+    /// Whether clients wrote during the last step.
     pub(super) fn is_shared(&self) -> bool {
         self.is_shared
     }
 
-    /// A step ended that wrote so many entries to the log. Rests if there were others.
+    /// Ends a step that wrote `own` log entries. Pauses if the log has other new entries.
     pub(super) async fn step(&mut self, own: u64) {
         let applied = applied(self.node);
         self.is_shared = applied > self.applied + own;
@@ -76,7 +76,7 @@ impl<'a> Throttle<'a> {
         self.since = runtime::now();
     }
 
-    /// A step failed that a smaller one may not. False when there is none.
+    /// Halves the batch size after a failure. Returns false if it is one row already.
     pub(super) fn shrink(&mut self) -> bool {
         let shrinks = self.rows > 1;
         self.rows = (self.rows / 2).max(1);
@@ -84,7 +84,7 @@ impl<'a> Throttle<'a> {
     }
 }
 
-/// The last entry that is applied here. 0 while the node is opened again, so that the next look counts as one beside clients.
+/// The applied log index. 0 while the node reopens, so that the next step counts as being under client load.
 fn applied(node: &Node) -> u64 {
     node.store().map_or(0, |store| store.position().index)
 }

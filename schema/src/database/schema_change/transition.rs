@@ -1,5 +1,5 @@
-//! What a change means for documents that are there: which must be looked at, what is cleared away, and which catalog is
-//! served until that is done.
+//! Derives from two catalogs which collections need migrating, what is dropped, and which catalog is served during the
+//! change or after a rollback.
 
 use super::document_migrator::Migration;
 use crate::Catalog;
@@ -7,7 +7,7 @@ use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, PendingCat
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, IndexId};
 
-/// Collections with rules that documents may break which obeyed the old ones.
+/// The collections whose existing documents may be invalid under the target, or need rewriting.
 pub(super) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
     let mut embedded = BTreeMap::new();
     let is_tighter = |collection: &&Collection| {
@@ -23,7 +23,7 @@ pub(super) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionI
     target.collections.iter().filter(is_tighter).map(|collection| collection.id).collect()
 }
 
-/// Fields that are going to get numbers from a sequence, which begins behind those that are there.
+/// Existing fields that gain `@autoIncrement`. Their sequences must start after the stored values.
 pub(super) fn gaining_sequences<'c>(
     previous: &'c Catalog,
     target: &'c Catalog,
@@ -37,7 +37,7 @@ pub(super) fn gaining_sequences<'c>(
     collection.fields.iter().filter(|field| field.auto_increment.is_some()).filter(had_none)
 }
 
-/// True where the documents of a collection get values or references from what they held, or were related to.
+/// Whether a conversion writes values or references into the collection's documents.
 fn converts(target: &Catalog, id: CollectionId) -> bool {
     target.conversions.iter().any(|conversion| match conversion {
         Conversion::Values { owner, .. } => *owner == Owner::Collection(id),
@@ -46,7 +46,7 @@ fn converts(target: &Catalog, id: CollectionId) -> bool {
     })
 }
 
-/// True where a document of the old fields may not fit the new ones.
+/// Whether a document of the old fields may not fit the new ones.
 fn fields_tighter(
     previous: &Catalog,
     target: &Catalog,
@@ -96,18 +96,18 @@ fn embedded_tighter(previous: &Catalog, target: &Catalog, id: TypeId, seen: &mut
     tighter
 }
 
-/// Collections that are gone.
+/// The collections that the target drops.
 pub(super) fn dropped_collections(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
     previous.collections.iter().map(|known| known.id).filter(|id| target.collection(*id).is_none()).collect()
 }
 
-/// Indexes and links that are gone.
+/// The indexes and links that the target drops.
 pub(super) fn dropped_indexes(previous: &Catalog, target: &Catalog) -> Vec<IndexId> {
     let kept = entry_owners(target);
     entry_owners(previous).into_iter().filter(|id| !kept.contains(id)).collect()
 }
 
-/// The numbers under which a catalog keeps entries.
+/// The IDs of all indexes and links of a catalog.
 fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
     let mut owners = BTreeSet::new();
     for collection in &catalog.collections {
@@ -121,19 +121,19 @@ fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
     owners
 }
 
-/// The catalog that is served while records are made over: the previous one, which knows what it becomes.
+/// The catalog served during the backfill: the previous one, with the target attached.
 pub(super) fn transitional(migration: Migration<'_>) -> Catalog {
     let becoming = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy };
     Catalog { becoming: Some(Box::new(becoming)), ..migration.previous.clone() }
 }
 
-/// Every index of the catalog can be read.
+/// Marks every index as ready.
 pub(super) fn ready(mut catalog: Catalog) -> Catalog {
     catalog.collections.iter_mut().flat_map(|collection| &mut collection.indexes).for_each(|index| index.ready = true);
     catalog
 }
 
-/// The previous catalog with the numbers that `target` took marked as taken: a change that failed left entries.
+/// The previous catalog with the target's IDs marked as used, because a failed change leaves data under them.
 pub(super) fn rolled_back(previous: &Catalog, target: &Catalog) -> Catalog {
     let mut catalog = previous.clone();
     catalog.next_collection = target.next_collection;
@@ -157,8 +157,8 @@ pub(super) fn rolled_back(previous: &Catalog, target: &Catalog) -> Catalog {
     catalog
 }
 
-/// The previous catalog as it comes back from a change that an earlier release began: writes did not keep up all of it
-/// meanwhile, so that its indexes have new numbers and are built again.
+/// The previous catalog for rolling back a legacy change. Writes did not maintain all its indexes, so they are rebuilt
+/// under new IDs.
 pub(super) fn restoration(previous: &Catalog, target: &Catalog) -> Catalog {
     let mut catalog = rolled_back(previous, target);
     let mut renumbered = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Reads every document of a collection without writing: would it fit, would its unique key be its own?
+//! Validates existing documents against the target catalog, without writing.
 
 use super::backfill::{BackfillError, deadline, occupied_range, records};
 use super::document_migrator::{LostValues, Migration};
@@ -15,24 +15,24 @@ use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, Space, ke
 
 /// Documents that are read at once.
 const BATCH_DOCUMENTS: usize = 256;
-/// Records that do not fit and that a refusal names.
+/// The most invalid records that a refusal names.
 const NAMED_MAX: usize = 3;
 /// Keys that a dry run compares: some 60 MB.
 const DUPLICATE_KEYS_MAX: usize = 1_000_000;
 
-/// Where a look reads, and what for.
+/// A read-only trial of a migration.
 #[derive(Clone, Copy)]
 pub(super) struct Validator<'a> {
     pub(super) node: &'a Node,
     pub(super) database: DatabaseId,
-    /// Where to say how far it is.
+    /// Receives progress.
     pub(super) report: &'a Board,
-    /// What documents were, and what they must fit.
+    /// The migration to try.
     pub(super) migration: Migration<'a>,
 }
 
 impl Validator<'_> {
-    /// Looks at every document without writing: does it fit? Says what is forced out of those that do not.
+    /// Validates every document of the collections. Returns the values that a forced change would discard.
     pub(super) async fn collections(&self, ids: &[CollectionId]) -> Result<LostValues, BackfillError> {
         let mut lost = LostValues::new();
         for id in ids {
@@ -44,8 +44,8 @@ impl Validator<'_> {
         Ok(lost)
     }
 
-    /// As [`Validator::visit`], and looks for records that a new unique key does not tell apart, among as many as
-    /// memory allows. Others may write meanwhile: that none is found is no promise.
+    /// Validates a collection and searches for duplicates in its new unique keys. Best effort: memory is bounded, and
+    /// clients may write concurrently.
     pub(super) async fn find_duplicates(&self, collection: &Collection) -> Result<LostValues, BackfillError> {
         let mut seen: BTreeMap<[u8; 16], DocumentId> = BTreeMap::new();
         let migrator = self.migrator(collection);
@@ -67,7 +67,7 @@ impl Validator<'_> {
         .await
     }
 
-    /// Reads every document that is there now, as it will be stored.
+    /// Visits every existing document in its migrated form.
     async fn scan(
         &self,
         collection: &Collection,
@@ -102,7 +102,7 @@ impl Validator<'_> {
                 _ => return Ok(migrator.lost()),
             }
             drop(transaction);
-            // A node alone waits for nothing: others have their turn.
+            // On a single node, nothing above yields.
             tokio::task::yield_now().await;
             throttle.step(0).await;
         }
@@ -114,7 +114,7 @@ impl Validator<'_> {
     }
 }
 
-/// The first records of a batch that do not fit, each in a sentence.
+/// An error that names the first invalid records of a batch.
 async fn first_invalid(
     migrator: &RecordMigrator<'_>,
     transaction: &mut Transaction,

@@ -1,4 +1,4 @@
-//! Schemas that change under data: what is told, what is refused, and that every index equals its documents after.
+//! Schema changes over existing data: their descriptions, refusals, and index consistency afterwards.
 
 use crate::fixtures::node::{DATABASE, TestNode, deadline, input, run};
 use insta::assert_snapshot;
@@ -32,7 +32,7 @@ fn changed(from: &str, to: &str) -> String {
     BEFORE.replace(from, to)
 }
 
-/// A stage with three people and their pets.
+/// A node with three people and their pets.
 async fn fixture() -> (TestNode, Vec<DocumentId>) {
     let fixture = TestNode::open(BEFORE).await;
     let mut ids = Vec::new();
@@ -72,7 +72,7 @@ async fn left(fixture: &TestNode, space: Space, prefix: &[u8]) -> usize {
     fixture.rows(space, KeyRange::prefix(prefix)).await.len()
 }
 
-/// A stage with so many people.
+/// A node with the given number of people.
 async fn many_people(sdl: &str, count: usize) -> TestNode {
     let fixture = TestNode::open(sdl).await;
     let collection = fixture.collection("Person");
@@ -100,7 +100,7 @@ async fn catalog(fixture: &TestNode) -> Catalog {
     serde_json::from_slice(&cell.value).unwrap()
 }
 
-/// What an application says, one line a change; ids of records are left out.
+/// The result of applying a schema, one line per change, without record IDs.
 async fn described(sdl: &str, options: ApplyOptions) -> String {
     let (mut fixture, ids) = fixture().await;
     let text = match applied(&mut fixture, sdl, options).await {
@@ -196,7 +196,7 @@ fn a_unique_key_with_duplicates_is_rolled_back() {
         };
         assert!(sentence.contains(&id(&fixture, ids[0])) && sentence.contains(&id(&fixture, ids[1])), "{sentence}");
         assert_eq!((fixture.catalog.version, fixture.catalog.sdl.as_str()), (1, BEFORE));
-        // Numbers that the failed try took are not given to anything else.
+        // IDs allocated by the failed change are not reused.
         let again =
             applied(&mut fixture, &changed("  age: Int\n", "  age: Int @index\n"), ApplyOptions::default()).await;
         assert_eq!(again.unwrap().version, 2);

@@ -116,7 +116,7 @@ fn writers_and_schema_changes_do_not_harm_each_other() {
                         if answer["errors"].is_null() {
                             written.fetch_add(1, Ordering::Relaxed);
                         } else {
-                            // Too many changes of the schema in a row: the client is told to try again.
+                            // After too many schema changes in a row, the client has to retry.
                             assert_eq!(answer["errors"][0]["extensions"]["code"], json!("TRANSACTION_CONFLICT"), "{answer}");
                         }
                     }

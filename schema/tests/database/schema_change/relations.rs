@@ -230,7 +230,7 @@ fn every_change_of_shape_keeps_what_the_new_one_takes() {
                 let database = another(&fixture, &mut number).await;
                 database.apply_schema(&before.sdl(false), ApplyOptions::default()).await.unwrap();
                 fill(&database, before, pairs).await;
-                // The order of declarations has no say in it.
+                // Declaration order must not matter.
                 let sorted = pairs.len() == 3;
                 let applied = database.apply_schema(&next.sdl(sorted), force()).await;
                 let expected = if after.takes(pairs) {
@@ -327,7 +327,7 @@ fn two_relations_that_become_one_have_the_links_of_both() {
     });
 }
 
-/// What a change says, a line each.
+/// The descriptions of a change, one per line.
 async fn described(database: &Database, sdl: &str) -> Vec<String> {
     database.diff_schema(sdl).await.unwrap().iter().map(ToString::to_string).collect()
 }

@@ -1,4 +1,4 @@
-//! A schema change that was interrupted goes on by itself, and no request waits for it.
+//! Interrupted schema changes resume by themselves, without blocking requests.
 
 use super::cluster::{Cluster, DATABASE, answer, node, soon, until};
 use serde_json::{Value as Json, json};
@@ -11,7 +11,7 @@ use vivarium_storage::{DataFolder, Space, runtime};
 
 const NOTES: &str = "type Note @collection { id: ID! number: Int! text: String }";
 const INDEXED: &str = "type Note @collection { id: ID! number: Int! @index text: String }";
-/// So many batches of a backfill that it is noticed while it runs.
+/// Enough for the backfill to be observed while it runs.
 const DOCUMENTS: usize = 10_000;
 const DOCUMENTS_A_MUTATION: usize = 500;
 
@@ -29,7 +29,7 @@ async fn indexes(database: &Database) -> Vec<bool> {
     database.indexes().await.map(|indexes| indexes.iter().map(|index| index.ready).collect()).unwrap_or_default()
 }
 
-/// Begins the change on one database and gives it up in its middle, where some records are done and another one sees it.
+/// Starts the change on `worker`, and cancels it once some records are done and `watcher` sees it.
 async fn interrupt(worker: &Database, watcher: &Database) {
     let changing = worker.clone();
     let change = runtime::spawn("change", async move {

@@ -1,6 +1,7 @@
-//! What a schema change does to the data that is there, in words that say how much of it there is.
+//! Describes a schema change's effect on existing data, with record counts.
 //!
-//! Comparing two catalogs gives [`Difference`]s without looking at a record; [`describe`] looks, and makes [`Change`]s of them.
+//! Comparing catalogs yields [`Difference`]s without reading data; [`describe`] counts records and turns them into
+//! [`Change`]s.
 
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, TypeId};
@@ -13,54 +14,54 @@ use vivarium_consensus::{Node, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, key};
 
-/// Records whose values are counted: some ten milliseconds.
+/// The most records scanned for a count: tens of milliseconds.
 const COUNTED_MAX: usize = 10_000;
-/// Records that are read before others have their turn.
+/// Records read before yielding to other tasks.
 const SCAN_ROWS: usize = 500;
 
-/// One difference between two catalogs, before anybody has looked at the data.
+/// One difference between two catalogs, independent of the data.
 pub(in crate::database) struct Difference {
     /// A schema coordinate: "Customer.email".
     pub(super) coordinate: String,
     /// What it costs.
     pub(super) safety: Safety,
-    /// What happens to the API and to what is written from now on; empty where the effect says it all.
+    /// The effect on the API and on future writes; empty if `effect` covers it.
     pub(super) what: String,
     /// What happens to the data.
     pub(super) effect: Effect,
-    /// What is added in the place of what goes, and may be the same under another name.
+    /// For a removal: an addition that may be a rename of it.
     pub(super) successor: Option<String>,
-    /// A relation that is added at the other end of one that goes, and may be its other side: a schema coordinate.
+    /// For a removed relation: the coordinate of an added relation that may be its inverse.
     pub(super) opposite: Option<String>,
 }
 
-/// What becomes of data that is there.
+/// The effect on existing data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     /// It stays as it is.
     None,
-    /// The collection goes, with all its records.
+    /// The collection is dropped with its records.
     DeletesRecords(CollectionId),
-    /// The field goes, with its values.
+    /// The field is dropped with its values.
     DeletesValues(CollectionId, FieldId),
-    /// The relation goes, with the links that these entries tell of.
+    /// The relation is dropped with the links in this index.
     DeletesLinks(IndexId),
-    /// The field stays under another type, with its values.
+    /// The field's values are converted to another type.
     ConvertsValues(CollectionId, FieldId),
-    /// The same of a field of an embedded type.
+    /// Like `ConvertsValues`, in an embedded type.
     ConvertsWithin(TypeId, FieldId),
-    /// Another field has its name, and nothing converts its values to the type of that one.
+    /// The field is replaced by one of a type to which no conversion exists.
     EmptiesValues(CollectionId, FieldId),
     /// The field is computed from now on.
     ReplacesValues(CollectionId, FieldId),
-    /// Two relations become one, which has what these entries tell of.
+    /// The relations in these two indexes are merged.
     Joins([IndexId; 2]),
-    /// Each record is read: to be looked at, or to be written into an index.
+    /// Every record is read, for validation or indexing.
     ReadsRecords(CollectionId),
 }
 
-/// Says what each difference does to the data of a database that `previous` describes. `lost` is what a forced change takes from
-/// it; without it, what does not fit refuses.
+/// Describes each difference's effect on the data stored under `previous`. `lost` counts the values that a forced
+/// change discards; `None` means that unconvertible values refuse the change.
 pub(in crate::database) async fn describe(
     node: &Node,
     database: DatabaseId,
@@ -91,7 +92,7 @@ pub(in crate::database) async fn describe(
     Ok(changes)
 }
 
-/// What was counted so far.
+/// Counts affected data, caching collection sizes.
 struct DataCounter<'a> {
     node: &'a Node,
     database: DatabaseId,
@@ -162,11 +163,11 @@ impl DataCounter<'_> {
         }
     }
 
-    /// True when each of some indexes over relations tells of related records.
+    /// Whether both relation indexes contain at least one related pair.
     fn all_have_pairs(&self, indexes: [IndexId; 2]) -> Result<bool> {
         let snapshot = self.node.store()?.snapshot();
         let related = |index| {
-            // References that are null stand before all others.
+            // Null references sort first.
             let mut range = KeyRange::prefix(&key::index(self.database, index));
             range.start = entries::under(self.database, index, DocumentId([0; 16])).into_boxed_slice();
             Scan { range, reverse: false, limit: 1 }
@@ -216,7 +217,7 @@ impl DataCounter<'_> {
 struct ValueCount {
     with: usize,
     of: usize,
-    /// All records were looked at.
+    /// The scan covered the whole collection.
     whole: bool,
 }
 

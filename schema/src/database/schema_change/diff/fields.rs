@@ -99,7 +99,7 @@ impl Differ<'_> {
         self.add_with(coordinate, safety, what, effect);
     }
 
-    /// A field under the name of another one, which has nothing of it.
+    /// A new field that reuses a name but none of the old values.
     fn replaced(&mut self, coordinate: &str, before: Owner<'_>, old: &Field, field: &Field) {
         let (from, to) = (sdl_type(self.previous, old), sdl_type(self.next, field));
         let typed = if from == to { String::new() } else { format!("Changes the type from {from} to {to}.") };
@@ -138,13 +138,13 @@ impl Differ<'_> {
         }
     }
 
-    /// A type of the previous catalog, by its number.
+    /// The ID of a type of the previous catalog.
     fn stored(&self, before: Owner<'_>) -> Option<catalog::Owner> {
         let embedded = || self.previous.embedded.iter().find(|each| each.name == before.name);
         before.records.map(catalog::Owner::Collection).or_else(|| Some(catalog::Owner::Embedded(embedded()?.id)))
     }
 
-    /// The field whose values a new one gets in another form.
+    /// The old field that `field` is converted from.
     fn converted<'o>(&self, before: Owner<'o>, field: &Field) -> Option<&'o Field> {
         let from = self.next.converted_from(self.stored(before)?, field.id)?;
         before.fields.iter().find(|old| old.id == from)
@@ -184,7 +184,7 @@ impl Differ<'_> {
         }
     }
 
-    /// True where the type reads differently only because the type it names has another name.
+    /// Whether the type reads differently only because the type it names has another name.
     fn only_renamed(&self, old: &Field, field: &Field) -> bool {
         let shape = |field: &Field| (field.required, field.list.map(|list| list.element_required), field.is_to_many());
         let same_type = match (old.kind, field.kind) {
@@ -288,7 +288,7 @@ impl Differ<'_> {
     }
 }
 
-/// What a field that was not there before costs.
+/// Classifies and describes a new field.
 fn added(field: &Field) -> (Safety, &'static str) {
     match field.kind {
         FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => {
@@ -316,7 +316,7 @@ fn added(field: &Field) -> (Safety, &'static str) {
     }
 }
 
-/// What becomes of records that hold nothing where something is required from now on, as sentences with a space before each.
+/// Describes what happens to nulls in a field that becomes required. Each sentence has a leading space.
 fn missing(old: &Field, field: &Field) -> String {
     let elements = |field: &Field| field.list.is_some_and(|list| list.element_required);
     let value = match field {
@@ -329,12 +329,12 @@ fn missing(old: &Field, field: &Field) -> String {
     format!("{value}{element}")
 }
 
-/// Each record is read, where the type has any of its own.
+/// A scan of all records, if the type is a collection.
 pub(super) fn reads(owner: Owner<'_>) -> Effect {
     owner.records.map_or(Effect::None, Effect::ReadsRecords)
 }
 
-/// True where something fills the field of a record that is there.
+/// Whether the backfill can fill the field in existing records.
 fn fills(field: &Field) -> bool {
     field.default.is_some() || field.updated_at
 }

@@ -1,4 +1,4 @@
-//! What changes between two catalogs, in sentences, each with what it costs and what it does to the data.
+//! Diffs two catalogs. Each difference has a description, a safety class and an effect on the data.
 
 mod effect;
 mod fields;
@@ -14,7 +14,7 @@ use effect::{Difference, Effect};
 use fields::reads;
 use vivarium_storage::CollectionId;
 
-/// All differences: types that go, then types in order of their numbers. Empty when the text is the same.
+/// All differences: removed types first, then the others by ID. Empty if the SDL is unchanged.
 pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     if previous.sdl == next.sdl && previous.version == next.version {
         return Vec::new();
@@ -60,7 +60,7 @@ struct Differ<'a> {
 #[derive(Clone, Copy)]
 struct Owner<'a> {
     name: &'a str,
-    /// Whose records have the fields; `None` for an embedded type.
+    /// The collection; `None` for an embedded type.
     records: Option<CollectionId>,
     fields: &'a [Field],
     checks: &'a [Check],
@@ -84,7 +84,7 @@ impl Differ<'_> {
         self.differences.push(Difference { coordinate, safety, what, effect, successor, opposite });
     }
 
-    /// Something goes. What came in its place may be the same under another name.
+    /// Records a removal, with the addition that may be a rename of it.
     fn remove(&mut self, at: impl Into<String>, what: impl Into<String>, effect: Effect, successor: Option<String>) {
         self.add_with(at, Safety::Breaking, what, effect);
         let removed = self.differences.last_mut().expect("it was just added");
@@ -251,7 +251,7 @@ impl Differ<'_> {
 
     fn indexes(&mut self, known: &Collection, collection: &Collection) {
         let declared = |each: &&Index| !each.relation;
-        // An index over a field that is converted is another one, and nobody sees the difference.
+        // Converting a field replaces its indexes, which is not reported as a removal.
         let same = |one: &Index, other: &Index| one.name == other.name && one.unique == other.unique && !one.relation;
         let stays = |old: &Index| collection.indexes.iter().any(|index| index.id == old.id || same(index, old));
         for old in known.indexes.iter().filter(declared).filter(|old| !stays(old)) {

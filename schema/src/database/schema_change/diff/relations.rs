@@ -1,4 +1,4 @@
-//! What becomes of related records where relations differ between two catalogs.
+//! Determines what happens to related pairs when relations differ between two catalogs.
 
 use super::Safety;
 use super::effect::Effect;
@@ -13,7 +13,7 @@ pub(super) struct RelationDiff<'a> {
 }
 
 impl RelationDiff<'_> {
-    /// True where what a field related is carried over to another kind of relation.
+    /// Whether the field's pairs are converted to another kind of relation.
     pub(super) fn is_converted(&self, old: &Field) -> bool {
         let kept = entries(old);
         self.next.conversions.iter().any(|conversion| match conversion {
@@ -24,7 +24,7 @@ impl RelationDiff<'_> {
         })
     }
 
-    /// True where what a field related stays so, though the field goes.
+    /// Whether the field's pairs survive its removal.
     pub(super) fn stays(&self, old: &Field) -> bool {
         let holds = |at, field| self.next.collection(at).and_then(|owner| owner.field(field)).is_some();
         let has_links = |at: IndexId| {
@@ -44,7 +44,7 @@ impl RelationDiff<'_> {
             }
     }
 
-    /// The links that go with a field. Where both sides go, one of them tells.
+    /// The links deleted with a field. If both sides are removed, only one reports them.
     pub(super) fn unlinks(&self, old: &Field) -> Effect {
         match old.kind {
             FieldKind::ManyToMany { target, inverse, links, inverse_links, .. }
@@ -56,7 +56,7 @@ impl RelationDiff<'_> {
         }
     }
 
-    /// What becomes of what a field related, where a relation of the same name is there again.
+    /// What happens to a field's pairs when a relation of the same name remains.
     fn outcome(&self, owner: CollectionId, old: &Field, field: &Field) -> Outcome {
         let after = RelationStorage::of(owner, field);
         match self.sources(after) {
@@ -67,7 +67,7 @@ impl RelationDiff<'_> {
         }
     }
 
-    /// What a relation is made of that is kept in another place than before.
+    /// The sources from which a converted relation is populated.
     fn sources(&self, store: Option<RelationStorage>) -> &[Pairs] {
         let made = self.next.conversions.iter().find_map(|conversion| match conversion {
             Conversion::References { holder, field, from } => {
@@ -81,7 +81,7 @@ impl RelationDiff<'_> {
         made.map_or(&[][..], Vec::as_slice)
     }
 
-    /// Says what a new relation has from the beginning, where that is what its other side related.
+    /// Describes a new relation that is populated from its inverse.
     pub(super) fn made(&self, owner: CollectionId, field: &Field) -> Option<(Safety, String)> {
         let is_made = matches!(field.kind, FieldKind::ToOne { .. })
             && !self.sources(RelationStorage::of(owner, field)).is_empty();
@@ -97,7 +97,7 @@ impl RelationDiff<'_> {
         ))
     }
 
-    /// Says what a relation has another side for from now on: other records are related by it, or more of them.
+    /// Describes a change of inverse field, which replaces or extends the relation's pairs.
     pub(super) fn inverse_changed(
         &self,
         owner: CollectionId,
@@ -132,7 +132,7 @@ impl RelationDiff<'_> {
         }
     }
 
-    /// The other side that links had, where it is in another relation now that has them too.
+    /// The former inverse, if it is now a separate relation with a copy of the links.
     fn split_from(&self, old: &Field, field: &Field) -> Option<String> {
         let (FieldKind::ManyToMany { target, inverse, .. }, Some((_, Some(now)))) = (old.kind, field.relation()) else {
             return None;
@@ -144,7 +144,7 @@ impl RelationDiff<'_> {
         (self.outcome(target, before, stays) == Outcome::Kept).then(|| format!("{}.{}", other.name, before.name))
     }
 
-    /// A relation that is new and leads back to where a relation goes.
+    /// A new relation in the opposite direction of the removed one.
     pub(super) fn opposite(&self, owner: CollectionId, old: &Field) -> Option<String> {
         let (target, _) = old.relation()?;
         let (known, other) = (self.previous.collection(target)?, self.next.collection(target)?);
@@ -154,14 +154,14 @@ impl RelationDiff<'_> {
     }
 }
 
-/// What becomes of what a field related.
+/// What happens to a field's pairs.
 #[derive(Clone, Copy, PartialEq)]
 enum Outcome {
-    /// The field shows it as before.
+    /// They are unchanged.
     Kept,
-    /// The field shows it together with what another one related. Both are known by their entries.
+    /// They are merged with another relation's; holds both indexes.
     Joined([IndexId; 2]),
-    /// The field shows what another one relates.
+    /// They are replaced by another relation's.
     Replaced,
 }
 
@@ -169,7 +169,7 @@ enum Outcome {
 #[derive(Clone, Copy, PartialEq)]
 enum RelationStorage {
     References(CollectionId, FieldId),
-    /// By the lower of its two numbers.
+    /// Identified by the lower of the two index IDs.
     Links(IndexId),
 }
 
@@ -188,7 +188,7 @@ impl RelationStorage {
     }
 }
 
-/// The entries that say what a field relates.
+/// The indexes that store a field's pairs.
 fn entries(field: &Field) -> Vec<IndexId> {
     match field.kind {
         FieldKind::ToOne { index: Some(index), .. }
@@ -206,7 +206,7 @@ fn other_side(catalog: &Catalog, field: &Field) -> Option<String> {
     Some(format!("{}.{}", owner.name, owner.field(inverse?)?.name))
 }
 
-/// True where the record that a field leads to has one other side.
+/// Whether the field's inverse is a one-to-one relation.
 pub(super) fn is_one_to_one(catalog: &Catalog, field: &Field) -> bool {
     let other = field.relation().and_then(|(target, inverse)| catalog.collection(target)?.field(inverse?));
     other.is_some_and(|other| matches!(other.kind, FieldKind::OneToOne { .. }))

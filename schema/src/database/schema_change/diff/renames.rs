@@ -1,18 +1,18 @@
-//! What is added in the place of what goes, and may be the same under another name.
+//! Guesses which removals and additions are really renames.
 //!
-//! Only its author knows, so the plan of a change asks. Nothing that is added stands for two that go.
+//! The plan only suggests them, and matches each addition with at most one removal.
 
 use super::fields::sdl_type;
 use crate::Catalog;
 use crate::catalog::{Conversion, EnumType, Field, FieldKind, Owner};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Something that goes or is added.
+/// A removed or added type, field or enum value.
 struct Candidate {
     name: String,
-    /// Where it stands among its siblings.
+    /// Its position among its siblings.
     position: usize,
-    /// What it is besides its name: a field's type, a type's fields.
+    /// Its structure: a field's type, or a type's fields.
     shape: BTreeSet<String>,
 }
 
@@ -21,13 +21,13 @@ impl Candidate {
         Candidate { name: name.to_owned(), position, shape: shape.into_iter().map(Into::into).collect() }
     }
 
-    /// Half of what they are is the same.
+    /// Whether at least half of their structure matches.
     fn resembles(&self, other: &Candidate) -> bool {
         self.shape.intersection(&other.shape).count() * 2 >= self.shape.len().max(other.shape.len())
     }
 }
 
-/// Collections that go, each with the one that may be it.
+/// Maps removed collections to their probable new names.
 pub(super) fn collections(previous: &Catalog, next: &Catalog) -> BTreeMap<String, String> {
     let of = |catalog: &Catalog, other: &Catalog| {
         let each = catalog.collections.iter().enumerate().filter(|(_, each)| other.collection(each.id).is_none());
@@ -36,7 +36,7 @@ pub(super) fn collections(previous: &Catalog, next: &Catalog) -> BTreeMap<String
     paired(of(previous, next), of(next, previous))
 }
 
-/// Embedded types that go, each with the one that may be it.
+/// Maps removed embedded types to their probable new names.
 pub(super) fn embedded(previous: &Catalog, next: &Catalog) -> BTreeMap<String, String> {
     let of = |catalog: &Catalog, other: &Catalog| {
         let each = catalog.embedded.iter().enumerate().filter(|(_, each)| other.embedded(each.id).is_none());
@@ -45,7 +45,7 @@ pub(super) fn embedded(previous: &Catalog, next: &Catalog) -> BTreeMap<String, S
     paired(of(previous, next), of(next, previous))
 }
 
-/// Enums that go, each with the one that may be it.
+/// Maps removed enums to their probable new names.
 pub(super) fn enums(previous: &Catalog, next: &Catalog) -> BTreeMap<String, String> {
     let of = |catalog: &Catalog, other: &Catalog| {
         let each = catalog.enums.iter().enumerate().filter(|(_, each)| other.enum_type(each.id).is_none());
@@ -55,7 +55,7 @@ pub(super) fn enums(previous: &Catalog, next: &Catalog) -> BTreeMap<String, Stri
     paired(of(previous, next), of(next, previous))
 }
 
-/// Values of an enum that go, each with the one that may be it.
+/// Maps removed enum values to their probable new names.
 pub(super) fn values(known: &EnumType, each: &EnumType) -> BTreeMap<String, String> {
     let of = |one: &EnumType, other: &EnumType| {
         let values = one.values.iter().enumerate().filter(|(_, value)| other.value(value.number).is_none());
@@ -67,11 +67,11 @@ pub(super) fn values(known: &EnumType, each: &EnumType) -> BTreeMap<String, Stri
 /// The fields of a type in one of the catalogs.
 pub(super) type Fields<'a> = (&'a Catalog, &'a [Field]);
 
-/// Fields of a type that go, each with one of the same type that may be it. Whether a value is required does not matter.
+/// Maps removed fields to added ones of the same type, ignoring nullability.
 pub(super) fn fields(owner: Option<Owner>, (before, after): (Fields<'_>, Fields<'_>)) -> BTreeMap<String, String> {
     let of = |(catalog, fields): Fields<'_>, (_, others): Fields<'_>| {
         let alone = |field: &Field| others.iter().all(|other| other.id != field.id && other.name != field.name);
-        // What gets its values or its relatives from another field is no new one.
+        // The target of a conversion is not an addition.
         let made = |field: &Field| owner.is_some_and(|owner| is_made(catalog, owner, field));
         let each = fields.iter().enumerate();
         let each = each.filter(|(_, field)| alone(field) && field.computed.is_none() && !made(field));
@@ -84,9 +84,9 @@ pub(super) fn fields(owner: Option<Owner>, (before, after): (Fields<'_>, Fields<
     paired(of(before, after), of(after, before))
 }
 
-/// True where a field of the next catalog is made of what another held or related.
+/// Whether a field of the next catalog is the target of a conversion.
 fn is_made(catalog: &Catalog, owner: Owner, field: &Field) -> bool {
-    // Where the reference is held that a field shows.
+    // The field that stores this relation's reference.
     let held = match field.kind {
         FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. } => {
             (Owner::Collection(target), field)
@@ -107,7 +107,7 @@ fn names(fields: &[Field]) -> impl Iterator<Item = &str> {
     fields.iter().map(|field| field.name.as_str())
 }
 
-/// Each that goes with the nearest of those that resemble it.
+/// Pairs each removal with the nearest similar addition.
 fn paired(gone: Vec<Candidate>, mut added: Vec<Candidate>) -> BTreeMap<String, String> {
     let mut pairs = BTreeMap::new();
     for old in gone {
