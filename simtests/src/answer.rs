@@ -1,4 +1,4 @@
-//! What an answer means: done, surely not done, or nobody knows. The same for simulated clients and real ones.
+//! Classifies a response as success, definite failure or unknown outcome, for simulated and real clients alike.
 
 use crate::check::Violation;
 use crate::history::End;
@@ -21,10 +21,10 @@ const BAD_REQUESTS: [&str; 7] = [
 /// Codes that say that the schema does not allow it, or that data does not fit a schema: nothing was written.
 const SCHEMA_REFUSALS: [&str; 3] = ["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT", "SCHEMA_REFUSED"];
 
-/// The state of the disk below whoever answers.
+/// The state of the responding node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disk {
-    /// It does what it is told.
+    /// It has no faults.
     Sound,
     /// It was given faults: errors are to be expected.
     Troubled,
@@ -39,7 +39,7 @@ pub struct Classification {
     pub violation: Option<Violation>,
 }
 
-/// True when a cursor was refused because its snapshot is no longer kept: the walk can only begin anew.
+/// True when a cursor was refused because its snapshot is no longer kept: the walk can only begin again.
 pub fn is_of_an_old_snapshot(reply: &Reply) -> bool {
     let old = |(code, message): &(String, String)| code == "INVALID_CURSOR" && message.contains("is gone");
     !reply.errors.is_empty() && reply.errors.iter().all(old)

@@ -1,4 +1,4 @@
-//! The audit of an opened database: everything told is there, everything else all or nothing, indexes equal documents.
+//! Audits an opened database: acknowledged writes are present, all others are atomic, and indexes match documents.
 
 use crate::answer;
 use crate::check::content::{self, Repeated};

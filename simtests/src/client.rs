@@ -40,7 +40,7 @@ pub struct Shared {
 #[derive(Default)]
 struct Inner {
     history: History,
-    /// The way into each machine's node, while it serves.
+    /// The handle of each machine's node, while it serves.
     handles: BTreeMap<usize, NodeHandle>,
     violation: Option<Violation>,
     finished: usize,
@@ -89,7 +89,7 @@ impl Shared {
         }
     }
 
-    /// Acts on the way between clients and nodes.
+    /// Acts on the network between clients and nodes.
     pub fn with_network<R>(&self, act: impl FnOnce(&mut ClientNetwork) -> R) -> R {
         act(&mut self.inner().network)
     }
@@ -142,12 +142,12 @@ impl Shared {
 pub struct Client {
     shared: Shared,
     number: u64,
-    /// What it does when a node does not answer; of a node that is alone nobody expects more.
+    /// Its timeouts and failover; none for a single node.
     client_policy: Option<ClientPolicy>,
 }
 
 impl Client {
-    /// A client of a node that is alone.
+    /// A client of a single node.
     pub fn of_one(shared: Shared, number: u64) -> Client {
         Client { shared, number, client_policy: None }
     }
@@ -207,11 +207,11 @@ impl Client {
         }
     }
 
-    /// Makes one call through whatever door is open. `None` when it was surely not done.
+    /// Makes one call through any serving node. `None` when it definitely had no effect.
     ///
     /// With several nodes it tries again at another one, under the same key, as long as it does not know.
     async fn call_any(&mut self, step: &Step) -> Option<usize> {
-        // Who does not need the newest may as well ask another one than wrote it.
+        // Stale reads move to a random node, so that they often hit one that is behind.
         if let Some(client_policy) = self.client_policy.as_mut().filter(|_| !step.freshness.is_newest()) {
             client_policy.move_on();
         }
@@ -231,7 +231,7 @@ impl Client {
             let call = send(&self.shared, handle, (self.number, step), patience, fate).await;
             match self.shared.with_history(|history| history.calls[call].end.clone()) {
                 End::Refused(_) => return None,
-                // Who declares knows what is declared before he declares anything else.
+                // A schema change is retried until its outcome is known, since the next one builds on it.
                 End::Lost(_) if declares => sleep(RECONNECT_DELAY).await,
                 End::Lost(_) if attempt < ATTEMPTS_MAX && self.client_policy.is_some() => {
                     if let Some(client_policy) = &mut self.client_policy {

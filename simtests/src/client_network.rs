@@ -1,6 +1,6 @@
-//! The way between clients and nodes: requests and answers that are lost, late or sent twice, nodes that cannot be reached.
+//! The network between clients and nodes: lost, late and duplicated calls, and partitions.
 //!
-//! A lost request was never carried out; of a lost answer only the client does not know. Clients cannot tell them apart.
+//! A lost request was never executed; a lost response was. Clients cannot tell the two apart.
 
 use crate::plan::Calls;
 use crate::rng::Rng;
@@ -49,7 +49,7 @@ impl CallFate {
     pub const FAULTLESS: CallFate = CallFate { request: Delivery::OnTime, answer: Delivery::OnTime, again: None };
 }
 
-/// Clients that do not reach nodes.
+/// A partition between clients and nodes.
 #[derive(Clone, Debug)]
 pub struct ClientPartition {
     /// The clients, by number.
@@ -60,14 +60,14 @@ pub struct ClientPartition {
     pub requests: bool,
 }
 
-/// The way between clients and nodes.
+/// The network between clients and nodes.
 #[derive(Clone, Debug)]
 pub struct ClientNetwork {
     calls: Calls,
     rng: Rng,
     partitions: BTreeMap<u64, ClientPartition>,
     opened: u64,
-    /// Calls that did not simply go their way.
+    /// Calls that were lost, delayed or duplicated.
     pub faulted: u64,
 }
 
@@ -78,24 +78,24 @@ impl Default for ClientNetwork {
 }
 
 impl ClientNetwork {
-    /// A wire with these troubles.
+    /// A network with these fault rates.
     pub fn new(calls: Calls, seed: u64) -> ClientNetwork {
         ClientNetwork { calls, rng: Rng::stream(seed, "wire"), partitions: BTreeMap::new(), opened: 0, faulted: 0 }
     }
 
-    /// Opens a gap: its number.
+    /// Begins a partition and returns its number.
     pub fn open(&mut self, partition: ClientPartition) -> u64 {
         self.opened += 1;
         self.partitions.insert(self.opened, partition);
         self.opened
     }
 
-    /// Closes a gap.
+    /// Ends a partition.
     pub fn close(&mut self, partition: u64) {
         self.partitions.remove(&partition);
     }
 
-    /// Ends all troubles.
+    /// Ends all faults.
     pub fn heal(&mut self) {
         self.partitions.clear();
         self.calls = Calls::default();
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_gap_is_between_its_clients_and_its_nodes() {
+    fn a_partition_affects_only_its_clients_and_nodes() {
         let mut network = ClientNetwork::default();
         let partition =
             ClientPartition { clients: BTreeSet::from([1]), places: BTreeSet::from([0, 2]), requests: false };
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn troubles_come_as_often_as_they_should() {
+    fn faults_occur_at_their_rates() {
         let calls = Calls { requests_lost: 100, answers_lost: 200, late: 0, doubled: 50, late_ms_max: 10 };
         let mut network = ClientNetwork::new(calls, 1);
         let all: Vec<CallFate> = (0..10_000).map(|_| network.fate(1, 0)).collect();

@@ -1,4 +1,4 @@
-//! How a client of several nodes behaves: whom it asks, how long it waits, whom it asks next. All from its seed.
+//! A cluster client's choice of node, timeouts and failover, all drawn from its seed.
 
 use crate::rng::Rng;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub struct ClientPolicy {
 }
 
 impl ClientPolicy {
-    /// The manners of one client of `nodes` nodes.
+    /// The policy of one client of `nodes` nodes.
     pub fn new(number: u64, nodes: u64, seed: u64) -> ClientPolicy {
         let mut rng = Rng::stream(seed, &format!("client/c{number}"));
         let at = rng.below(nodes) as usize;
@@ -30,7 +30,7 @@ impl ClientPolicy {
         ClientPolicy { rng, nodes: self.nodes, at: self.rng.below(self.nodes) as usize }
     }
 
-    /// Whom it asks: mostly the node that answered last.
+    /// The node to call next: mostly the one that answered last.
     pub fn choose(&mut self) -> usize {
         if self.rng.chance(1, 8) {
             self.at = self.rng.below(self.nodes) as usize;

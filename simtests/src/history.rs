@@ -33,7 +33,7 @@ pub enum End {
     },
     /// Surely not done.
     Refused(Reply),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Lost(String),
 }
 
@@ -80,7 +80,7 @@ pub struct History {
 pub struct Known {
     /// The mutations that were answered before the generation ended, by version.
     pub committed: BTreeMap<u64, (String, Action)>,
-    /// The newest version that anybody was told of.
+    /// The newest version acknowledged to any client.
     pub acknowledged: u64,
     /// Mutations that were begun and not answered: each may be there, whole, or not.
     pub open: Vec<(String, Action)>,
@@ -109,7 +109,7 @@ impl History {
         self.calls.len() - 1
     }
 
-    /// Notes that a client takes a step: what it asks for depends on what was told by now. Returns the call's number too.
+    /// Begins a client's step, whose freshness depends on what was acknowledged so far. Also returns the call's number.
     pub fn take(&mut self, client: u64, step: &Step, begun: Moment) -> (usize, Asked) {
         let asked = step.freshness.asked(self, client);
         let call = self.begin(client, step.key.clone(), step.action.clone(), begun);
@@ -117,7 +117,7 @@ impl History {
         (call, asked)
     }
 
-    /// The newest version that these calls were told.
+    /// The newest version acknowledged to these calls.
     pub fn acknowledged(&self, which: impl Fn(&Call) -> bool) -> Option<u64> {
         let version = |call: &Call| match call.end {
             End::Done { version, .. } => version,
@@ -187,7 +187,7 @@ impl History {
         kinds
     }
 
-    /// Takes back what was answered by nodes that are lost for ever: all that is newer than `kept`, and refusals that may
+    /// Takes back what was answered by nodes that are lost permanently: all that is newer than `kept`, and refusals that may
     /// rest on it. What was asked may still be done, or not, like anything else without an answer.
     pub fn give_up_after(&mut self, kept: u64) -> u64 {
         // What names no version may be anything.
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_the_lost_answered_is_taken_back_and_nothing_else() {
+    fn only_commits_of_the_lost_majority_are_given_up() {
         let mut history = History::default();
         let action = || Action::CreateBox { tag: "b".into(), room: "RED".into(), shelf: 1 };
         let reply = || Reply { data: serde_json::Value::Null, errors: Vec::new(), version: None };

@@ -1,4 +1,4 @@
-//! Breaks whole nodes on purpose, repeatably, and proves that they held. See README.md.
+//! Deterministic simulation testing of whole nodes and clusters. See docs/simulation.md.
 //!
 //! The driver is plain; everything that runs a node exists only under `--cfg madsim`, one process per seed.
 
@@ -12,6 +12,7 @@ pub mod client_network;
 pub mod client_policy;
 #[cfg(madsim)]
 pub mod cluster;
+mod defaults;
 pub mod driver;
 pub mod history;
 #[cfg(madsim)]
@@ -31,6 +32,8 @@ pub mod rng;
 pub mod simfs;
 #[cfg(madsim)]
 pub mod single_node;
+#[cfg(madsim)]
+pub mod slow_disk;
 pub mod timeline;
 pub mod trace;
 pub mod verdict;

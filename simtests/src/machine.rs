@@ -1,6 +1,6 @@
-//! One machine: its disk through all its lives, its node while it has one, its troubles and its clock.
+//! One simulated machine: its disk across reboots, its node process, its faults and its clock.
 //!
-//! A power failure is: the record ends, the image is drawn, then the machine dies. Its dying cannot touch the image.
+//! On a power failure the recording ends and the image is drawn before the process dies, so destructors cannot change it.
 
 use crate::check::raft::{self, Log, RaftMonitor};
 use crate::check::resources::{self, ResourceCount};
@@ -12,7 +12,7 @@ use crate::rng::Rng;
 use crate::simfs::image::Policy;
 use crate::simfs::interpose;
 use crate::simfs::model::{Disk, Ino};
-use crate::simfs::rot::Damage;
+use crate::simfs::rot::{Damage, Wipe};
 use crate::simfs::{Drive, Recording};
 use crate::timeline;
 use crate::trace;
@@ -28,8 +28,10 @@ use vivarium_consensus::Status;
 
 /// Where nodes listen for each other.
 const PORT: u16 = 7000;
+/// A node refuses a wiped folder without asking any peer, so well within this time.
+const REFUSAL_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// What a machine is made of.
+/// The configuration of a machine.
 #[derive(Clone, Debug)]
 pub struct MachineConfig {
     /// Its number, from 1.
@@ -42,7 +44,7 @@ pub struct MachineConfig {
     pub seed: u64,
     /// Sizes.
     pub knobs: Knobs,
-    /// Who compares what its node says with what is on its disk, if anybody.
+    /// Compares the node's Raft events with its disk.
     pub monitor: Option<RaftMonitor>,
 }
 
@@ -59,15 +61,15 @@ pub struct Machine {
     /// Microseconds that its wall clock gains in a second, and since when.
     drift: (i64, Duration),
     is_paused: bool,
-    /// Its store may have been damaged in this life or an earlier one.
+    /// Its store may have been damaged in this boot or an earlier one.
     is_rotten: bool,
-    /// A table of its store that is damaged, whether anybody has read it yet or not.
+    /// A corrupt table in its store, whether it has been read yet or not.
     rotten_table: Option<RottenTable>,
     images: Rng,
     status: SharedStatus,
-    /// What its lives left.
+    /// One recording for each finished boot.
     pub recordings: Vec<Recording>,
-    /// What it met.
+    /// Its statistics.
     pub stats: RunStats,
 }
 
@@ -141,12 +143,12 @@ impl Machine {
         self.generation
     }
 
-    /// Its folder in this life.
+    /// Its folder in this boot.
     pub fn dir(&self) -> PathBuf {
         self.config.base.join(format!("g{}", self.generation))
     }
 
-    /// The recorded disk of this life.
+    /// The recorded disk of this boot.
     pub fn drive(&self) -> Option<Drive> {
         self.drive
     }
@@ -156,7 +158,7 @@ impl Machine {
         self.node
     }
 
-    /// How its node stands, while it runs.
+    /// The status of its node, while that runs.
     pub fn status(&self) -> Option<Status> {
         self.status.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -166,7 +168,7 @@ impl Machine {
         self.config.ip.map_or_else(String::new, |ip| format!("{ip}:{PORT}"))
     }
 
-    /// Puts another disk in, between two lives.
+    /// Replaces the disk while the machine is down.
     pub fn put(&mut self, disk: Disk) {
         assert!(self.drive.is_none(), "disks are changed while the machine is down");
         self.disk = disk;
@@ -192,7 +194,7 @@ impl Machine {
         self.drift.0 != 0
     }
 
-    /// Lets its process stand still.
+    /// Pauses the process.
     pub fn pause(&mut self) {
         if self.drive.is_some() && !self.is_paused {
             trace::event(&self.name(), "stands still", &[]);
@@ -203,7 +205,7 @@ impl Machine {
         }
     }
 
-    /// True while its process stands still.
+    /// True while its process is paused.
     pub fn is_paused(&self) -> bool {
         self.is_paused
     }
@@ -217,7 +219,7 @@ impl Machine {
         }
     }
 
-    /// Begins a life on what the last one left; a trouble may be there from the first file call.
+    /// Boots on the disk that the last boot left. `early` is armed before the first file call.
     ///
     /// # Errors
     /// When the disk cannot be made.
@@ -228,7 +230,7 @@ impl Machine {
         Ok(PendingStart { drive, opened })
     }
 
-    /// Begins a life in which an operator makes its node the only voter of its cluster, and no node runs.
+    /// Boots to run a forced recovery instead of a node.
     ///
     /// # Errors
     /// When the disk cannot be made.
@@ -241,7 +243,7 @@ impl Machine {
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.simulator.restart(self.node);
-        // A handle that was kept over a restart would spawn into the dead life.
+        // A handle kept across a restart would spawn into the killed process.
         let node = self.simulator.get_node(self.node).expect("the machine was made at the beginning");
         node.spawn(task);
     }
@@ -265,7 +267,7 @@ impl Machine {
             monitor.on_start(self.node, drive, &self.disk);
         }
         if self.config.ip.is_some() {
-            // Others must not hear a word of what it does after that: none of it is on its disk.
+            // Peers must receive nothing after the cut, since none of it would be on the disk.
             let (simulator, node) = (self.simulator.clone(), self.node);
             drive.when_cut(move || simulator.kill(node));
         }
@@ -296,17 +298,17 @@ impl Machine {
         raft::log_of(&self.disk)
     }
 
-    /// From its next life on nobody compares what it says with its disk: it lives in another time line.
+    /// Stops Raft monitoring from the next boot on: the node belongs to an earlier epoch.
     pub fn detach_monitor(&mut self) {
         self.config.monitor = None;
     }
 
-    /// From its next life on it is one of those again whom this watch looks at.
+    /// Resumes Raft monitoring from the next boot on.
     pub fn attach_monitor(&mut self, monitor: RaftMonitor) {
         self.config.monitor = Some(monitor);
     }
 
-    /// Ends this life: by power failure under a policy, or by a kill that leaves the page cache.
+    /// Crashes: by a power failure under a policy, or by a kill that keeps the page cache.
     pub fn crash(&mut self, power: Option<Policy>) {
         // The simulator would drop what a paused process holds while it looks at it.
         self.resume();
@@ -350,10 +352,7 @@ impl Machine {
         self.disk = Disk::from_image(&image);
         self.is_rotten = true;
         if damage.loses_log() {
-            self.stats.logs_lost += 1;
-            if let Some(monitor) = &self.config.monitor {
-                monitor.log_is_lost(self.node);
-            }
+            self.note_lost_log();
         } else {
             self.stats.rots += 1;
             let bytes = self.disk.at(&what).and_then(|ino| self.disk.bytes(ino));
@@ -361,7 +360,42 @@ impl Machine {
         }
     }
 
-    /// True when a table of its store is damaged, whether anybody has read it yet or not.
+    /// Records that the node's log is gone. The Raft checker still counts what the node acknowledged before.
+    pub fn note_lost_log(&mut self) {
+        self.stats.logs_lost += 1;
+        if let Some(monitor) = &self.config.monitor {
+            monitor.log_is_lost(self.node);
+        }
+    }
+
+    /// Replaces the disk with an older copy while the machine is down.
+    pub fn restore(&mut self, copy: &Disk) {
+        let image = copy.image(Policy::KEEP, &mut self.images);
+        self.put(Disk::from_image(&image));
+        self.is_rotten = true;
+        self.note_lost_log();
+    }
+
+    /// Starts the node on a wiped copy of its disk, then puts the real disk back. Returns the error of that start, or `None` if
+    /// the node accepted the folder.
+    ///
+    /// # Errors
+    /// When the disk cannot be created.
+    pub async fn start_wiped(&mut self, wipe: Wipe) -> Result<Option<String>, Violation> {
+        let mut image = self.disk.image(Policy::KEEP, &mut self.images);
+        image.wipe(wipe);
+        let disk = std::mem::replace(&mut self.disk, Disk::from_image(&image));
+        let saved = (disk, self.config.monitor.take(), self.rotten_table.take());
+        let pending = self.start(Start::Member { address: self.address() }, None)?;
+        let opened = madsim::time::timeout(REFUSAL_TIME_MAX, pending.opened).await;
+        self.crash(None);
+        // Crash images are drawn from the real disk only.
+        self.recordings.pop();
+        (self.disk, self.config.monitor, self.rotten_table) = saved;
+        Ok(opened.ok().and_then(Result::ok).and_then(Result::err))
+    }
+
+    /// True when its store has a corrupt table, whether that has been read yet or not.
     pub fn has_rotten_tables(&self) -> bool {
         self.rotten_table.as_ref().is_some_and(|table| match (self.drive, table.ino) {
             (Some(drive), Some(ino)) => drive.path(ino).split('/').next() == Some(STORE),
@@ -384,12 +418,12 @@ impl Machine {
         self.put(Disk::from_image(&image));
     }
 
-    /// A policy of its own chance.
+    /// Draws a crash policy from the machine's own random stream.
     pub fn draw_policy(&mut self) -> Policy {
         *self.images.pick(&Policy::ALL)
     }
 
-    /// Lets a trouble come.
+    /// Arms a fault.
     pub fn arm(&mut self, fault: NodeFault) {
         trace::event("nemesis", &format!("{fault:?}"), &[]);
         timeline::fault(&fault, Some(0), 0);
@@ -401,11 +435,12 @@ impl Machine {
             NodeFault::Io { fault, .. } => drive.arm(fault),
             NodeFault::FullDisk { bytes_more } => drive.limit_space(bytes_more),
             NodeFault::Clock { skew_micros } => self.skew_micros = skew_micros,
+            NodeFault::FileLimit { files_more } => drive.limit_files(files_more),
             NodeFault::Close => {}
         }
     }
 
-    /// Sets its wall clock, now if a node serves and for later lives.
+    /// Sets its wall clock, now if a node serves and for later boots.
     pub fn skew(&mut self, skew_micros: i64, handle: Option<&NodeHandle>) {
         self.skew_micros = skew_micros;
         self.drift = (0, Duration::ZERO);
@@ -415,7 +450,7 @@ impl Machine {
         }
     }
 
-    /// Closes its node in good order; the power goes right afterwards and takes all that is not durable.
+    /// Closes its node cleanly; the power goes right afterwards and takes all that is not durable.
     ///
     /// # Errors
     /// When the node does not close.

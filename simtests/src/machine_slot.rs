@@ -1,4 +1,4 @@
-//! A machine's place in a cluster: up, opening, closing or down, what its next cut means, and when it comes back.
+//! Supervises one machine of a cluster: its state, its planned crash, and when it restarts.
 
 use crate::check::{Violation, muted_checkers};
 use crate::client::Shared;
@@ -9,15 +9,18 @@ use crate::simfs::Recording;
 use crate::simfs::image::Policy;
 use crate::simfs::model::Disk;
 use crate::simfs::rot::Damage;
+use crate::slow_disk;
 use crate::trace;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// What a node says that ends because it was removed.
 const REMOVED: &str = "this node was removed from its cluster";
+/// Part of the stop reason of a node whose folder was restored.
+const OLDER_COPY: &str = "older copy of the folder";
 /// After this a node that closes hangs.
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(90);
-/// What rots in tables and nobody reads is repaired after so many times the time for which its machine was down.
+/// Unread table corruption is repaired after this multiple of the machine's downtime.
 const REPAIRED_AFTER: u32 = 12;
 /// So soon after an fsync failed a node has stopped.
 const STOP_TIME_MAX: Duration = Duration::from_secs(1);
@@ -26,7 +29,7 @@ const DRIFT_EVERY: Duration = Duration::from_millis(100);
 /// Longer than any run.
 const FOR_EVER: Duration = Duration::from_secs(1 << 30);
 
-/// What the next cut of a machine is.
+/// How a machine crashes next.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PlannedCrash {
     /// A power failure under this policy; a kill when absent.
@@ -37,9 +40,9 @@ pub struct PlannedCrash {
 
 /// What a machine does.
 pub enum State {
-    /// It is not started until somebody does.
+    /// Not started; available for a join.
     Spare,
-    /// Its power was taken, until somebody gives it back.
+    /// Off until [`MachineSlot::power_on`].
     PoweredOff,
     /// Nothing, until a virtual time.
     Down(Duration),
@@ -47,7 +50,7 @@ pub enum State {
     Opening(PendingStart),
     /// Its node serves.
     Up(NodeHandle),
-    /// Its node closes in good order; then it stays down.
+    /// Its node closes cleanly; then it stays down.
     Closing {
         /// The answer.
         closed: oneshot::Receiver<Option<Result<(), String>>>,
@@ -64,22 +67,24 @@ pub struct MachineSlot {
     pub machine: Machine,
     /// What it does.
     pub state: State,
-    /// Its node was told to go: once it learns of that, it may end.
+    /// Its removal was requested, so its node may stop once it learns of that.
     pub is_leaving: bool,
     /// It comes back with what it had before its cluster was recovered without it: clients do not know it.
     pub is_stale: bool,
-    /// How its node is started again: who joins may be told to ask again and again.
+    /// How its node restarts: a joiner repeats its join.
     origin: Option<Start>,
+    /// The node runs on an older copy of its folder and has yet to stop for that reason.
+    pub is_restored: bool,
     planned_crash: PlannedCrash,
-    /// Until when it stands still.
+    /// Until when it is paused.
     paused_until: Option<Duration>,
-    /// Its disk may fail until then. Then, or as soon as its node has stopped for that, it is struck so.
+    /// Its disk may fail until then. Then, or as soon as its node has stopped for that, it crashes as planned.
     disk_fault: Option<(Duration, PlannedCrash)>,
     /// What is damaged on its disk when it falls.
     rots: Option<Damage>,
-    /// When somebody comes to delete a store that is damaged, unless its node has stopped before.
+    /// When the operator deletes a corrupt store, unless the node stops before.
     repair_at: Option<Duration>,
-    /// Since when an fsync of its log or its store has failed in this life.
+    /// Since when an fsync of its log or its store has failed in this boot.
     sync_failed_at: Option<Duration>,
     /// When its clock, which runs wrong, is set again.
     drifts_at: Duration,
@@ -98,6 +103,7 @@ impl MachineSlot {
             is_leaving: false,
             is_stale: false,
             origin: None,
+            is_restored: false,
             planned_crash: PlannedCrash::default(),
             paused_until: None,
             disk_fault: None,
@@ -108,7 +114,7 @@ impl MachineSlot {
         }
     }
 
-    /// The way in, while its node serves.
+    /// The handle, while its node serves.
     pub fn handle(&self) -> Option<&NodeHandle> {
         match &self.state {
             State::Up(handle) if !handle.is_off() => Some(handle),
@@ -150,13 +156,13 @@ impl MachineSlot {
         self.start(start)
     }
 
-    /// Ends this life of the machine and lets it be without a node, until somebody starts one.
+    /// Crashes the machine and makes it a spare.
     pub fn decommission(&mut self, power: Option<Policy>, shared: &Shared) {
         self.crash(power, shared);
         (self.state, self.is_leaving, self.is_stale, self.origin) = (State::Spare, false, false, None);
     }
 
-    /// Takes its power, for as long as nobody gives it back.
+    /// Cuts the power until [`MachineSlot::power_on`].
     pub fn power_off(&mut self, shared: &Shared) {
         self.power_off_with(Policy::ALL[0], shared);
     }
@@ -185,8 +191,15 @@ impl MachineSlot {
         }
     }
 
-    /// The end of a node that stopped by itself: to be expected once it was told to go.
+    /// Handles a node that stopped by itself, which is expected only after its removal or on a restored folder.
     fn on_stopped(&mut self, what: &str, reason: &str, shared: &Shared) -> Result<(), Violation> {
+        if self.is_restored && reason.contains(OLDER_COPY) {
+            trace::event(&self.machine.name(), "detects the older copy", &[]);
+            self.is_restored = false;
+            self.crash(None, shared);
+            self.machine.note_lost_log();
+            return Ok(());
+        }
         if self.is_leaving && reason.contains(REMOVED) {
             trace::event(&self.machine.name(), "knows that it was removed", &[]);
             self.decommission(None, shared);
@@ -195,7 +208,7 @@ impl MachineSlot {
         Err(Violation::new("liveness", "stopped", format!("{} without a fault{what}: {reason}", self.machine.name())))
     }
 
-    /// Ends this life of the machine, and starts it again at once. A spare machine has none.
+    /// Crashes the machine and restarts it at once. Does nothing to a spare.
     pub fn crash(&mut self, power: Option<Policy>, shared: &Shared) {
         if !matches!(self.state, State::Spare) {
             self.planned_crash = PlannedCrash { power, down: Duration::ZERO };
@@ -230,7 +243,7 @@ impl MachineSlot {
         }
     }
 
-    /// Lets its process stand still.
+    /// Pauses the process.
     pub fn pause(&mut self, time: Duration) {
         self.machine.pause();
         self.paused_until = Some(now() + time);
@@ -250,7 +263,7 @@ impl MachineSlot {
         }
     }
 
-    /// Lets its disk fail for some time, see [`Machine::arm`]; then, or as soon as its node stops, strikes it.
+    /// Lets its disk fail for some time, see [`Machine::arm`]; then, or as soon as its node stops, crashes it.
     pub fn fail_disk(&mut self, fault: NodeFault, time: Duration, planned_crash: PlannedCrash) {
         if self.disk_fault.is_none() && self.machine.drive().is_some_and(|drive| !drive.is_cut()) {
             self.machine.arm(fault);
@@ -258,17 +271,17 @@ impl MachineSlot {
         }
     }
 
-    /// Faults of its disk that fired in this life: its node may stop for them.
+    /// Faults of its disk that fired in this boot: its node may stop for them.
     fn has_failed(&self) -> bool {
         self.machine.drive().is_some_and(|drive| drive.fired() > 0)
     }
 
-    /// A table of its store is damaged, and there is nobody whom its node could ask for another store.
+    /// Its store has a corrupt table, and its node knows no peer to fetch another store from.
     fn needs_operator(&self) -> bool {
         self.machine.has_rotten_tables() && !self.machine.knows_others()
     }
 
-    /// What an operator does about damage in a store that sleeps, or that nobody else can make up for: the node is ended, and
+    /// The operator's repair of a store whose corruption is latent, or that no peer can replace: the node is killed, and
     /// begins again without it.
     fn repair(&mut self, shared: &Shared) {
         self.repair_at = None;
@@ -278,10 +291,14 @@ impl MachineSlot {
         }
     }
 
-    /// After a failed fsync the page cache is not what the disk holds: whoever goes on lies to all others.
+    /// After a failed fsync the page cache differs from the disk, so the node must stop.
     fn check_stopped(&mut self) -> Result<(), Violation> {
         if self.machine.drive().is_none_or(|drive| drive.is_cut() || drive.failed_critical_syncs() == 0) {
             return Ok(());
+        }
+        // A node that is reopening reports the failure only after its applier has finished.
+        if slow_disk::is_slow(self.machine.id()) {
+            self.sync_failed_at = None;
         }
         let since = *self.sync_failed_at.get_or_insert(now());
         let goes_on = matches!(&self.state, State::Up(handle) if handle.stopped().is_none());
@@ -292,7 +309,7 @@ impl MachineSlot {
         Ok(())
     }
 
-    /// Ends a trial of its disk: it is struck when something failed, and else nothing was.
+    /// Disarms its disk fault, and crashes the machine if the fault fired.
     fn end_disk_fault(&mut self, shared: &Shared) {
         let Some((_, planned_crash)) = self.disk_fault.take() else { return };
         if let Some(drive) = self.machine.drive() {
@@ -304,15 +321,20 @@ impl MachineSlot {
         }
     }
 
-    /// Takes its machine down until somebody spares it.
+    /// Kills the process and keeps the machine down for `down`.
+    pub fn kill_for(&mut self, down: Duration, shared: &Shared) {
+        self.planned_crash = PlannedCrash { power: None, down };
+        self.go_down(shared);
+    }
+
+    /// Kills the process until [`MachineSlot::heal`].
     pub fn kill_until_healed(&mut self, shared: &Shared) {
         if !matches!(self.state, State::Spare) {
-            self.planned_crash = PlannedCrash { power: None, down: FOR_EVER };
-            self.go_down(shared);
+            self.kill_for(FOR_EVER, shared);
         }
     }
 
-    /// Asks its node to close in good order.
+    /// Asks its node to close cleanly.
     pub fn close(&mut self, down: Duration, shared: &Shared) {
         let State::Up(handle) = &self.state else { return };
         let (answer, closed) = oneshot::channel();
@@ -324,7 +346,7 @@ impl MachineSlot {
         self.state = State::Closing { closed, since: now(), down };
     }
 
-    /// Takes troubles back that have not come about, and ends the time that it is down or stands still.
+    /// Cancels faults that have not fired, and ends downtime and pauses.
     pub fn heal(&mut self, shared: &Shared) {
         self.resume();
         self.end_disk_fault(shared);
@@ -380,7 +402,7 @@ impl MachineSlot {
             State::Down(until) if *until <= now() => self.start_again()?,
             State::Spare | State::PoweredOff | State::Down(_) => {}
             State::Opening(pending) => match pending.poll() {
-                Err(violation) if self.is_leaving && violation.detail.contains(REMOVED) => {
+                Err(violation) if self.is_restored || self.is_leaving && violation.detail.contains(REMOVED) => {
                     return self.on_stopped(", while it opened", &violation.detail, shared);
                 }
                 Err(_) if self.needs_operator() => self.repair(shared),
@@ -391,7 +413,7 @@ impl MachineSlot {
                         muted_checkers::unless_muted(Err(Violation::new("recovery", "rebuilt", detail)))?;
                     }
                     trace::event(&name, "serves", &[]);
-                    if !self.is_stale {
+                    if !self.is_stale && !self.is_restored {
                         shared.set_handle(self.index(), Some(handle.clone()));
                     }
                     self.state = State::Up(handle);

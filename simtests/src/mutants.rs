@@ -29,7 +29,7 @@ pub struct Mutant {
     /// What catches it is that two processes run one seed differently.
     #[serde(default)]
     pub twice: bool,
-    /// The checker that must see it there, and nobody else.
+    /// The only checker that may detect it.
     #[serde(default)]
     pub only: Option<String>,
 }

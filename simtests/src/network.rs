@@ -25,7 +25,7 @@ pub struct Network {
 struct MessageFaults {
     messages: Messages,
     rng: Rng,
-    /// Messages that did not simply go their way.
+    /// Messages that were lost, delayed or duplicated.
     faulted: u64,
 }
 
@@ -44,12 +44,12 @@ impl Network {
         locked(&self.message_faults).messages = messages;
     }
 
-    /// Messages that did not simply go their way.
+    /// Messages that were lost, delayed or duplicated.
     pub fn faulted(&self) -> u64 {
         locked(&self.message_faults).faulted
     }
 
-    /// Cuts links until the partition of this number is mended.
+    /// Cuts links until the partition of this number is healed.
     pub fn split(&mut self, links: BTreeSet<Link>) -> u64 {
         self.split += 1;
         trace::event("nemesis", &format!("partition {} cuts {links:?}", self.split), &[]);

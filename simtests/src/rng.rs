@@ -1,4 +1,4 @@
-//! Chance from named streams of one seed: removing one user of chance does not shift what the others draw.
+//! Named random streams of one seed: removing one consumer does not shift what the others draw.
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

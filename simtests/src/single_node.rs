@@ -1,4 +1,4 @@
-//! A run of one machine: one trouble after the other, and after each start an audit of everything that is there.
+//! A run of one machine: one fault after the other, and after each start an audit of everything that is there.
 
 use crate::audit::{Audited, audit};
 use crate::check::{Violation, muted_checkers, oracles};
@@ -21,15 +21,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// How often the supervisor looks.
+/// How often the supervisor polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// How often when there is nothing to be met.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// A trouble that has not come about after this comes at once, or not at all.
+/// A fault that has not fired after this time is forced or dropped.
 const FAULT_TIME_MAX: Duration = Duration::from_secs(2);
 /// After this a start, a stop or the rest of the workload hangs.
 const HANG_TIMEOUT: Duration = Duration::from_secs(120);
-/// Troubles with a shorter wait are already there when the node opens.
+/// Faults with a shorter wait are already there when the node opens.
 const EARLY_MS: u64 = 10;
 /// StartOptions again and again without an end would hide a hang.
 const STARTS_MAX: usize = 100;
@@ -46,7 +46,7 @@ pub struct SingleNode {
     images: u64,
 }
 
-/// Runs a plan below `base`, an empty folder on a tmpfs. What was met is filled in as far as it came.
+/// Runs a plan below `base`, an empty folder on a tmpfs. The statistics are filled in as far as it came.
 ///
 /// # Errors
 /// The first violation.
@@ -147,19 +147,19 @@ impl SingleNode {
         }
     }
 
-    /// Ends this life of the machine.
+    /// Crashes the machine.
     fn crash(&mut self, power: Option<Policy>) {
         self.shared.set_handle(0, None);
         self.machine.crash(power);
         self.known = self.shared.with_history(|history| history.known(interpose::stamp()));
     }
 
-    /// Lets one trouble happen to an open node, and brings it back.
+    /// Injects one fault into an open node, and restarts the node.
     async fn inject(&mut self, handle: NodeHandle, scheduled: ScheduledNodeFault) -> Result<NodeHandle, Violation> {
         let early =
             scheduled.wait_ms < EARLY_MS && !matches!(scheduled.fault, NodeFault::Clock { .. } | NodeFault::Close);
         if early {
-            // The trouble is there from the first file call of the next start.
+            // The fault is there from the first file call of the next start.
             self.crash(None);
             let handle = self.start_until_open(Some(&scheduled)).await?;
             return self.restart_after(handle, scheduled.fault).await;
@@ -169,7 +169,7 @@ impl SingleNode {
         self.restart_after(handle, scheduled.fault).await
     }
 
-    /// Waits in quiet, where nothing may stop the node.
+    /// Waits without faults; the node must not stop meanwhile.
     async fn wait(&self, handle: &NodeHandle, time: Duration) -> Result<(), Violation> {
         sleep(time).await;
         self.check_clients()?;
@@ -179,7 +179,7 @@ impl SingleNode {
         }
     }
 
-    /// Waits until an armed trouble has come about, and starts the node again.
+    /// Waits until an armed fault has fired, and starts the node again.
     async fn restart_after(&mut self, handle: NodeHandle, fault: NodeFault) -> Result<NodeHandle, Violation> {
         let mut waited = Duration::ZERO;
         while waited < FAULT_TIME_MAX && !handle.is_off() && handle.stopped().is_none() {
@@ -196,7 +196,7 @@ impl SingleNode {
                 self.check_stopped(&handle).await?;
                 self.crash(power_cut);
             }
-            NodeFault::FullDisk { .. } => self.crash(None),
+            NodeFault::FullDisk { .. } | NodeFault::FileLimit { .. } => self.crash(None),
             NodeFault::Clock { skew_micros } => {
                 self.machine.skew(skew_micros, Some(&handle));
                 return Ok(handle);
@@ -243,7 +243,7 @@ impl SingleNode {
         Ok(())
     }
 
-    /// The record agrees with the kernel; a last power failure; a close in good order; everything is still there.
+    /// Compares the recording with the kernel, then audits after a last power failure and after a clean shutdown.
     async fn final_checks(&mut self, handle: NodeHandle) -> Result<(), Violation> {
         self.machine.check_resources(&handle).await?;
         self.machine.compare_record()?;

@@ -1,4 +1,4 @@
-//! What happened in a run, as data: what each machine did, who led, what went wrong where, and through whom calls went.
+//! The timeline of a run, for reports: machine states, leaders, faults, and the node of each call.
 //!
 //! Beside the trace and no part of its hash; kept only in a process that was asked for it.
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-/// Happenings of one run that are kept: far more than a run has whose picture anybody could read.
+/// The most events kept for one run: far more than a readable report has.
 const EVENTS_MAX: usize = 200_000;
 
 /// All that was kept of a run.
@@ -47,7 +47,7 @@ pub enum EventKind {
         /// Why, if there is more to say.
         why: String,
     },
-    /// A node stands otherwise than before.
+    /// A node's status changed.
     Status {
         /// Its number.
         node: u64,
@@ -57,7 +57,7 @@ pub enum EventKind {
         term: u64,
         /// The leader that it knows.
         leader: Option<u64>,
-        /// Who votes, as far as it knows.
+        /// The voters that it knows.
         voters: Vec<u64>,
     },
     /// A node serves another version of the schema.
@@ -71,7 +71,7 @@ pub enum EventKind {
     Fault {
         /// As the plan says it.
         what: Value,
-        /// Which node led then: whom it befalls may depend on that.
+        /// The leader at that time, which the target may refer to.
         leader: Option<u64>,
         /// When it ends by itself; a single moment when it is the time at which it began.
         until: u64,
@@ -96,11 +96,11 @@ pub enum State {
     Opening,
     /// Its node serves.
     Up,
-    /// Its node closes in good order.
+    /// Its node closes cleanly.
     Closing,
     /// It has no node.
     Down,
-    /// Its node stands still.
+    /// Its node is paused.
     Paused,
 }
 
@@ -170,7 +170,7 @@ pub fn machine(node: u64, state: State, why: &str) {
     change(node, "machine", EventKind::Machine { node, state, why: why.to_owned() });
 }
 
-/// Notes that a machine stands still.
+/// Notes that a machine is paused.
 pub fn pause(node: u64) {
     with(|recorder| {
         if let Some(before) = recorder.last.get(&(node, "machine")).cloned() {
@@ -190,7 +190,7 @@ pub fn resume(node: u64) {
     });
 }
 
-/// Notes how a node stands.
+/// Records a node's status.
 pub fn status(node: u64, (role, term): (&str, u64), leader: Option<u64>, voters: &[u64]) {
     let what = EventKind::Status { node, role: role.to_owned(), term, leader, voters: voters.to_vec() };
     change(node, "standing", what);
@@ -231,9 +231,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_changes_is_kept_and_nothing_without_being_asked() {
+    fn only_changes_are_recorded_and_only_on_request() {
         machine(1, State::Up, "");
-        assert_eq!(end(), None, "nobody asked");
+        assert_eq!(end(), None, "it was not requested");
         begin();
         machine(1, State::Up, "");
         machine(1, State::Up, "");

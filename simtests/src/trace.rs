@@ -29,7 +29,7 @@ pub fn begin(print: bool, disks: &Path) {
         Some(Trace { hash: Xxh3::new(), events: 0, print, disks, last: VecDeque::new() });
 }
 
-/// Adds an event: who or what it is about, what happened, and bytes that only the hash takes in.
+/// Adds an event: its subject, what happened, and bytes that only enter the hash.
 pub fn event(subject: &str, what: &str, bytes: &[u8]) {
     let mut guard = TRACE.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(trace) = guard.as_mut() else { return };
@@ -86,7 +86,7 @@ pub fn micros() -> u64 {
     0
 }
 
-/// A file name without what chance put into it: temporary files are named by a source that no seed decides.
+/// A path without its random parts: the names of temporary files do not come from the seed.
 pub fn masked(path: &str) -> String {
     path.split('/').map(|name| if name.starts_with(".tmp") { ".tmp" } else { name }).collect::<Vec<_>>().join("/")
 }

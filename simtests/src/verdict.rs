@@ -1,4 +1,4 @@
-//! What a run proved. Only `pass` is green: a run that met too little, or that nobody knows the end of, is not.
+//! The result of a run. Only `pass` is green; a run that exercised too little or did not finish is not.
 
 use crate::check::Violation;
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ impl Verdict {
     }
 }
 
-/// What a run met: numbers that must not be zero in good company.
+/// Counts of what a run exercised.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunStats {
     /// Calls of clients that were answered.
@@ -50,25 +50,25 @@ pub struct RunStats {
     pub kills: u64,
     /// File calls that failed.
     pub faults: u64,
-    /// Times that the node was closed in good order.
+    /// Times that the node was closed cleanly.
     pub closes: u64,
     /// Crash images audited after the run.
     pub images: u64,
     /// Changes of the disk.
     pub changes: u64,
-    /// Times that nodes did not hear each other.
+    /// Network partitions.
     #[serde(default)]
     pub partitions: u64,
-    /// Raft messages that did not simply go their way, and connections that broke.
+    /// Raft messages that were lost, delayed or duplicated, and connections that broke.
     #[serde(default)]
     pub messages: u64,
-    /// Times that a process stood still.
+    /// Times that a process was paused.
     #[serde(default)]
     pub pauses: u64,
     /// Times that a wall clock began to be wrong in another way.
     #[serde(default)]
     pub clocks: u64,
-    /// Calls between clients and nodes that did not simply go their way.
+    /// Calls between clients and nodes that were lost, delayed or duplicated.
     #[serde(default)]
     pub calls: u64,
     /// Times that a store rotted.
@@ -81,7 +81,7 @@ pub struct RunStats {
     #[serde(default)]
     #[serde(rename = "cores")]
     pub broken_minorities: u64,
-    /// Changes of who belongs to the cluster, or of who leads it, that were asked for.
+    /// Membership changes and leadership transfers requested.
     #[serde(default)]
     pub memberships: u64,
     /// Terms in which a node of a cluster led.
@@ -107,7 +107,7 @@ pub struct Report {
     /// Its end.
     #[serde(flatten)]
     pub verdict: Verdict,
-    /// What it met.
+    /// Its statistics.
     #[serde(rename = "met")]
     pub stats: RunStats,
     /// The hash of its trace.
@@ -119,10 +119,10 @@ pub struct Report {
     /// Milliseconds on the wall, filled in by the driver.
     #[serde(default)]
     pub wall_ms: u64,
-    /// What blind checkers found, each its first.
+    /// What muted checkers found, each its first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub noted: Vec<Violation>,
-    /// The last events of the node and its troubles, when the run failed.
+    /// The last events of the node and its faults, when the run failed.
     #[serde(default)]
     pub last: Vec<String>,
     /// Rare paths taken.

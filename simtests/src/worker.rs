@@ -29,7 +29,7 @@ const LOG: &str = "warn,raft=debug,vivarium_consensus=debug,vivarium_schema=debu
 static PANIC: Mutex<Option<String>> = Mutex::new(None);
 static STATS: Mutex<Option<RunStats>> = Mutex::new(None);
 
-/// What is wanted of a run beside its report.
+/// Optional outputs of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Outputs {
     /// Each event is a line on standard output.
@@ -107,7 +107,7 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     }
 }
 
-/// A planted failure of every hundredth seed: whether what a worker finds is told at all.
+/// A planted failure of every hundredth seed, which proves that a worker's findings are reported.
 fn canary(plan: &Plan) -> Result<(), Violation> {
     if plan.seed.is_multiple_of(100) && plan.mutants.iter().any(|id| id == "canary") {
         return Err(Violation::new("harness", "canary", "every hundredth seed fails"));
@@ -153,7 +153,7 @@ fn simulate(plan: Plan, base: PathBuf, shared: Shared) -> Result<(u64, Result<()
     thread.spawn(run).map_err(|_| ())?.join().map_err(|_| ())
 }
 
-/// Writes all calls and what happened to files, if somebody wants them.
+/// Writes the history and the timeline to files, if requested.
 fn keep(shared: &Shared, outputs: &Outputs) -> Result<(), Violation> {
     let write = |path: &PathBuf, text: String| {
         let written = std::fs::write(path, text);
@@ -169,11 +169,11 @@ fn keep(shared: &Shared, outputs: &Outputs) -> Result<(), Violation> {
     }
 }
 
-/// Over what a blind checker found here no run can go on. What was answered until then is checked by those that see.
+/// The run cannot continue after this finding of a muted checker. The others check the history up to here.
 fn end_early(shared: &Shared, found: &Violation) -> Verdict {
     match shared.with_history(|history| oracles::check(history)) {
         Err(violation) => Verdict::Fail { violation },
-        Ok(()) => Verdict::Invalid { reason: format!("it ended early; blind to {found}") },
+        Ok(()) => Verdict::Invalid { reason: format!("it ended early on the muted finding {found}") },
     }
 }
 

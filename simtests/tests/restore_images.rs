@@ -1,6 +1,6 @@
 //! Crash images of a backup that is restored: the power goes at any change of the disk.
 //!
-//! Every image is no data folder, and takes the restore again, or it holds all of the backup. When the restore has ended it does.
+//! Every image either holds the whole backup or is no data folder and accepts the restore again; after the restore, the former.
 #![cfg(not(madsim))]
 #![allow(clippy::unwrap_used)]
 

@@ -1,7 +1,7 @@
 //! The certificate replay: every answer names its version, so the whole run is replayed in that order on the model.
 //!
 //! Sound and complete for this workload: a run passes if and only if it is serializable in version order, and each answer is
-//! as new as it has to be; strictly serializable, where nobody asks for less.
+//! as fresh as it asked to be; strictly serializable when all reads are strong.
 
 use super::model::State;
 use super::{Violation, real_time, schema_model};

@@ -1,4 +1,4 @@
-//! What a database holds after all that happened: everything told is there, everything else all or nothing.
+//! Checks the final contents of a database: acknowledged writes are present, and all others are atomic.
 
 use super::certificate::Replay;
 use super::model::State;
@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 /// Mutations that had no answer, sent again under their keys, with what they were answered then.
 pub type Repeated = Vec<(String, Action, Reply)>;
 
-/// A read of everything is not older than anything that was told.
+/// A read of everything is not older than anything that was acknowledged.
 ///
 /// # Errors
-/// What was told is lost.
+/// When an acknowledged write is lost.
 pub fn check_told(known: &Known, version: u64) -> Result<(), Violation> {
     if version < known.acknowledged {
-        let detail = format!("the newest version is {version}, but {} had been told", known.acknowledged);
+        let detail = format!("the newest version is {version}, but {} had been acknowledged", known.acknowledged);
         return Err(Violation::new("durability", "lost", detail));
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! What each checker finds in a history, as data for a picture: the calls that it is about, and why one follows another.
+//! Each checker's findings as data for the report: the calls involved, and why one follows another.
 
 use super::{Violation, certificate, elle, oracles};
 use crate::history::{End, History};
@@ -7,7 +7,7 @@ use serde::Serialize;
 /// What one checker found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Explanation {
-    /// Who says so.
+    /// The checker that found it.
     pub checker: String,
     /// What kind it is.
     pub class: String,

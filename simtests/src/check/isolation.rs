@@ -1,6 +1,6 @@
-//! What a node does that hears nobody: it may neither go on leading nor let its term grow, which would disturb the others later.
+//! An isolated node must step down, and must not raise its term, which would disrupt the others later.
 //!
-//! A leader asks now and then whether a majority still answers; who wants to lead asks first whether a majority would have it.
+//! These are Raft's check-quorum and pre-vote rules.
 
 use super::Violation;
 use std::collections::BTreeMap;
@@ -8,15 +8,15 @@ use std::time::Duration;
 
 /// What was said before the links were cut has arrived by then.
 const ARRIVED: Duration = Duration::from_secs(2);
-/// By then a leader has noticed that nobody answers: several election timeouts.
+/// By then a leader has noticed the loss of its quorum: several election timeouts.
 const NOTICED: Duration = Duration::from_secs(6);
 
-/// A node among several voters that hears nobody.
+/// One of several voters that receives no messages.
 #[derive(Clone, Copy, Debug)]
 pub struct IsolatedNode {
     /// Its number.
     pub node: u64,
-    /// In which of its lives.
+    /// The boot of its machine.
     pub generation: u64,
     /// Its term.
     pub term: u64,
@@ -24,17 +24,17 @@ pub struct IsolatedNode {
     pub leads: bool,
 }
 
-/// What was seen of nodes that hear nobody, by their machines.
+/// Observations of isolated nodes, by machine.
 #[derive(Clone, Debug, Default)]
 pub struct IsolationChecker {
     seen: BTreeMap<usize, (u64, Duration, Option<u64>)>,
 }
 
 impl IsolationChecker {
-    /// Looks at a machine; `None` when its node hears somebody, stands still or needs nobody.
+    /// Observes a machine; `None` when its node is reachable, paused or the only voter.
     ///
     /// # Errors
-    /// What a node that hears nobody may not do.
+    /// When an isolated node keeps leading or raises its term.
     pub fn observe(&mut self, index: usize, now: Duration, isolated: Option<IsolatedNode>) -> Result<(), Violation> {
         let Some(IsolatedNode { node, generation, term, leads }) = isolated else {
             self.seen.remove(&index);
@@ -51,11 +51,11 @@ impl IsolationChecker {
         let first = *seen.2.get_or_insert(term);
         if term > first {
             let detail =
-                format!("node {node} has heard nobody for {since:?}, and its term went from {first} to {term}");
+                format!("node {node} has been isolated for {since:?}, and its term went from {first} to {term}");
             return Err(Violation::new("raft", "disturbs", detail));
         }
         if leads && since > NOTICED {
-            let detail = format!("node {node} has heard nobody for {since:?}, and leads in term {term} nevertheless");
+            let detail = format!("node {node} has been isolated for {since:?}, and leads in term {term} nevertheless");
             return Err(Violation::new("liveness", "leads-unheard", detail));
         }
         Ok(())
@@ -76,14 +76,14 @@ mod tests {
     }
 
     #[test]
-    fn who_hears_nobody_keeps_its_term_and_gives_up_leading() {
+    fn an_isolated_node_keeps_its_term_and_steps_down() {
         assert_eq!(class(&[(0, 3, true), (1, 4, true), (3, 4, false), (60, 4, false)]), None);
         assert_eq!(class(&[(0, 3, false), (3, 3, false), (4, 4, false)]).as_deref(), Some("disturbs"));
         assert_eq!(class(&[(0, 3, true), (3, 3, true), (7, 3, true)]).as_deref(), Some("leads-unheard"));
     }
 
     #[test]
-    fn who_hears_somebody_again_begins_anew() {
+    fn reconnecting_resets_the_observation() {
         let mut isolation = IsolationChecker::default();
         let isolated = |term| Some(IsolatedNode { node: 1, generation: 0, term, leads: false });
         let second = Duration::from_secs;

@@ -1,4 +1,4 @@
-//! What must hold, and who says when it does not.
+//! The checkers, and the violations that they report.
 
 pub mod certificate;
 pub mod content;
@@ -26,7 +26,7 @@ pub mod task_model;
 use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
-/// Everybody who may say that the product is wrong. Each must be the only one to catch a planted bug: see mutants.toml.
+/// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
 pub const CHECKERS: [&str; 20] = [
     "bank",
     "certificate",
@@ -50,10 +50,10 @@ pub const CHECKERS: [&str; 20] = [
     "verify",
 ];
 
-/// Something that must never happen did.
+/// A violated invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// Who says so: one of [`CHECKERS`], or the harness and the workload about themselves.
+    /// One of [`CHECKERS`], or `harness` or `workload` for a defect of the simulator.
     pub checker: String,
     /// What kind it is.
     pub class: String,

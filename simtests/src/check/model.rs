@@ -27,7 +27,7 @@ pub struct Item {
 /// A box: room and shelf.
 pub type Place = (String, i64);
 
-/// A ticket: its item, and its number when an answer told it.
+/// A ticket: its item, and its number once a response has shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ticket {
     /// The item that it is for.
@@ -70,7 +70,7 @@ pub struct Refusal(pub &'static [&'static str]);
 
 const TAKEN: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
 const MISSING: Refusal = Refusal(&["NOT_FOUND", "REFERENCE_VIOLATION"]);
-/// Taken and missing at once: which comes first is nobody's promise.
+/// Both a duplicate and a missing record: the API does not specify which is reported.
 const EITHER: Refusal = Refusal(&["UNIQUE_VIOLATION", "NOT_FOUND", "REFERENCE_VIOLATION"]);
 
 impl Answer {

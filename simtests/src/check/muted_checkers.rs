@@ -1,6 +1,6 @@
-//! Checkers that are blind: what they find is noted and the run goes on, so that it shows what the others see by themselves.
+//! Muted checkers: their findings are recorded and the run continues, which shows what the others detect by themselves.
 //!
-//! Without a blind checker nothing here has an effect.
+//! Without a muted checker nothing here has an effect.
 
 use super::Violation;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ struct Muted {
 
 static MUTED: Mutex<Option<Muted>> = Mutex::new(None);
 
-/// Makes checkers blind in this process.
+/// Mutes checkers in this process.
 pub fn begin(checkers: &[String]) {
     if !checkers.is_empty() {
         let checkers = checkers.iter().cloned().collect();
@@ -28,7 +28,7 @@ pub fn begin(checkers: &[String]) {
     }
 }
 
-/// Notes what a blind checker found. False when it is not blind: then it must be told.
+/// Records the finding of a muted checker. False when the checker is not muted and the finding must be reported.
 pub fn note(found: &Violation) -> bool {
     MUTED.lock().unwrap_or_else(PoisonError::into_inner).as_mut().is_some_and(|muted| muted.note(found))
 }
@@ -44,10 +44,10 @@ impl Muted {
     }
 }
 
-/// Lets the run go on over what a blind checker found. True when there was nothing.
+/// Lets the run go on over what a muted checker found. True when there was nothing.
 ///
 /// # Errors
-/// What a checker found that is not blind.
+/// What a checker found that is not muted.
 pub fn unless_muted(checked: Result<(), Violation>) -> Result<bool, Violation> {
     match checked {
         Ok(()) => Ok(true),
@@ -56,7 +56,7 @@ pub fn unless_muted(checked: Result<(), Violation>) -> Result<bool, Violation> {
     }
 }
 
-/// What blind checkers found, each its first.
+/// What muted checkers found, each its first.
 pub fn noted() -> Vec<Violation> {
     let guard = MUTED.lock().unwrap_or_else(PoisonError::into_inner);
     guard.as_ref().map(|muted| muted.noted.values().cloned().collect()).unwrap_or_default()
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_blind_are_ignored_and_the_harness_never() {
+    fn only_muted_checkers_are_ignored_and_the_harness_never() {
         let found = |checker: &str| Violation::new(checker, "class", "detail");
         let mut one = muted(&["elle"]);
         assert!(one.note(&found("elle")) && one.note(&found("elle")));

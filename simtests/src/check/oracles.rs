@@ -1,4 +1,4 @@
-//! What the workloads with checkers of their own must hold, told from calls and answers alone, without versions.
+//! Black-box checkers: each workload's invariants, judged from calls and responses without versions.
 //!
 //! A mutation is one operation, however often it was sent: from the first time it was sent to the first answer.
 
@@ -28,7 +28,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
     Ok(())
 }
 
-/// What was found, and who else finds something in the history: checkers that are never alone still check each other.
+/// Adds the black-box checkers' findings to a violation, so that the checkers confirm each other.
 pub fn with_witnesses(found: Violation, history: &History) -> Violation {
     let others = black_box_violations(history).into_iter().filter(|other| other.checker != found.checker);
     let others: String = others.map(|other| format!(" [also {other}]")).collect();
@@ -85,7 +85,7 @@ pub(super) enum Ended<'h> {
     Done(u64, &'h serde_json::Value, Option<u64>),
     /// Surely not done.
     Refused,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
@@ -293,7 +293,7 @@ fn check_set(operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
         }
         let unheard = read.iter().find(|value| added.get(value).is_none_or(|(begun, _)| begun > moment));
         if let Some(value) = unheard {
-            return Err(Violation::new("set", "unheard-of", format!("{value} was read and nobody had added it")));
+            return Err(Violation::new("set", "unheard-of", format!("{value} was read but never added")));
         }
     }
     Ok(())

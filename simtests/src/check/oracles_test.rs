@@ -157,7 +157,7 @@ fn a_set_only_grows() {
 }
 
 #[test]
-fn in_a_black_box_those_speak_that_need_no_versions() {
+fn black_box_checkers_judge_a_history_without_versions() {
     let mut history = History::default();
     history.forget_versions();
     let mut call = |action: Task, data: Json| {

@@ -1,4 +1,4 @@
-//! What an answer may not miss of what was told before it was asked for: each read is held to what it asked for itself.
+//! Real-time order: each response must include the acknowledged writes that its consistency level requires.
 //!
 //! A strong read and a mutation miss nothing. What is said here trusts the versions that answers name.
 
@@ -7,13 +7,13 @@ use crate::history::{Call, End, History};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::sometimes;
 
-/// The newest version that anybody was told by some time, and who was.
+/// The newest version acknowledged by each point in time, and the call that received it.
 struct Acknowledged<'h> {
     by: Vec<(u64, u64, &'h Call)>,
 }
 
 impl<'h> Acknowledged<'h> {
-    /// What these calls were told; `time` is when one ended, however that is counted.
+    /// The versions acknowledged to these calls; `time` gives the end of a call.
     fn new(calls: impl Iterator<Item = (u64, u64, &'h Call)>) -> Acknowledged<'h> {
         let mut by: Vec<(u64, u64, &Call)> = calls.collect();
         by.sort_by_key(|(time, _, _)| *time);
@@ -26,7 +26,7 @@ impl<'h> Acknowledged<'h> {
         Acknowledged { by }
     }
 
-    /// What had been told before a time.
+    /// What had been acknowledged before a time.
     fn before(&self, time: u64) -> Option<(u64, &'h Call)> {
         let next = self.by.partition_point(|(ended, _, _)| *ended < time);
         next.checked_sub(1).map(|last| (self.by[last].1, self.by[last].2))
@@ -40,7 +40,7 @@ fn done(history: &History) -> impl Iterator<Item = (&Call, u64)> {
     })
 }
 
-/// Holds each answer to what had been told before it was asked for.
+/// Holds each answer to what had been acknowledged before it was asked for.
 ///
 /// # Errors
 /// An answer that is older than it may be.
@@ -93,7 +93,7 @@ fn not_before(call: &Call, seen: u64, acknowledged: Option<(u64, &Call)>) -> Res
     let Some((acknowledged, teller)) = acknowledged.filter(|(acknowledged, _)| seen < *acknowledged) else {
         return Ok(());
     };
-    let detail = format!("{:?} has seen {seen}, but {acknowledged} had been told before it began", call.action);
+    let detail = format!("{:?} has seen {seen}, but {acknowledged} had been acknowledged before it began", call.action);
     Err(Violation::new("certificate", "stale", detail).about([teller, call]))
 }
 
@@ -103,7 +103,7 @@ fn older_than_asked(call: &Call, version: u64, acknowledged: Option<(u64, &Call)
     };
     let bound_ms = call.asked.bound_ms.unwrap_or(0);
     let detail = format!(
-        "{:?} was read at {version}, but {acknowledged} had been told {bound_ms} ms before it began",
+        "{:?} was read at {version}, but {acknowledged} had been acknowledged {bound_ms} ms before it began",
         call.action
     );
     Err(Violation::new("certificate", "older-than-bound", detail).about([teller, call]))
@@ -143,7 +143,7 @@ mod tests {
 
     const STRONG: Asked = Asked { stale: false, bound_ms: None, at_least: None };
 
-    /// What becomes of a read of version 10, 100 ms after 20 was told.
+    /// What becomes of a read of version 10, 100 ms after 20 was acknowledged.
     fn late(read: Asked) -> String {
         class(&[(Some("a"), STRONG, [0, 1], 10), (Some("b"), STRONG, [2, 100], 20), (None, read, [200, 300], 10)])
     }
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bounded_read_misses_only_what_was_told_within_its_bound() {
+    fn a_bounded_read_misses_only_writes_within_its_bound() {
         assert_eq!(late(asked(Some(100), None)), "pass");
         assert_eq!(late(asked(Some(99), None)), "older-than-bound");
         assert_eq!(late(asked(Some(0), None)), "older-than-bound");

@@ -5,7 +5,7 @@
 use crate::workload::revision::{Feature, Revision};
 use std::collections::BTreeSet;
 
-/// Who names whom.
+/// Pairs of a referring and a referred record.
 type Pairs = BTreeSet<(String, String)>;
 
 /// What the fields `near` and `back` relate.
@@ -28,7 +28,7 @@ fn turned(pairs: &Pairs) -> Pairs {
     pairs.iter().map(|(one, other)| (other.clone(), one.clone())).collect()
 }
 
-/// True when nothing stands in several pairs as the first one.
+/// True when no record is the first of several pairs.
 fn is_single(pairs: &Pairs) -> bool {
     pairs.iter().zip(pairs.iter().skip(1)).all(|((one, _), (next, _))| one != next)
 }

@@ -1,5 +1,5 @@
-//! What a node holds when nothing is asked of it: few tasks, few open files, few snapshots, nothing that waits. More was
-//! forgotten by somebody.
+//! Leak check: an idle node holds few tasks, open files and snapshots, and its queues are
+//! nearly empty.
 //!
 //! Looked at when clients are done and the cluster rests, so that what belongs to a request is gone.
 
@@ -14,7 +14,7 @@ const NAMELESS_FILES_MAX: usize = 2;
 const HANDLES_MAX: usize = 4;
 /// Snapshots: one is the newest, others are what checkpoints are sent from.
 const SNAPSHOTS_MAX: usize = 4;
-/// In each queue: nodes go on talking to each other, and one letter may be under way. None was measured.
+/// Items in each queue: an idle cluster still exchanges heartbeats, so a message may be in flight.
 const WAITING_MAX: usize = 2;
 /// Bytes in each queue of bytes: an entry that moves the watermark, or some heartbeats.
 const WAITING_BYTES_MAX: usize = 4096;
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_too_much_is_named() {
+    fn each_leak_is_named() {
         let fine = ResourceCount {
             tasks: 12,
             files: 9,

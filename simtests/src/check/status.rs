@@ -1,4 +1,4 @@
-//! What must be true of how the nodes of a cluster stand, whenever anybody looks: one leader in a term, one history.
+//! Invariants of the nodes' statuses at any moment: one leader per term, and one history.
 
 use super::Violation;
 use std::collections::BTreeMap;
@@ -7,16 +7,16 @@ use vivarium_consensus::{Role, Status};
 /// All that was seen of a run.
 #[derive(Clone, Debug, Default)]
 pub struct StatusChecker {
-    /// Who led in each term.
+    /// The leader of each term.
     leaders: BTreeMap<u64, u64>,
     /// The version of the store after each entry of the log.
     versions: BTreeMap<u64, (u64, u64)>,
-    /// What each node was last seen at, and in which of its lives.
+    /// The last status of each node, and the boot in which it was observed.
     last: BTreeMap<u64, (u64, Status)>,
 }
 
 impl StatusChecker {
-    /// Looks at one node in one of its lives.
+    /// Observes the status of a node in one boot.
     ///
     /// # Errors
     /// What cannot be.
@@ -56,7 +56,7 @@ impl StatusChecker {
         Ok(())
     }
 
-    /// Terms in which somebody was seen to lead.
+    /// Terms in which a leader was observed.
     pub fn terms_led(&self) -> u64 {
         self.leaders.len() as u64
     }

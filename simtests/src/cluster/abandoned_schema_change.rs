@@ -1,4 +1,4 @@
-//! A schema change whose node dies in its middle, and that nobody asks for again: the others finish it, or take it back.
+//! A node dies during a schema change that is never retried: the others must finish it or roll it back.
 
 use super::{Cluster, POLL_INTERVAL, now};
 use crate::check::{Violation, muted_checkers};
@@ -14,11 +14,11 @@ use std::time::Duration;
 
 /// The number of the declaration: more than any client makes.
 const NUMBER: u64 = 1_000_000;
-/// Changes of the disk of whoever makes a small change of the schema, more or less.
+/// Roughly the disk operations of a small schema change.
 const CHANGES_MAX: u64 = 30;
 /// Before it dies, if its disk does not change so often.
 const DIES_TIME_MAX: Duration = Duration::from_secs(2);
-/// By then a leader has noticed that nobody is at it, and has done it: it waits two seconds for the dead.
+/// By then the leader has finished the abandoned change; it waits two seconds for the dead node.
 const FINISHED_TIME_MAX: Duration = Duration::from_secs(20);
 
 impl Cluster {

@@ -1,4 +1,4 @@
-//! The audit of a cluster at rest: everything that was told is there on every node, and all hold the same.
+//! Audits an idle cluster: every node has all acknowledged writes, and the replicas are equal.
 
 use super::{Cluster, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
 use crate::audit::{Audited, audit};
@@ -14,7 +14,7 @@ use std::time::Duration;
 const REST: Duration = Duration::from_secs(1);
 
 impl Cluster {
-    /// Everything that was told is there, on every node, and all nodes hold the same.
+    /// Audits each node, then compares the replicas.
     pub(super) async fn audit(&mut self) -> Result<(), Violation> {
         for index in self.members.clone() {
             let known = self.shared.with_history(|history| history.known(interpose::stamp()));

@@ -1,4 +1,4 @@
-//! The liveness phase: all troubles end, and within a bounded time the cluster must answer everything again.
+//! The liveness phase: all faults end, and within a bounded time the cluster must answer everything again.
 
 use super::{Cluster, HANG_TIMEOUT, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
 use crate::check::{Violation, muted_checkers};
@@ -6,6 +6,7 @@ use crate::client;
 use crate::client_network::ClientNetwork;
 use crate::history::End;
 use crate::nemesis::{Shape, partition, resolve};
+use crate::slow_disk;
 use crate::timeline;
 use crate::trace;
 use crate::workload::{Action, ItemChange, NewItem, Step, Workload};
@@ -17,16 +18,17 @@ use vivarium_storage::runtime;
 
 /// Writes and reads through every node that a healed cluster must answer.
 const PROBES: usize = 20;
-/// How often a probe may be told to come again.
+/// Attempts of one probe.
 const PROBE_ATTEMPTS_MAX: usize = 5;
 
 impl Cluster {
-    /// Ends all troubles. Clocks stay wrong: nothing may depend on them.
+    /// Ends all faults. Clocks stay wrong: nothing may depend on them.
     pub(super) fn heal(&mut self) {
         trace::event("nemesis", "heals", &[]);
         timeline::stage("healed");
         runtime::disable_buggify();
         self.network.heal();
+        slow_disk::heal();
         self.heal_steps.clear();
         self.stale_nodes.end();
         self.shared.with_network(ClientNetwork::heal);
@@ -38,7 +40,7 @@ impl Cluster {
     /// Leaves a minority broken, if the plan says so: the others recover without it. Then it comes back.
     pub(super) async fn run_with_broken_minority(&mut self) -> Result<(), Violation> {
         let Some(broken_minority) = self.cluster.broken_minority.clone() else { return Ok(()) };
-        // Who is still to be made a voter is no part of a majority.
+        // A learner that awaits promotion is no part of a majority.
         if self.membership.asked > 0 {
             self.recover().await?;
         }
@@ -153,7 +155,7 @@ impl Cluster {
         Ok(())
     }
 
-    async fn probe_through(&mut self, index: usize, key: &str, action: Action) -> Result<(), Violation> {
+    pub(super) async fn probe_through(&mut self, index: usize, key: &str, action: Action) -> Result<(), Violation> {
         let key = action.is_mutation().then(|| format!("probe-{key}"));
         let step = Step::at_once(key, action);
         let mut ended = End::Open;

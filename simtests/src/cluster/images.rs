@@ -42,7 +42,7 @@ impl Cluster {
     }
 
     async fn audit_image(&mut self, known: &Known) -> Result<(), Violation> {
-        // Another time line: what was seen in the run says nothing about it.
+        // Another timeline: what was seen in the run says nothing about it.
         self.statuses = StatusChecker::default();
         self.monitor.forget();
         self.recover().await?;

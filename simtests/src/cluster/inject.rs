@@ -1,4 +1,4 @@
-//! The safety phase: clients work, and whatever the plan says goes wrong beside them.
+//! The safety phase: injects the plan's faults while clients work.
 
 use super::{Cluster, HealStep, POLL_INTERVAL, now};
 use crate::check::Violation;
@@ -6,14 +6,17 @@ use crate::client_network::{ClientNetwork, ClientPartition};
 use crate::machine_slot::PlannedCrash;
 use crate::nemesis::{Fault, NodeFault, Target, Topology, partition, resolve};
 use crate::plan::ScheduledFault;
+use crate::simfs::Files;
 use crate::simfs::image::Policy;
 use crate::simfs::rot::Damage;
+use crate::slow_disk::{self, Slowdown};
 use crate::timeline;
 use crate::trace;
 use madsim::time::sleep;
 use std::time::Duration;
+use vivarium_storage::runtime::sometimes;
 
-/// Of a plan that says no time, disturbances and clients that go on for longer are cut short.
+/// The longest safety phase of a plan without `time_s`.
 const SAFETY_TIME_MAX: Duration = Duration::from_secs(120);
 
 impl Cluster {
@@ -39,7 +42,7 @@ impl Cluster {
                 self.lose_majority(&lost).await?;
             }
             while let Some((_, scheduled)) = schedule.next_if(|(at, _)| *at <= now()) {
-                self.begin(&scheduled)?;
+                self.begin(&scheduled).await?;
             }
             let quiet = schedule.peek().is_none() && self.heal_steps.is_empty() && lost.is_none();
             if time.is_zero() && quiet && self.shared.finished() == self.plan.clients.len() {
@@ -50,7 +53,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn begin(&mut self, scheduled: &ScheduledFault) -> Result<(), Violation> {
+    async fn begin(&mut self, scheduled: &ScheduledFault) -> Result<(), Violation> {
         let lasts = Duration::from_millis(scheduled.lasts_ms);
         let topology = self.topology();
         let leader = topology.leader;
@@ -109,6 +112,19 @@ impl Cluster {
                     slot.machine.skew(*skew_micros, handle.as_ref());
                 }
             }
+            Fault::SlowDisk { target, files, latency_ms } => {
+                self.slow_down(target, Slowdown::latency(*files, *latency_ms), lasts)
+            }
+            Fault::StalledDisk { target, files } => self.slow_down(target, Slowdown::stall(*files), lasts),
+            Fault::FullLogQueue { target, latency_ms } => {
+                let slowdown = Slowdown { narrows_queue: true, ..Slowdown::latency(Files::Log, *latency_ms) };
+                self.slow_down(target, slowdown, lasts);
+            }
+            Fault::FileLimit { node, files_more } => {
+                self.fail_disk(*node, NodeFault::FileLimit { files_more: *files_more }, (lasts, None), &topology);
+            }
+            Fault::Unmount { node } => self.unmount(*node, lasts).await?,
+            Fault::Wipe { node, wipe } => self.wipe(*node, *wipe).await?,
             change => self.change(change)?,
         }
         Ok(())
@@ -117,11 +133,22 @@ impl Cluster {
     /// Damages the disk of a node that is up, if the others can bear it. While members come or go they may not.
     fn rot(&mut self, index: usize, damage: Damage, down: Duration) {
         let bearable = self.slots[index].handle().is_some() && self.is_membership_stable();
-        if bearable && self.atlas.admits(index, &self.members) {
+        // A founder without `peers` and `started` cannot be told from a new one, see docs/format.md.
+        let detectable = damage != Damage::NoLogStoreAndMarker || self.slots[index].machine.knows_others();
+        if bearable && detectable && self.atlas.admits(index, &self.members) {
             if damage != Damage::ListOfTables {
                 self.membership.expect_another_disk();
             }
+            if damage == Damage::NoLogStoreAndMarker {
+                sometimes("a folder loses its log, store and start marker");
+            }
             self.slots[index].rot(down, damage);
+        }
+    }
+
+    fn slow_down(&self, target: &Target, slowdown: Slowdown, lasts: Duration) {
+        for index in resolve(target, &self.topology()) {
+            slow_disk::begin(self.slots[index].machine.id(), slowdown, lasts);
         }
     }
 

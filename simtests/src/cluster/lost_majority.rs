@@ -1,7 +1,7 @@
-//! The majority is lost for ever, and a survivor goes on without it. What only the lost knew may vanish, and nothing else;
-//! those of them that come back with what they have hear nobody and are heard by nobody.
+//! The majority is lost permanently, and a survivor is recovered by force. Only commits that the survivor lacks may vanish;
+//! lost nodes that return with their old data must stay fenced off.
 //!
-//! From the recovery on the run is another time line: nothing that was seen of terms and logs holds for it.
+//! The recovery begins a new epoch: earlier observations of terms and logs no longer apply.
 
 use super::{Cluster, HANG_TIMEOUT, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
 use crate::check::isolation::IsolationChecker;
@@ -20,7 +20,7 @@ use vivarium_storage::runtime::sometimes;
 /// Nodes that were lost with the majority and are back with what they had.
 #[derive(Default)]
 pub(super) struct StaleNodes {
-    /// Until when, by their places.
+    /// Until when, by their indexes.
     until: BTreeMap<usize, Duration>,
     /// The newest term that one of them knew before.
     term_max: u64,
@@ -34,7 +34,7 @@ impl StaleNodes {
 }
 
 impl Cluster {
-    /// Loses all members but one for ever, recovers that one, and lets others join it.
+    /// Loses all members but one permanently, recovers that one, and lets others join it.
     pub(super) async fn lose_majority(&mut self, lost: &LostMajority) -> Result<(), Violation> {
         let topology = self.topology();
         let survivor = resolve(&lost.survivor, &topology).into_iter().find(|index| self.members.contains(index));

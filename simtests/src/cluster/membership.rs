@@ -1,6 +1,6 @@
-//! Who belongs to the cluster: what an operator asks for, what was answered, and what must therefore be so in the end.
+//! Membership changes: the operator's requests, their results, and the members that must result.
 //!
-//! What was answered is so; what was refused changed nothing; what has no answer is asked for until it has one.
+//! An acknowledged change holds, a refused one changed nothing, and an unanswered one is retried.
 
 use super::{Cluster, POLL_INTERVAL, now};
 use crate::check::Violation;
@@ -20,13 +20,13 @@ use vivarium_consensus::Token;
 const MEMBERS_MAX: usize = 7;
 /// Before something is asked for again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// In quiet, so soon all that was asked for is done or refused, and whoever was removed knows it.
+/// After healing, every change is done or refused within this time, and removed nodes know of their removal.
 const SETTLE_TIME_MAX: Duration = Duration::from_secs(90);
 
-/// Who belongs to the cluster, and what is under way about that.
+/// The members' numbers, and the changes in progress.
 #[derive(Default)]
 pub(super) struct Membership {
-    /// What others show who want to join.
+    /// The join token.
     pub token: Option<Token>,
     /// The number that each machine's node had when it was last seen.
     numbers: BTreeMap<usize, u64>,
@@ -112,7 +112,7 @@ impl Cluster {
         self.ask_to_remove(number, Some(index));
     }
 
-    /// Who is damaged needs the others, and a majority without it.
+    /// No member is removed while a disk is damaged: its repair needs a majority of the others.
     fn is_removable(&self, index: usize) -> bool {
         self.members.contains(&index)
             && self.atlas.is_clear()
@@ -125,27 +125,35 @@ impl Cluster {
         self.membership.removals.push(removal);
     }
 
-    /// A member's disk is lost. Its machine joins anew, and the node that it was is removed. Never more than one at a
+    /// A member's disk is lost. Its machine joins again, and the node that it was is removed. Never more than one at a
     /// time, and none while others come or go: what only a majority has must stay there.
     fn replace(&mut self, target: &Target) -> Result<(), Violation> {
         let topology = self.topology();
         let index = resolve(target, &topology).into_iter().find(|index| self.is_removable(*index));
-        let Some(index) = index.filter(|_| self.is_membership_stable() && self.members.len() >= 3) else {
-            return Ok(());
-        };
+        index.filter(|index| self.is_replaceable(*index)).map_or(Ok(()), |index| self.replace_member(index))
+    }
+
+    /// True when the cluster can afford to lose this member's disk now.
+    pub(super) fn is_replaceable(&self, index: usize) -> bool {
+        self.is_removable(index) && self.is_membership_stable() && self.members.len() >= 3
+    }
+
+    /// Removes a member, and lets its machine join with an empty disk.
+    pub(super) fn replace_member(&mut self, index: usize) -> Result<(), Violation> {
         let Some(number) = self.membership.numbers.get(&index).copied() else { return Ok(()) };
         self.members.remove(&index);
         self.slots[index].decommission(Some(Policy::ALL[0]), &self.shared);
+        self.slots[index].machine.note_lost_log();
         self.ask_to_remove(number, None);
         self.join_empty(index)
     }
 
-    /// True when nobody comes or goes, as far as anybody knows.
+    /// True when no node is joining or leaving, and all agree on the voters.
     pub(super) fn is_membership_stable(&self) -> bool {
         self.membership.removals.is_empty() && self.membership.joining.is_empty() && self.is_agreed()
     }
 
-    /// True when all nodes that are up say that the members vote and nobody else.
+    /// True when every running node lists exactly the members as voters.
     pub(super) fn is_agreed(&self) -> bool {
         let numbers: BTreeSet<u64> =
             self.members.iter().filter_map(|index| self.membership.numbers.get(index).copied()).collect();
@@ -160,19 +168,19 @@ impl Cluster {
         let to = to.and_then(|index| self.membership.numbers.get(&index).copied());
         if let Some(handle) = self.serving_member(None) {
             self.membership.asked += 1;
-            // Whether it came about shows in who leads.
+            // The result shows in the nodes' statuses.
             madsim::task::spawn(async move { drop(handle.transfer(to).await) });
         }
     }
 
-    /// The way into a member that serves: another one than `but`, if there is one.
+    /// The handle of a member that serves: another one than `but`, if there is one.
     fn serving_member(&self, but: Option<usize>) -> Option<crate::node::NodeHandle> {
         let handles = || self.members.iter().filter_map(|index| Some((*index, self.slots[*index].handle()?)));
         let other = handles().find(|(index, _)| Some(*index) != but);
         other.or_else(|| handles().next()).map(|(_, handle)| handle.clone())
     }
 
-    /// Notes who has joined and who has gone, and asks again for what has no answer.
+    /// Records finished joins and removals, and retries unanswered requests.
     pub(super) fn poll_membership(&mut self) {
         for index in 0..self.slots.len() {
             if let Some(status) = self.slots[index].machine.status().filter(|_| !self.slots[index].is_stale) {
@@ -202,7 +210,7 @@ impl Cluster {
                 let (result, answer) = oneshot::channel();
                 removal.answer = Some(answer);
                 let number = removal.number;
-                // Nobody listens any more when the run has ended.
+                // The receiver is dropped when the run ends.
                 madsim::task::spawn(async move { drop(result.send(handle.remove(number).await)) });
             }
             return true;
@@ -223,7 +231,7 @@ impl Cluster {
                 }
                 false
             }
-            // A disk that is lost stays lost: somebody asks until the others can do without it.
+            // The removal of a node whose disk is lost is retried until it succeeds.
             // The last one stays, whatever was lost before.
             (AdminResult::Refused(_), Some(index)) if !removal.unsure || self.members.len() < 2 => {
                 self.slots[index].cancel_removal();
@@ -237,7 +245,7 @@ impl Cluster {
         }
     }
 
-    /// In quiet, everything that was asked for is done or refused, and whoever was removed knows it.
+    /// Waits until every change is done or refused, and removed nodes know of their removal.
     pub(super) async fn settle_membership(&mut self) -> Result<(), Violation> {
         let since = now();
         loop {

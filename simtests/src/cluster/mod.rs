@@ -1,13 +1,15 @@
-//! A run of several machines: set up, disturbed while clients work, healed, seen to recover, audited to the last cell.
+//! A cluster run: set-up, faults under load, healing, liveness checks, audits and crash images.
 
 mod abandoned_schema_change;
 mod audit;
 mod heal;
 mod images;
 mod inject;
+mod isolated_faults;
 mod lost_majority;
 mod membership;
 mod set_up;
+mod wiped_folder;
 
 use crate::check::isolation::{IsolatedNode, IsolationChecker};
 use crate::check::raft::RaftMonitor;
@@ -20,6 +22,7 @@ use crate::nemesis::{Atlas, Topology};
 use crate::network::Network;
 use crate::plan::{self, Plan};
 use crate::simfs::interpose;
+use crate::slow_disk;
 use crate::timeline;
 use crate::trace;
 use crate::verdict::RunStats;
@@ -32,7 +35,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Role, Status};
 
-/// How often the supervisor looks.
+/// How often the supervisor polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// After healing, so soon there is one leader that all know.
 const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
@@ -56,21 +59,21 @@ pub struct Cluster {
     monitor: RaftMonitor,
     /// Nodes that were lost with the majority and are back.
     stale_nodes: StaleNodes,
-    /// Virtual time at which partitions end, and gaps between clients and nodes.
+    /// Virtual time at which partitions end, and partitions between clients and nodes.
     heal_steps: Vec<(Duration, HealStep)>,
     /// The moment at which the set-up was done.
     set_up_at: u64,
     stats: RunStats,
 }
 
-/// What ends by itself.
+/// Ends a fault whose time is over.
 #[derive(Clone, Copy, Debug)]
 enum HealStep {
     Partition(u64),
     ClientPartition(u64),
 }
 
-/// Runs a plan below `base`, an empty folder on a tmpfs. What was met is filled in as far as it came.
+/// Runs a plan below `base`, an empty folder on a tmpfs. The statistics are filled in as far as it came.
 ///
 /// # Errors
 /// The first violation.
@@ -148,6 +151,7 @@ impl Cluster {
         }
         self.finish_workload().await?;
         self.probe("healed", &self.members.clone()).await?;
+        self.inject_isolated_faults().await?;
         self.abandon_schema_change().await?;
         timeline::stage("audit");
         self.audit().await?;
@@ -212,7 +216,7 @@ impl Cluster {
             self.slots[index].poll(&self.shared)?;
         }
         self.poll_membership();
-        // Whoever lost its log is whole again when the others count on the node that took its place.
+        // A machine that lost its log counts as repaired once its new node is a voter.
         let is_agreed = self.is_agreed();
         let is_repaired = |slot: &MachineSlot| slot.handle().is_some() && !slot.machine.has_rotten_tables();
         let is_whole = |index: &usize| is_agreed && is_repaired(&self.slots[*index]);
@@ -223,10 +227,12 @@ impl Cluster {
         self.shared.violation().map_or(Ok(()), Err)
     }
 
-    /// A node that hears nobody, if it is one, and needs others.
+    /// The node, if it is one of several voters and receives no messages.
     fn isolated(&self, index: usize, status: &Status) -> Option<IsolatedNode> {
         let machine = &self.slots[index].machine;
-        let is_alone = self.network.is_deaf(index) && !machine.is_paused() && status.voters.len() > 1;
+        // A node that is reopening on a slow disk publishes its term late.
+        let is_prompt = !machine.is_paused() && !slow_disk::is_slow(machine.id());
+        let is_alone = self.network.is_deaf(index) && is_prompt && status.voters.len() > 1;
         let (node, generation) = (status.node, machine.generation());
         is_alone.then_some(IsolatedNode { node, generation, term: status.term, leads: status.role == Role::Leader })
     }
@@ -240,7 +246,7 @@ impl Cluster {
         leads.max_by_key(|(_, status)| status.term).map(|(index, _)| index)
     }
 
-    /// The cluster as a trouble finds it.
+    /// The current machines, members and leader.
     fn topology(&self) -> Topology {
         Topology { machines: self.slots.len(), members: self.members.clone(), leader: self.leader() }
     }

@@ -1,6 +1,6 @@
-//! Many runs and what they show together: seeds, regressions, determinism, planted bugs, rare paths.
+//! Commands that run many plans: seeds, regressions, determinism, planted bugs, coverage marks.
 
-use super::command::{Check, Determinism, Mutants, PlanOf, Regress, Replay, Run};
+use super::command::{Check, Determinism, Mutants, Regress, Replay, Run, Source};
 use super::process::Outputs;
 use super::{html_report, marks, matrix, print_failure, print_info, process};
 use crate::check::oracles;
@@ -14,9 +14,9 @@ use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// How a replayed run is limited: by the patience of the one who watches it.
+/// The wall-clock limit of a replay, which is interactive and may print a full trace.
 pub(super) const REPLAY_LIMIT: Duration = Duration::from_secs(3600);
-/// How a run of the other surveys is limited.
+/// How a run of the other commands is limited.
 const RUN_LIMIT: Duration = Duration::from_secs(120);
 
 fn seeds(run: &Run) -> std::ops::Range<u64> {
@@ -85,7 +85,7 @@ impl Totals {
             self.stats;
         if terms > 0 {
             print_info(&format!(
-                "clusters: {partitions} partitions, {messages} messages and {calls} calls in trouble, {pauses} pauses, \
+                "clusters: {partitions} partitions, {messages} messages and {calls} calls faulted, {pauses} pauses, \
                  {clocks} wrong clocks, {rots} rotten stores, {logs_lost} lost logs, {broken_minorities} minorities left broken, {terms} terms led"
             ));
         }
@@ -125,7 +125,7 @@ pub fn marks(run: &Run) -> Result<bool, String> {
         print_info(&format!("{count:>10}  {name}"));
     }
     let known = marks::required(run.scenario.profile, run.seeds);
-    let missed: Vec<_> = known.iter().filter(|name| !totals.marks.contains_key(**name)).collect();
+    let missed: Vec<_> = known.iter().filter(|name| !totals.marks.contains_key(*name)).collect();
     for name in &missed {
         print_info(&format!("     never  {name}"));
     }
@@ -199,11 +199,6 @@ pub fn replay(replay: &Replay) -> Result<bool, String> {
     Ok(report.verdict == Verdict::Pass)
 }
 
-pub(super) fn read(path: &Path) -> Result<Plan, String> {
-    let text = fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    Plan::parse(&text).map_err(|error| format!("{}: {error}", path.display()))
-}
-
 /// Checks the history of a run again.
 pub fn check(check: &Check) -> Result<bool, String> {
     let named = |error: String| format!("{}: {error}", check.history.display());
@@ -214,7 +209,7 @@ pub fn check(check: &Check) -> Result<bool, String> {
     match &checked {
         Ok(()) => {
             let proof = match history.is_black_box() {
-                true => "it names no versions; nobody who needs none sees anything wrong",
+                true => "it names no versions; the black-box checkers find no violation",
                 false => "strictly serializable, as the model says",
             };
             print_info(&format!("{calls} calls, {} answered: {proof}", history.answered()));
@@ -231,7 +226,7 @@ pub fn regress(regress: &Regress) -> Result<bool, String> {
     let mut paths: Vec<_> = entries.filter_map(|entry| entry.ok().map(|entry| entry.path())).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "toml"));
     paths.sort();
-    let plans = paths.iter().map(|path| read(path)).collect::<Result<Vec<_>, _>>()?;
+    let plans = paths.iter().map(|path| Plan::read(path)).collect::<Result<Vec<_>, _>>()?;
     let mut totals = Totals::default();
     process::run_all(plans.into_iter(), regress.jobs, RUN_LIMIT, |plan, report| {
         totals.add(&report);
@@ -327,8 +322,8 @@ pub fn mutants(arguments: &Mutants) -> Result<bool, String> {
     Ok(alive == 0)
 }
 
-/// Runs seeds with a planted bug until somebody sees it. One that proves a checker must be seen by that one alone, so that
-/// its runs go on over whatever anybody finds.
+/// Runs seeds with a planted bug until a checker detects it. A bug that proves a checker must be detected by that one
+/// alone, so its runs mute all checkers.
 fn is_caught(mutant: &Mutant, arguments: &Mutants) -> bool {
     let options = mutant.options(arguments.time, arguments.images);
     if mutant.twice {
@@ -391,8 +386,8 @@ fn is_nondeterministic(mutant: &Mutant, arguments: &Mutants, options: &RunOption
     different.is_some()
 }
 
-/// Prints the plan of a seed.
-pub fn print_plan(plan: &PlanOf) -> Result<bool, String> {
-    print_info(&Plan::draw(plan.seed, &plan.scenario.options(&[], plan.images)).print());
+/// Prints a plan.
+pub fn print_plan(source: &Source) -> Result<bool, String> {
+    print_info(source.plan()?.print().trim_end());
     Ok(true)
 }

@@ -1,4 +1,4 @@
-//! The words of the command line.
+//! The command line's subcommands and options.
 
 use crate::plan::{Plan, Profile, RunOptions, TIME_S, TIME_S_MAX};
 use crate::workload::Workload;
@@ -19,9 +19,9 @@ pub struct Arguments {
 pub enum Command {
     /// Run seeds.
     Run(Run),
-    /// Run one kept plan or one seed again, with its trace if asked.
+    /// Run one saved plan or one seed again, with its trace if asked.
     Replay(Replay),
-    /// Draw one run as a page for people: nodes, calls, troubles and what went wrong on one axis of time.
+    /// Render one run as an HTML timeline of nodes, calls, faults and the violation.
     Report(HtmlReport),
     /// Make a plan that fails small: take away what the failure does not need.
     Minimise(Minimise),
@@ -37,8 +37,8 @@ pub enum Command {
     Marks(Run),
     /// Run seeds under strace: what the kernel changed is what was recorded.
     Strace(Strace),
-    /// Print the plan of a seed.
-    Plan(PlanOf),
+    /// Print the plan of a seed, or a saved plan in its short form.
+    Plan(Source),
     /// Run one plan from standard input in this process.
     #[command(hide = true)]
     Worker(Worker),
@@ -53,10 +53,10 @@ pub struct Scenario {
     /// What clients do; without it what the profile says.
     #[arg(long, value_enum)]
     pub workload: Option<Workload>,
-    /// For how much virtual time clients work and troubles come: 60s.
+    /// For how much virtual time clients work and faults come: 60s.
     #[arg(long, value_parser = seconds, default_value_t = TIME_S, value_name = "SECONDS")]
     pub time: u64,
-    /// Forget the versions that answers name: see only what somebody outside sees. Some runs of the swarm do so anyway.
+    /// Discard the versions in responses and check only what an outside observer sees. Some swarm runs always do.
     #[arg(long)]
     pub black_box: bool,
 }
@@ -68,7 +68,7 @@ impl Scenario {
         RunOptions { profile, workload, time_s: time, mutants: mutants.to_vec(), images, black_box }
     }
 
-    /// The words that say it again.
+    /// The command-line options that reproduce it.
     pub fn words(&self) -> String {
         let workload = self.workload.map(|workload| format!(" --workload {}", workload.word())).unwrap_or_default();
         let black_box = if self.black_box { " --black-box" } else { "" };
@@ -131,10 +131,10 @@ pub struct Run {
     pub reports: bool,
 }
 
-/// One run: a plan that was kept, or what a seed draws.
+/// One run: a saved plan, or what a seed draws.
 #[derive(Args)]
 pub struct Source {
-    /// A plan that was kept.
+    /// A saved plan.
     #[arg(required_unless_present = "seed")]
     pub plan: Option<PathBuf>,
     /// Or a seed.
@@ -158,7 +158,7 @@ impl Source {
     /// When it cannot be read.
     pub fn plan(&self) -> Result<Plan, String> {
         match (&self.plan, self.seed) {
-            (Some(path), _) => super::campaign::read(path),
+            (Some(path), _) => Plan::read(path),
             (None, Some(seed)) => Ok(Plan::draw(seed, &self.scenario.options(&self.mutant, self.images))),
             (None, None) => Err("name a plan or a seed".into()),
         }
@@ -259,7 +259,7 @@ pub struct Determinism {
 /// Which bugs.
 #[derive(Args)]
 pub struct Mutants {
-    /// For how much virtual time clients work and troubles come: 10s.
+    /// For how much virtual time clients work and faults come: 10s.
     #[arg(long, value_parser = seconds, default_value_t = 10, value_name = "SECONDS")]
     pub time: u64,
     /// Only these.
@@ -268,7 +268,7 @@ pub struct Mutants {
     /// Print which checkers see each bug when none hides what another would have found, in all of the seeds.
     #[arg(long)]
     pub matrix: bool,
-    /// A bug that lives through so many seeds is not caught.
+    /// A bug that survives this many seeds counts as not caught.
     #[arg(long, default_value_t = 100)]
     pub max_seeds: u64,
     /// Runs at the same time.
@@ -291,20 +291,6 @@ pub struct Strace {
     /// What the runs are about.
     #[command(flatten)]
     pub scenario: Scenario,
-}
-
-/// Which plan.
-#[derive(Args)]
-pub struct PlanOf {
-    /// The seed.
-    #[arg(long)]
-    pub seed: u64,
-    /// What it is about.
-    #[command(flatten)]
-    pub scenario: Scenario,
-    /// Crash images.
-    #[arg(long, default_value_t = 100)]
-    pub images: u64,
 }
 
 /// How the worker runs.

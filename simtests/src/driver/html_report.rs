@@ -1,4 +1,4 @@
-//! Pages about runs: runs a plan once more, keeps what happened as data, and writes the page.
+//! The `report` command: reruns a plan, records its timeline, and writes the HTML page.
 
 use super::campaign::REPLAY_LIMIT;
 use super::command::HtmlReport;

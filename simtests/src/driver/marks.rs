@@ -1,39 +1,30 @@
-//! The rare paths that good runs must meet: each `runtime::sometimes` of the product and of this harness stands in a list.
-//!
-//! A list is demanded where runs can meet what it names; what no run has met yet stands in a list that is demanded nowhere.
+//! Coverage marks: which `runtime::sometimes` sites the runs of a profile must reach. marks.toml lists every site.
 
 use crate::plan::Profile;
+use std::collections::BTreeMap;
 
-/// So many runs of the swarm meet what hundreds may miss.
+/// From this many swarm runs on, the rarest marks are required too.
 const LONG: u64 = 1000;
 
-/// What nodes do, one or several.
-const OF_NODES: &str = include_str!("../../marks.txt");
-const OF_WORKLOADS: &str = include_str!("../../marks_of_workloads.txt");
-const OF_CLUSTERS: &str = include_str!("../../marks_of_clusters.txt");
-const OF_MEMBERS: &str = include_str!("../../marks_of_members.txt");
-const OF_RECOVERY: &str = include_str!("../../marks_of_recovery.txt");
-const OF_DISKS: &str = include_str!("../../marks_of_disks.txt");
-const OF_LONG_RUNS: &str = include_str!("../../marks_of_long_runs.txt");
-
-/// The marks that so many runs of a profile must meet.
-pub(super) fn required(profile: Profile, runs: u64) -> Vec<&'static str> {
-    let lists: &[&'static str] = match profile {
-        // Their question is another one.
-        Profile::Recover => &[OF_RECOVERY],
-        Profile::ClusterDisk => &[OF_NODES],
-        Profile::Rot => &[OF_DISKS],
-        Profile::Swarm if runs >= LONG => &[OF_NODES, OF_WORKLOADS, OF_CLUSTERS, OF_MEMBERS, OF_LONG_RUNS],
-        Profile::Swarm => &[OF_NODES, OF_WORKLOADS, OF_CLUSTERS, OF_MEMBERS],
-        Profile::Membership => &[OF_NODES, OF_CLUSTERS, OF_MEMBERS],
-        profile if profile.has_clusters() => &[OF_NODES, OF_CLUSTERS],
-        _ => &[OF_NODES],
+/// The marks that `runs` runs of a profile must reach.
+pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
+    let names: &[&str] = match profile {
+        Profile::Recover => &["recovery"],
+        Profile::ClusterDisk => &["node"],
+        Profile::Rot => &["rot"],
+        Profile::Machine => &["machine"],
+        Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],
+        Profile::Swarm => &["node", "workloads", "clusters", "members"],
+        Profile::Membership => &["node", "clusters", "members"],
+        profile if profile.has_clusters() => &["node", "clusters"],
+        _ => &["node"],
     };
-    lists.iter().copied().flat_map(named).collect()
+    let groups = groups();
+    names.iter().flat_map(|name| groups[*name].clone()).collect()
 }
 
-fn named(list: &'static str) -> impl Iterator<Item = &'static str> {
-    list.lines().filter(|line| !line.starts_with('#'))
+fn groups() -> BTreeMap<String, Vec<String>> {
+    toml::from_str(include_str!("../../marks.toml")).expect("the file is part of this program")
 }
 
 #[cfg(test)]
@@ -41,11 +32,6 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
     use std::path::Path;
-
-    /// What no run has met: written down, so that none is forgotten.
-    const NEVER_MET: &str = include_str!("../../marks_never_met.txt");
-    const LISTS: [&str; 8] =
-        [OF_NODES, OF_WORKLOADS, OF_CLUSTERS, OF_MEMBERS, OF_RECOVERY, OF_DISKS, OF_LONG_RUNS, NEVER_MET];
 
     /// Every mark that the sources below a folder name.
     fn made(folder: &Path, marks: &mut BTreeSet<String>) {
@@ -64,26 +50,33 @@ mod tests {
     }
 
     #[test]
-    fn each_mark_stands_in_one_list() {
+    fn each_mark_is_listed_once() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
         let mut marks = BTreeSet::new();
         for part in ["consensus", "schema", "server", "simtests", "storage"] {
             made(&root.join(part).join("src"), &mut marks);
         }
-        let mut listed: Vec<&str> = LISTS.into_iter().flat_map(named).collect();
+        let groups = groups();
+        let mut listed: Vec<&str> = groups.values().flatten().map(String::as_str).collect();
         listed.sort_unstable();
         let twice: Vec<_> = listed.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]).collect();
         assert!(twice.is_empty(), "listed twice: {twice:?}");
         let unlisted: Vec<_> = marks.iter().filter(|mark| !listed.contains(&mark.as_str())).collect();
         assert!(unlisted.is_empty(), "in no list: {unlisted:?}");
         let unmade: Vec<_> = listed.iter().filter(|mark| !marks.contains(**mark)).collect();
-        assert!(unmade.is_empty(), "nobody makes them: {unmade:?}");
+        assert!(unmade.is_empty(), "listed without a site: {unmade:?}");
+    }
+
+    #[test]
+    fn every_profile_requires_marks() {
+        for profile in <Profile as clap::ValueEnum>::value_variants() {
+            assert!(!required(*profile, 1).is_empty() && !required(*profile, LONG).is_empty(), "{profile:?}");
+        }
     }
 
     #[test]
     fn lists_are_in_order() {
-        for list in LISTS {
-            let names: Vec<&str> = named(list).collect();
+        for names in groups().values() {
             assert!(names.is_sorted(), "{names:?}");
         }
     }

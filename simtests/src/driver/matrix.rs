@@ -1,4 +1,4 @@
-//! Who sees what: each planted bug with all checkers blind, so that none hides what another would have found.
+//! The detection matrix: runs each planted bug with all checkers muted, so that none hides another's finding.
 
 use super::command::Mutants;
 use super::{print_info, process};
@@ -9,26 +9,26 @@ use crate::verdict::{Report, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Which checkers saw a planted bug, in how many of its runs, and in how many of them nobody else did.
+/// For each checker: in how many runs it detected a planted bug, and in how many it was the only one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Row {
     seen: BTreeMap<String, (u64, u64)>,
     runs: u64,
 }
 
-/// Who sees something wrong in a run with all checkers blind.
+/// The checkers that found a violation in a run with all of them muted.
 pub(super) fn detecting_checkers(report: &Report) -> BTreeSet<&str> {
     let mut detecting_checkers: BTreeSet<&str> = report.noted.iter().map(|found| found.checker.as_str()).collect();
     match &report.verdict {
         Verdict::Fail { violation } => drop(detecting_checkers.insert(&violation.checker)),
-        // A worker that dies or hangs is seen by whoever waits for it.
+        // The driver detects a worker that dies or hangs.
         Verdict::Unknown { .. } => drop(detecting_checkers.insert("driver")),
         Verdict::Pass | Verdict::Invalid { .. } => {}
     }
     detecting_checkers
 }
 
-/// The plan of a seed with all checkers blind.
+/// The plan of a seed with all checkers muted.
 pub(super) fn muted_plan(seed: u64, options: &RunOptions) -> Plan {
     Plan { muted: vec![muted_checkers::ALL.into()], ..Plan::draw(seed, options) }
 }
@@ -45,7 +45,7 @@ impl Row {
     }
 }
 
-/// Runs each planted bug with all checkers blind, and prints who sees it.
+/// Runs each planted bug with all checkers muted, and prints which of them detect it.
 pub fn print(chosen: &[&Mutant], arguments: &Mutants, limit: Duration) -> bool {
     let mut rows: BTreeMap<String, Row> = BTreeMap::new();
     for mutant in chosen {
@@ -65,15 +65,15 @@ pub fn print(chosen: &[&Mutant], arguments: &Mutants, limit: Duration) -> bool {
 
 fn line(row: &Row) -> String {
     let words: Vec<String> = row.seen.iter().map(|(checker, counts)| format!("{checker} {}", count(*counts))).collect();
-    format!("of {} runs: {}", row.runs, if words.is_empty() { "nobody sees it".into() } else { words.join(", ") })
+    format!("of {} runs: {}", row.runs, if words.is_empty() { "not detected".into() } else { words.join(", ") })
 }
 
-/// In how many runs it was seen, and in how many of them by nobody else.
+/// Runs in which a checker detected the bug, and those in which no other did.
 fn count((seen, alone): (u64, u64)) -> String {
     if alone > 0 { format!("{seen} ({alone} alone)") } else { seen.to_string() }
 }
 
-/// The table, and what follows from it: who is alone with which bug, and who never is.
+/// The table, then the bugs that each checker detects alone, and the checkers that never do.
 fn lines(rows: &BTreeMap<String, Row>) -> Vec<String> {
     let checkers: BTreeSet<&str> = rows.values().flat_map(|row| row.seen.keys().map(String::as_str)).collect();
     let mut lines = vec![format!("| planted bug | {} |", checkers.iter().copied().collect::<Vec<_>>().join(" | "))];
@@ -89,7 +89,7 @@ fn lines(rows: &BTreeMap<String, Row>) -> Vec<String> {
     let words = alone.iter().map(|(checker, mutants)| format!("{checker} is alone with {}", mutants.join(", ")));
     lines.extend(words);
     let never: Vec<&str> = CHECKERS.iter().copied().filter(|checker| !alone.contains_key(checker)).collect();
-    lines.push(format!("never alone: {}", if never.is_empty() { "nobody".into() } else { never.join(", ") }));
+    lines.push(format!("never alone: {}", if never.is_empty() { "none".into() } else { never.join(", ") }));
     lines
 }
 
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_says_who_is_alone() {
+    fn the_table_names_the_sole_detector() {
         let row = |seen: &[(&str, u64, u64)]| Row {
             runs: 5,
             seen: seen.iter().map(|(checker, seen, alone)| ((*checker).to_owned(), (*seen, *alone))).collect(),

@@ -1,6 +1,6 @@
 //! Worker processes: one per run, several at a time, each with a limit on the wall clock.
 //!
-//! A worker that dies, hangs or talks nonsense is a verdict too: unknown.
+//! A worker that dies, hangs or prints no valid report gets the verdict `unknown`.
 
 use crate::plan::Plan;
 use crate::verdict::{Report, Verdict};
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// How often a running worker is looked at.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// What is wanted of a run beside its report.
+/// Optional outputs of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Outputs {
     /// Its trace on standard output.

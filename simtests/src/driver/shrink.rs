@@ -1,4 +1,4 @@
-//! Small plans out of failing ones: runs candidates in processes of their own for as long as it may take.
+//! The `minimise` command: runs candidate plans in worker processes within a time budget.
 
 use super::command::Minimise;
 use super::process::{self, Outputs};
@@ -17,9 +17,9 @@ const TIMEOUT_FACTOR: u32 = 4;
 /// How long any candidate may take at least.
 const TIMEOUT_MIN: Duration = Duration::from_secs(10);
 
-/// Makes a kept plan small.
+/// Makes a saved plan small.
 pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
-    let plan = campaign::read(&arguments.plan)?;
+    let plan = Plan::read(&arguments.plan)?;
     let report = process::run(&plan, campaign::REPLAY_LIMIT, &Outputs::default());
     let Verdict::Fail { violation } = &report.verdict else {
         print_failure(&report, "this command");
@@ -36,7 +36,7 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     print_info(&format!("  draw    vivarium-sim report {} -o report.html", output.display()));
     print_info("To keep it for ever, before the fix:");
     print_info(&format!("  cp {} simtests/regress/NAME.toml", output.display()));
-    print_info("  echo 'NAME.toml  # what was wrong' >> simtests/regressions.txt");
+    print_info("  and open the file with a comment that says what it guards");
     if arguments.print {
         print_info(&small.print());
     }

@@ -1,4 +1,4 @@
-//! Runs plans under strace and puts what it shows through the gate.
+//! Runs plans under strace and audits the system calls.
 
 use super::command::Strace;
 use super::{print_info, strace_audit};
@@ -13,11 +13,10 @@ const PRINTED_MAX: usize = 20;
 /// Characters of each string that strace shows: events of a trace begin with what they are.
 const SHOWN_CHARS: &str = "160";
 
-/// Runs some seeds under strace. Where that cannot be, says so and is content.
+/// Runs some seeds under strace. Fails where strace cannot run.
 pub fn strace(arguments: &Strace) -> Result<bool, String> {
     if let Some(reason) = unavailable() {
-        print_info(&format!("skipped: {reason}"));
-        return Ok(true);
+        return Err(format!("{reason}. This command needs strace and the right to trace child processes."));
     }
     let mut wrong = 0;
     for seed in arguments.from..arguments.from + arguments.seeds {
@@ -29,7 +28,7 @@ pub fn strace(arguments: &Strace) -> Result<bool, String> {
         ran?;
         let seen = strace_audit::check(&text.map_err(|error| format!("{}: {error}", log.display()))?);
         print_info(&format!(
-            "seed {seed}: {} changes in {} lives, {} wrong",
+            "seed {seed}: {} changes in {} boots, {} wrong",
             seen.matched,
             seen.lives,
             seen.wrong.len()
@@ -57,7 +56,7 @@ fn run(plan: &Plan, log: &Path) -> Result<(), String> {
     let mut command = Command::new("strace");
     command.args(["-f", "-y", "-s", SHOWN_CHARS, "-e", &format!("trace={}", strace_audit::CALLS), "-o"]).arg(log);
     command.arg(program).args(["worker", "--trace"]);
-    // A log that nobody asked for would go between the events.
+    // Only strace's log is read; the worker's own output is discarded.
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = command.spawn().map_err(|error| format!("strace does not start: {error}"))?;
     let mut stdin = child.stdin.take().expect("it was asked to be piped");

@@ -1,22 +1,22 @@
-//! The gate under strace: what the kernel was asked to change is what was recorded, and nothing outside was touched.
+//! Audits an strace log: every change that reached the kernel was recorded, and nothing outside the disks was touched.
 //!
 //! In a printed trace each recorded change is itself a write to standard output, so the kernel's list shows both in order.
 
 use std::collections::BTreeMap;
 
-/// The system calls that change something, as strace is told.
+/// The mutating system calls, in strace's syntax.
 pub const CALLS: &str = "openat,openat2,open,creat,mkdir,mkdirat,write,pwrite64,writev,pwritev,pwritev2,fsync,fdatasync,\
                          ftruncate,truncate,fallocate,rename,renameat,renameat2,unlink,unlinkat,rmdir,link,linkat,symlink,\
                          symlinkat,sync_file_range,copy_file_range,sendfile,splice,io_uring_setup,mknod,mknodat";
 /// Where runs keep their disks.
 const DISKS: &str = "/dev/shm/vivarium-sim-";
 
-/// What the gate saw.
+/// The result of an audit.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct AuditResult {
     /// Changes that the kernel did and that were recorded.
     pub matched: u64,
-    /// Lives of machines.
+    /// Boots of machines.
     pub lives: u64,
     /// What may not be, each in a sentence.
     pub wrong: Vec<String>,
@@ -44,7 +44,7 @@ pub fn check(text: &str) -> AuditResult {
 #[derive(Default)]
 struct Auditor {
     seen: AuditResult,
-    /// Machines whose changes are recorded now, and the folder of their life: what an earlier life still does is not.
+    /// Machines that are being recorded, with the folder of their current boot. Earlier boots are not recorded.
     on: BTreeMap<String, String>,
     /// A change of a recorded machine that waits for its event.
     waits: Option<(String, &'static str, String)>,
@@ -68,7 +68,7 @@ impl Auditor {
         };
         let below = below.split_once('/').map_or("", |(_, below)| below);
         let mut parts = below.split('/');
-        // A node that is alone has no folder of its own around those of its lives.
+        // A single node has no parent folder around the folders of its boots.
         let first = parts.next().unwrap_or_default();
         let (machine, life) = match first.starts_with('n') {
             true => (first, parts.next().unwrap_or_default()),
@@ -121,7 +121,7 @@ impl Auditor {
 
     fn match_event(&mut self, machine: &str, kind: &str) {
         match self.waits.take() {
-            // A file that is there and is opened to be written anew is cut to nothing.
+            // Opening an existing file with O_TRUNC truncates it.
             Some((at, waits, _)) if at == machine && (waits == kind || (waits, kind) == ("create", "truncate")) => {
                 self.seen.matched += 1;
             }
@@ -151,7 +151,7 @@ fn kind(call: &Call<'_>) -> Option<&'static str> {
         "fallocate" => "allocate",
         "rename" | "renameat" | "renameat2" => "rename",
         "unlink" | "unlinkat" | "rmdir" => "remove",
-        // None of these is ever made by what records: whoever makes it went past.
+        // The recorder never makes these calls, so they bypassed it.
         _ => "nothing known",
     })
 }
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_past_the_record_is_named() {
+    fn an_unrecorded_system_call_is_reported() {
         let seen = run(r#"9 write(3</dev/shm/vivarium-sim-8/n2/g0/a>, "x", 1) = 1
 9 fsync(3</dev/shm/vivarium-sim-8/n2/g0/a>) = 0
 9 mkdir("/dev/shm/vivarium-sim-8/n2/g0/b", 0777) = -1 EEXIST (File exists)

@@ -10,14 +10,17 @@ pub(super) enum List {
     Clients,
     /// What goes wrong with a cluster.
     ClusterFaults,
-    /// What goes wrong with a node that is alone.
+    /// What goes wrong with a single node.
     NodeFaults,
+    /// Faults of the healed cluster.
+    IsolatedFaults,
     /// The steps of all clients, one client after the other.
     Steps,
 }
 
 /// All of them, those first whose parts are the largest.
-pub(super) const LISTS: [List; 4] = [List::Clients, List::ClusterFaults, List::NodeFaults, List::Steps];
+pub(super) const LISTS: [List; 5] =
+    [List::Clients, List::ClusterFaults, List::NodeFaults, List::IsolatedFaults, List::Steps];
 
 impl List {
     pub(super) fn len(self, plan: &Plan) -> usize {
@@ -25,6 +28,7 @@ impl List {
             List::Clients => plan.clients.len(),
             List::ClusterFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len()),
             List::NodeFaults => plan.node_faults.len(),
+            List::IsolatedFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.isolated_faults.len()),
             List::Steps => plan.clients.iter().map(|client| client.steps.len()).sum(),
         }
     }
@@ -41,6 +45,11 @@ impl List {
                     if let Some(next) = cluster.faults.get_mut(range.start) {
                         next.wait_ms += gone;
                     }
+                }
+            }
+            List::IsolatedFaults => {
+                if let Some(cluster) = &mut plan.cluster {
+                    cluster.isolated_faults.drain(range.clone());
                 }
             }
             List::Steps => {

@@ -35,9 +35,9 @@ pub struct Size {
     pub faults: usize,
     /// What clients do.
     pub operations: usize,
-    /// Who works.
+    /// Clients.
     pub clients: usize,
-    /// Who serves.
+    /// Nodes.
     pub nodes: u64,
 }
 
@@ -45,7 +45,7 @@ impl Size {
     /// The size of a plan.
     pub fn of(plan: &Plan) -> Size {
         Size {
-            faults: List::ClusterFaults.len(plan) + List::NodeFaults.len(plan),
+            faults: List::ClusterFaults.len(plan) + List::NodeFaults.len(plan) + List::IsolatedFaults.len(plan),
             operations: List::Steps.len(plan),
             clients: plan.clients.len(),
             nodes: plan.cluster.as_ref().map_or(1, |cluster| cluster.nodes),
@@ -56,7 +56,7 @@ impl Size {
 impl std::fmt::Display for Size {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Size { faults, operations, clients, nodes } = self;
-        write!(f, "{faults} troubles, {operations} operations of {clients} clients, {nodes} nodes")
+        write!(f, "{faults} faults, {operations} operations of {clients} clients, {nodes} nodes")
     }
 }
 
@@ -67,7 +67,7 @@ pub fn minimise(plan: &Plan, trial: impl FnMut(&[Plan]) -> Trial) -> Plan {
     search.plan
 }
 
-/// A search, where it stands.
+/// The state of a search.
 struct Search<T> {
     /// The smallest that fails so far.
     plan: Plan,
@@ -174,7 +174,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         });
     }
 
-    /// Takes changes of the members out, all at once or each kind by itself, and the machines that nobody needs then.
+    /// Removes membership changes, all at once or by kind, and then the unused spare machines.
     fn drop_membership_changes(&mut self) {
         self.try_without(Fault::changes_members);
         self.try_without(|fault| matches!(fault, Fault::Replace { .. }));
@@ -199,7 +199,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         }
     }
 
-    /// Takes all disturbances of a kind out; the others come no sooner.
+    /// Takes all faults of a kind out; the others come no sooner.
     fn try_without(&mut self, is_meant: impl Fn(&Fault) -> bool) {
         let mut candidate = self.plan.clone();
         let faults = |plan: &Plan| plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len());
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn members_come_and_go_only_where_the_failure_needs_it() {
+    fn unneeded_membership_changes_are_removed() {
         let mut plan = plan_of(Profile::Membership);
         let cluster = plan.cluster.as_mut().unwrap();
         let removal = Fault::Remove { target: Target::Leader, runs_on: true };

@@ -1,4 +1,4 @@
-//! Which disks have lost something that was durable. A cluster is promised to survive that on less than half of them.
+//! The fault atlas: which disks have lost durable data. A cluster must survive that on a minority.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Clients that do not reach nodes.
+//! Draws partitions between clients and nodes.
 
 use super::{Fault, draw_target};
 use crate::rng::Rng;

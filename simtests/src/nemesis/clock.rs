@@ -1,4 +1,4 @@
-//! Wall clocks that are wrong. They may cost time, and never anything else.
+//! Draws clock skew and drift, which may affect latency but never correctness.
 
 use super::{Fault, draw_target};
 use crate::rng::Rng;

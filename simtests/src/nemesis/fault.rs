@@ -1,22 +1,22 @@
 //! The faults that a plan can name. The serde names are the format of saved plans; aliases read older ones.
 
-use crate::simfs::faults::IoFault;
+use crate::simfs::faults::{Files, IoFault};
 use crate::simfs::image::Policy;
-use crate::simfs::rot::Damage;
+use crate::simfs::rot::{Damage, Wipe};
 use serde::{Deserialize, Serialize};
 
-/// What goes wrong.
+/// A fault of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// Nodes do not hear each other.
+    /// A network partition.
     Partition {
-        /// Which.
+        /// What is affected.
         shape: Shape,
     },
     /// Nodes end without warning.
     Crash {
-        /// Which.
+        /// What is affected.
         #[serde(alias = "who")]
         target: Target,
         /// What is left of unsynced changes when the power goes too; everything when only the process dies.
@@ -25,15 +25,15 @@ pub enum Fault {
         /// At the n-th change of each one's disk from now; at once when 0.
         after_changes: u64,
     },
-    /// Nodes are closed in good order and come back.
+    /// Nodes are closed cleanly and come back.
     Close {
-        /// Which.
+        /// What is affected.
         #[serde(alias = "who")]
         target: Target,
     },
-    /// Processes stand still, as under SIGSTOP, and go on.
+    /// Processes are paused, as under SIGSTOP, and go on.
     Pause {
-        /// Which.
+        /// What is affected.
         #[serde(alias = "who")]
         target: Target,
     },
@@ -51,7 +51,7 @@ pub enum Fault {
     /// A file call of a node fails. The node is then killed, as an operator would, and started again.
     #[serde(alias = "fault")]
     Io {
-        /// Which node.
+        /// The affected node.
         node: u64,
         /// Which call.
         fault: IoFault,
@@ -61,22 +61,64 @@ pub enum Fault {
     },
     /// The disk of a node is full after so many more bytes, until the node is started again.
     FullDisk {
-        /// Which node.
+        /// The affected node.
         node: u64,
         /// Bytes that still fit.
         bytes_more: u64,
     },
     /// A node ends, and while it is down its disk is damaged. The atlas may refuse it.
     Rot {
-        /// Which node.
+        /// The affected node.
         node: u64,
         /// What is damaged.
         #[serde(default)]
         damage: Damage,
     },
+    /// Disks are slower than the network.
+    SlowDisk {
+        /// The affected nodes.
+        target: Target,
+        /// The affected files.
+        files: Files,
+        /// Virtual milliseconds that each write takes.
+        latency_ms: u64,
+    },
+    /// Writes do not return: the simulated form of a call that blocks its thread.
+    StalledDisk {
+        /// The affected nodes.
+        target: Target,
+        /// The affected files.
+        files: Files,
+    },
+    /// The log's disk is slow, and its queue is full as soon as one append waits.
+    FullLogQueue {
+        /// The affected nodes.
+        target: Target,
+        /// Virtual milliseconds that each write takes.
+        latency_ms: u64,
+    },
+    /// Opening a file fails with EMFILE above a limit. If that happens, the node is restarted without the limit.
+    FileLimit {
+        /// The affected node.
+        node: u64,
+        /// How many files it may hold open beyond those that are open now.
+        files_more: u64,
+    },
+    /// A node restarts on an empty mount point and must refuse it. Then its disk is mounted again.
+    Unmount {
+        /// The affected node.
+        node: u64,
+    },
+    /// A node restarts on a wiped folder and must refuse it. Then it is replaced, as the refusal advises.
+    Wipe {
+        /// The affected node.
+        node: u64,
+        /// What is deleted.
+        wipe: Wipe,
+    },
     /// Wall clocks run too fast or too slowly.
     Drift {
-        /// Whose.
+        /// The affected nodes.
         #[serde(alias = "who")]
         target: Target,
         /// Microseconds that they gain in a second.
@@ -84,7 +126,7 @@ pub enum Fault {
     },
     /// Wall clocks jump.
     Clock {
-        /// Whose.
+        /// The affected nodes.
         #[serde(alias = "who")]
         target: Target,
         /// How far they are off from now on.
@@ -95,7 +137,7 @@ pub enum Fault {
         /// How many, if there are so many.
         machines: u64,
     },
-    /// Somebody asks that a member be removed.
+    /// An operator removes a member.
     Remove {
         /// The first of these that is a member.
         #[serde(alias = "who")]
@@ -103,22 +145,22 @@ pub enum Fault {
         /// Its machine goes on until it learns of it; else its power goes first.
         runs_on: bool,
     },
-    /// A member loses its disk. Its machine joins anew, and the node that it was is removed.
+    /// A member loses its disk. Its machine joins again, and the node that it was is removed.
     Replace {
         /// The first of these that is a member.
         #[serde(alias = "who")]
         target: Target,
     },
-    /// Somebody asks for another leader.
+    /// An operator transfers leadership.
     Transfer {
-        /// The first of these; whoever has the longest log when absent.
+        /// The first of these; the voter with the longest log when absent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         to: Option<Target>,
     },
 }
 
 impl Fault {
-    /// True for what an operator asks for about who belongs to the cluster, or who leads it.
+    /// True for membership changes and leadership transfers.
     pub fn changes_members(&self) -> bool {
         matches!(self, Fault::Join { .. } | Fault::Remove { .. } | Fault::Replace { .. } | Fault::Transfer { .. })
     }
@@ -136,34 +178,34 @@ pub enum Target {
     All,
 }
 
-/// Who does not hear whom.
+/// The shape of a partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Shape {
-    /// These and the others do not hear each other.
+    /// These are cut off from the others in both directions.
     Split(Target),
     /// The leader is left with less than a majority.
     LeaderWithMinority,
-    /// The others do not hear these, but these hear the others.
+    /// Messages from these are lost; messages to them arrive.
     Mute(Target),
-    /// These do not hear the others, but the others hear these.
+    /// Messages to these are lost; messages from them arrive.
     Deaf(Target),
-    /// These hear all, and the others are two halves that do not hear each other.
+    /// These reach all nodes; the others form two halves that are cut off from each other.
     Bridge(Target),
-    /// One node does not hear another.
+    /// One link is cut.
     Link {
         /// Whose messages are lost, by number.
         from: u64,
-        /// Who does not hear them.
+        /// The receiving node.
         to: u64,
         /// Nor the other way round.
         both_ways: bool,
     },
-    /// Each hears its two neighbours only.
+    /// Each node reaches only its two neighbours.
     Ring,
 }
 
-/// Something that goes wrong.
+/// A fault of a single node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeFault {
@@ -182,7 +224,7 @@ pub enum NodeFault {
     /// A file call fails. Then the process is killed, as an operator would, and started again.
     #[serde(alias = "fault")]
     Io {
-        /// Which.
+        /// What is affected.
         fault: IoFault,
         /// The power goes too, right after the node has stopped.
         power_cut: Option<Policy>,
@@ -192,11 +234,28 @@ pub enum NodeFault {
         /// Bytes that still fit.
         bytes_more: u64,
     },
+    /// Opening a file fails with EMFILE above a limit, until the node restarts.
+    FileLimit {
+        /// How many files it may hold open beyond those that are open now.
+        files_more: u64,
+    },
     /// The wall clock jumps.
     Clock {
         /// How far it is off from now on.
         skew_micros: i64,
     },
-    /// The node is closed in good order and opened again.
+    /// The node is closed cleanly and opened again.
     Close,
+}
+
+/// A fault that is injected alone into the healed cluster, because its guarantee holds only while nothing else fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum IsolatedFault {
+    /// The leader's disk stalls for several election timeouts. No election may follow.
+    LeaderStall(Files),
+    /// A follower's disk stalls. No election may follow, and the leader must keep committing.
+    FollowerStall(Files),
+    /// A follower restarts on an older copy of its folder. It must stop, and rejoin under a new number.
+    RestoreOlderCopy,
 }

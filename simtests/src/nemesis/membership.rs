@@ -1,9 +1,9 @@
-//! Who belongs to the cluster changes while it works: machines join, members go, lose their disk, hand leadership over.
+//! Draws membership changes: joins, removals, replacements and leadership transfers.
 
 use super::{Fault, Target, draw_target};
 use crate::rng::Rng;
 
-/// A change of who belongs to the cluster, or of who leads it.
+/// A membership change or a leadership transfer.
 pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
     let one = |rng: &mut Rng| {
         if rng.chance(1, 3) { Target::Leader } else { Target::Nodes(vec![rng.between(1, nodes)]) }

@@ -1,13 +1,13 @@
-//! Machines that do not hear each other: which links a partition cuts in the cluster as it stands.
+//! Network partitions: draws their shapes, and computes the links that a shape cuts.
 
 use super::{Fault, Shape, Target, Topology, draw_target, resolve};
 use crate::rng::Rng;
 use std::collections::BTreeSet;
 
-/// From machine to machine, by their places from 0; one way.
+/// From machine to machine, by their indexes from 0; one way.
 pub type Link = (usize, usize);
 
-/// Nodes that do not hear each other.
+/// A network partition.
 pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
     let one =
         |rng: &mut Rng| if rng.chance(1, 2) { Target::Leader } else { Target::Nodes(vec![rng.between(1, nodes)]) };
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_ring_each_hears_two() {
+    fn in_a_ring_each_node_reaches_two() {
         let cut = cut(Shape::Ring);
         assert_eq!(cut.len(), 20 - 10);
         assert!(!cut.contains(&(4, 0)));
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn over_a_bridge_both_shores_are_heard() {
+    fn a_bridge_node_reaches_both_halves() {
         let cut = cut(Shape::Bridge(Target::Leader));
         assert_eq!(cut, [(0, 2), (0, 3), (1, 2), (1, 3), (2, 0), (2, 1), (3, 0), (3, 1)]);
     }

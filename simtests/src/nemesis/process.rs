@@ -1,4 +1,4 @@
-//! Nodes that end: by power failure, killed, or closed in good order.
+//! Draws process faults: power failures, kills, clean shutdowns and pauses.
 
 use super::{Fault, Target, draw_policy, draw_target};
 use crate::rng::Rng;
@@ -14,7 +14,7 @@ pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
     Fault::Crash { target, power, after_changes }
 }
 
-/// Nodes that stand still and go on as if nothing had been.
+/// Nodes that are paused and resumed.
 pub fn draw_pause(nodes: u64, rng: &mut Rng) -> Fault {
     Fault::Pause { target: draw_target(nodes, rng) }
 }

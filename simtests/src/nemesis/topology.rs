@@ -1,10 +1,10 @@
-//! The cluster at the moment of a trouble: which machines there are, which of them are members, who leads.
+//! The machines, members and leader at the moment of a fault.
 
 use super::Target;
 use crate::rng::Rng;
 use std::collections::BTreeSet;
 
-/// The cluster as it stands. Machines are named by their places, from 0.
+/// The current cluster. Machines are identified by their index, from 0.
 #[derive(Clone, Debug)]
 pub struct Topology {
     /// How many machines there are, those included that are no members.
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_that_are_no_node_mean_nobody() {
+    fn unknown_node_numbers_are_ignored() {
         let topology = Topology { machines: 3, members: BTreeSet::from([0, 1, 2]), leader: None };
         assert_eq!(resolve(&Target::Nodes(vec![0, 3, 9]), &topology), [2]);
         assert_eq!(resolve(&Target::Leader, &topology), [0]);

@@ -1,6 +1,6 @@
 //! When clients work: bursts over the time of a run, and quiet between them. Some bugs need quiet first.
 //!
-//! Waiting costs nothing, so a long run is a short one with room between its bursts. Troubles are aimed at bursts.
+//! Waiting costs nothing, so a long run is a short one with room between its bursts. Faults are aimed at bursts.
 
 use crate::rng::Rng;
 use crate::workload::Step;
@@ -9,7 +9,7 @@ use crate::workload::Step;
 const BURST_TIME_S: u64 = 10;
 /// Clients of a burst begin within so much of each other.
 const JITTER_MS_MAX: u64 = 200;
-/// A trouble that is aimed at a burst comes so much before it at most.
+/// How long before its burst a fault may begin.
 const LEAD_MS_MAX: u64 = 100;
 
 /// When clients work.
@@ -21,7 +21,7 @@ pub struct Bursts {
 }
 
 impl Bursts {
-    /// The rhythm of a run of so many seconds.
+    /// The bursts of a run of `time_s` seconds.
     pub fn draw(time_s: u64, rng: &mut Rng) -> Bursts {
         let time_ms = time_s * 1000;
         let count = rng.between(1, (time_s / BURST_TIME_S).max(1));
@@ -48,7 +48,7 @@ impl Bursts {
         }
     }
 
-    /// A moment for a trouble: mostly while a burst is under way that lasts for so long, or just before.
+    /// A moment for a fault: mostly while a burst is under way that lasts for so long, or just before.
     pub fn moment_ms(&self, burst_ms: u64, rng: &mut Rng) -> u64 {
         if rng.chance(1, 4) {
             return rng.below(self.time_ms.max(1));
@@ -64,7 +64,7 @@ mod tests {
     use crate::workload::Workload;
 
     #[test]
-    fn bursts_and_troubles_lie_within_the_run() {
+    fn bursts_and_faults_lie_within_the_run() {
         for seed in 0..200 {
             let mut rng = Rng::stream(seed, "rhythm");
             let bursts = Bursts::draw(60, &mut rng);

@@ -1,10 +1,13 @@
 //! The part of a plan that is about several nodes: how many, over which network, and what happens to them meanwhile.
 //!
-//! Disturbances happen beside the workload and may overlap. Whoever is meant is looked up when they happen.
+//! Faults run beside the workload and may overlap. Their targets are resolved when they begin.
 
 use super::bursts::Bursts;
 use super::{BURST_MS, Profile};
-use crate::nemesis::{Fault, FaultGenerator, Target, calls, clock, disk, membership, partition, process};
+use crate::defaults::is_default;
+use crate::nemesis::{
+    Fault, FaultGenerator, IsolatedFault, Target, calls, clock, disk, machine, membership, partition, process,
+};
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
@@ -14,33 +17,29 @@ pub struct Cluster {
     /// How many.
     pub nodes: u64,
     /// Machines beside them that are empty and not started, for nodes that join later. Their numbers follow.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub spares: u64,
     /// How far the wall clock of each is off at the beginning; nodes without an entry are on time.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub skews_micros: Vec<i64>,
     /// What becomes of messages between them.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub messages: Messages,
     /// What becomes of calls between clients and nodes.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub calls: Calls,
     /// What stays broken when all else is healed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[serde(alias = "core")]
+    #[serde(default, skip_serializing_if = "Option::is_none", alias = "core")]
     pub broken_minority: Option<BrokenMinority>,
-    /// The majority is lost for ever.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[serde(alias = "lost")]
+    /// The majority is lost permanently.
+    #[serde(default, skip_serializing_if = "Option::is_none", alias = "lost")]
     pub lost_majority: Option<LostMajority>,
     /// What goes wrong, in order.
-    #[serde(default)]
-    #[serde(alias = "disturbances")]
+    #[serde(default, skip_serializing_if = "is_default", alias = "disturbances")]
     pub faults: Vec<ScheduledFault>,
-}
-
-fn is_zero(number: &u64) -> bool {
-    *number == 0
+    /// Faults that are injected one at a time after the cluster has healed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub isolated_faults: Vec<IsolatedFault>,
 }
 
 /// What becomes of Raft messages until the cluster is healed, in parts of a thousand.
@@ -48,14 +47,19 @@ fn is_zero(number: &u64) -> bool {
 #[serde(default)]
 pub struct Messages {
     /// So many are lost.
+    #[serde(skip_serializing_if = "is_default")]
     pub lost: u64,
     /// So many arrive twice.
+    #[serde(skip_serializing_if = "is_default")]
     pub doubled: u64,
     /// So many come late, behind others.
+    #[serde(skip_serializing_if = "is_default")]
     pub late: u64,
     /// How late at most.
+    #[serde(skip_serializing_if = "is_default")]
     pub late_ms_max: u64,
     /// Before so many writes the connection breaks.
+    #[serde(skip_serializing_if = "is_default")]
     pub resets: u64,
 }
 
@@ -64,27 +68,32 @@ pub struct Messages {
 #[serde(default)]
 pub struct Calls {
     /// So many requests are lost: they are never carried out.
+    #[serde(skip_serializing_if = "is_default")]
     pub requests_lost: u64,
     /// So many answers are lost: what they answer was carried out.
+    #[serde(skip_serializing_if = "is_default")]
     pub answers_lost: u64,
     /// So many requests, and so many answers, come late.
+    #[serde(skip_serializing_if = "is_default")]
     pub late: u64,
     /// So many requests arrive once more, later.
+    #[serde(skip_serializing_if = "is_default")]
     pub doubled: u64,
     /// How late at most.
+    #[serde(skip_serializing_if = "is_default")]
     pub late_ms_max: u64,
 }
 
 /// A minority that stays broken, so that the others must recover and answer without it before it comes back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokenMinority {
-    /// Who stays broken: less than half, else nothing is left broken.
+    /// The nodes that stay broken. Ignored unless they are a minority.
     pub broken: Target,
-    /// They run and nobody hears them; they are down otherwise.
+    /// They run but are partitioned away; otherwise they are down.
     pub cut_off: bool,
 }
 
-/// The majority is lost for ever: an operator makes a survivor the only voter, and new nodes join it. Some of the lost
+/// The majority is lost permanently: an operator makes a survivor the only voter, and new nodes join it. Some of the lost
 /// come back with what they have, and must not be heard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostMajority {
@@ -102,7 +111,7 @@ pub struct LostMajority {
     pub after_changes: u64,
 }
 
-/// Something that goes wrong with nodes or between them, and ends by itself.
+/// A cluster fault with its start and duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledFault {
     /// Virtual milliseconds after the one before began.
@@ -116,10 +125,10 @@ pub struct ScheduledFault {
 
 /// As many as the product lets a cluster have members.
 const MACHINES_MAX: u64 = 7;
-/// A trouble that lasts for longer is nothing new.
+/// A longer fault would exercise nothing new.
 const LASTS_MS_MAX: u64 = 30_000;
 
-/// Which kinds of trouble a run has.
+/// Which kinds of fault a run has.
 #[derive(Clone, Copy, Debug, Default)]
 struct FaultKinds {
     messages: bool,
@@ -183,6 +192,10 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
                 ..FaultKinds::default()
             }
         }
+        Profile::Machine => {
+            let mut on = || rng.chance(1, 4);
+            FaultKinds { messages: on(), partitions: on(), crashes: on(), ..FaultKinds::default() }
+        }
         Profile::Rot => FaultKinds { crashes: rng.chance(1, 2), rot: true, ..FaultKinds::default() },
         Profile::Recover => {
             let mut on = || rng.chance(1, 2);
@@ -192,7 +205,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
     };
     let nodes = match profile {
         Profile::Partition | Profile::Recover => *rng.pick(&[3, 3, 5]),
-        Profile::ClusterDisk | Profile::Rot => *rng.pick(&[3, 3, 3, 4, 5]),
+        Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
         Profile::Membership => *rng.pick(&[1, 2, 3, 3, 3, 4]),
         Profile::Swarm => *rng.pick(&[1, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7]),
         _ => *rng.pick(&[1, 3, 3, 3, 5]),
@@ -200,6 +213,10 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
     let joins = profile == Profile::Swarm && Rng::stream(seed, "membership").chance(1, 2);
     let membership = enabled.membership || joins;
     let enabled = FaultKinds { membership, ..enabled };
+    let mut machine_rng = Rng::stream(seed, "machine faults");
+    let has_machine_faults = profile == Profile::Machine || profile == Profile::Swarm && machine_rng.chance(1, 3);
+    let machine_faults =
+        if has_machine_faults { draw_machine_faults(nodes, bursts, &mut machine_rng) } else { Vec::new() };
     Some(Cluster {
         nodes,
         spares: if enabled.membership { (1 + nodes % 2).min(MACHINES_MAX - nodes) } else { 0 },
@@ -212,11 +229,15 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         calls: if enabled.calls { draw_calls(&mut rng) } else { Calls::default() },
         broken_minority: (enabled.broken_minority && nodes > 2).then(|| draw_broken_minority(nodes, &mut rng)),
         lost_majority: (profile == Profile::Recover).then(|| draw_lost(nodes, bursts, &mut Rng::stream(seed, "lost"))),
-        faults: draw_faults(enabled, nodes, bursts, &mut rng),
+        faults: schedule([draw_faults(enabled, nodes, bursts, &mut rng), machine_faults].concat()),
+        isolated_faults: if has_machine_faults { machine::draw_isolated(&mut machine_rng) } else { Vec::new() },
     })
 }
 
-fn draw_faults(enabled: FaultKinds, nodes: u64, bursts: &Bursts, rng: &mut Rng) -> Vec<ScheduledFault> {
+/// A fault after its start time and duration, both in milliseconds.
+type TimedFault = (u64, u64, Fault);
+
+fn draw_faults(enabled: FaultKinds, nodes: u64, bursts: &Bursts, rng: &mut Rng) -> Vec<TimedFault> {
     let mut kinds: Vec<FaultGenerator> = Vec::new();
     if enabled.partitions && nodes > 1 {
         kinds.push(partition::draw);
@@ -233,7 +254,7 @@ fn draw_faults(enabled: FaultKinds, nodes: u64, bursts: &Bursts, rng: &mut Rng) 
     kinds.extend(each.iter().filter(|(on, _)| *on).map(|(_, draw)| *draw));
     let count = if kinds.is_empty() { 0 } else { rng.between(3, 8 + 2 * bursts.count()) };
     let [burst_ms, _] = BURST_MS;
-    let mut all: Vec<(u64, u64, Fault)> = Vec::new();
+    let mut all: Vec<TimedFault> = Vec::new();
     for _ in 0..count {
         let at_ms = bursts.moment_ms(burst_ms, rng);
         let fault = rng.pick(&kinds)(nodes, rng);
@@ -246,9 +267,27 @@ fn draw_faults(enabled: FaultKinds, nodes: u64, bursts: &Bursts, rng: &mut Rng) 
         let swizzle = partition::draw_swizzle(nodes, rng).into_iter();
         all.extend(swizzle.map(|(after_ms, lasts_ms, fault)| (begins_ms + after_ms, lasts_ms, fault)));
     }
+    all
+}
+
+fn draw_machine_faults(nodes: u64, bursts: &Bursts, rng: &mut Rng) -> Vec<TimedFault> {
+    let generators: [FaultGenerator; 3] = [machine::draw_slowdown, machine::draw_file_limit, machine::draw_folder_loss];
+    let [burst_ms, _] = BURST_MS;
+    let mut all = Vec::new();
+    for generator in generators {
+        let count = if rng.chance(2, 3) { rng.between(1, 2 + bursts.count()) } else { 0 };
+        all.extend(
+            (0..count).map(|_| (bursts.moment_ms(burst_ms, rng), rng.spread(1500, 12_000), generator(nodes, rng))),
+        );
+    }
+    all
+}
+
+/// Orders faults by start time, and makes each start relative to the one before.
+fn schedule(mut all: Vec<TimedFault>) -> Vec<ScheduledFault> {
     all.sort_by_key(|(at_ms, ..)| *at_ms);
     let mut before_ms = 0;
-    let follows = |(at_ms, lasts_ms, fault): (u64, u64, Fault)| {
+    let follows = |(at_ms, lasts_ms, fault): TimedFault| {
         let wait_ms = at_ms - std::mem::replace(&mut before_ms, at_ms);
         ScheduledFault { wait_ms, lasts_ms, fault }
     };

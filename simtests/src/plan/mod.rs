@@ -1,12 +1,14 @@
-//! Everything that one run does, drawn from its seed before it begins: knobs, steps of the clients, troubles.
+//! Everything that one run does, drawn from its seed before it begins: knobs, steps of the clients, faults.
 //!
 //! A plan is a text that can be kept, edited and played again; nothing else decides what happens in a run.
 
 mod bursts;
 mod cluster;
+mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 
+use crate::defaults::is_default;
 use crate::nemesis::disk::draw_io_fault;
 use crate::nemesis::{Fault, NodeFault};
 use crate::rng::Rng;
@@ -14,33 +16,34 @@ use crate::simfs::image::Policy;
 use crate::workload::{Step, Workload};
 use bursts::Bursts;
 use serde::{Deserialize, Serialize};
+use std::path::Path;
 
-/// The virtual seconds of a run that nobody said otherwise of.
+/// The default length of a run, in virtual seconds.
 pub const TIME_S: u64 = 60;
-/// More than anybody waits for; far less than the simulator allows.
+/// The longest run; well below the simulator's own time limit.
 pub const TIME_S_MAX: u64 = 1800;
 /// Steps of all clients together: they cost more than the time between them.
 const STEPS_MAX: u64 = 300;
 /// Runs of a swarm whose versions are forgotten, where that is possible: one in so many. The others see more.
 const BLACK_BOX_ONE_IN: u64 = 6;
-/// For how long a burst of work goes on in a cluster, more or less, and with a node that is alone.
+/// For how long a burst of work goes on in a cluster, more or less, and with a single node.
 const BURST_MS: [u64; 2] = [4000, 300];
 
 /// What a run is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Profile {
-    /// Whatever the seed says: one node or several, the workload, each kind of trouble on or off.
+    /// Whatever the seed says: one node or several, the workload, each kind of fault on or off.
     Swarm,
     /// One node, whatever the seed says: each of the three that follow.
     Mix,
-    /// No trouble at all.
+    /// No faults at all.
     Calm,
     /// Power cuts and killed processes.
     Crash,
     /// Errors and full disks, and power cuts beside them.
     Disk,
-    /// Several nodes without trouble.
+    /// Several nodes without faults.
     ClusterCalm,
     /// Several nodes that crash.
     ClusterCrash,
@@ -48,13 +51,15 @@ pub enum Profile {
     ClusterDisk,
     /// Several nodes whose tables rot, so small that they are read again and again.
     Rot,
-    /// Several nodes that do not always hear each other.
+    /// Faults of ordinary machines: slow disks, full log queues, file limits, unmounted, wiped and restored folders.
+    Machine,
+    /// Several nodes with network partitions.
     Partition,
     /// Several nodes that come and go.
     Membership,
-    /// Several nodes whose majority is lost for ever: one that survived goes on without it.
+    /// Several nodes whose majority is lost permanently: one that survived goes on without it.
     Recover,
-    /// Several nodes; each kind of trouble is there or not.
+    /// Several nodes; each kind of fault is there or not.
     Cluster,
 }
 
@@ -68,6 +73,7 @@ impl Profile {
             | Profile::ClusterCrash
             | Profile::ClusterDisk
             | Profile::Rot
+            | Profile::Machine
             | Profile::Partition
             | Profile::Membership
             | Profile::Recover
@@ -85,12 +91,12 @@ impl Profile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Knobs {
     /// What clients do.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub workload: Workload,
     /// Bytes of a log segment.
     pub segment_bytes: u64,
     /// Newest log segments that are kept for nodes that are behind.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub segments_kept: u32,
     /// Bytes of log entries in memory.
     pub log_cache_bytes: u64,
@@ -101,18 +107,18 @@ pub struct Knobs {
     /// Virtual milliseconds between two rounds of flushing and compacting.
     pub maintain_ms: u64,
     /// Whether rare things happen often inside the product: at sites of `runtime::buggify`.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub buggify: bool,
 }
 
 /// Crash images of a cluster are images of all its disks, and take that much longer to open.
 const CLUSTER_IMAGES_PART: u64 = 20;
 
-/// A trouble and the quiet before it.
+/// A fault of a single node, and when it begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledNodeFault {
     /// Not before so many virtual milliseconds after the run began.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub at_ms: u64,
     /// Virtual milliseconds after the node came back from the last one.
     pub wait_ms: u64,
@@ -122,7 +128,7 @@ pub struct ScheduledNodeFault {
 }
 
 /// How many crash images are opened and audited after the run, beside the power cuts in it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Images {
     /// How many places of the record, spread over all of it.
     #[serde(alias = "places")]
@@ -143,38 +149,35 @@ pub struct Plan {
     pub seed: u64,
     /// What it is about.
     pub profile: Profile,
-    /// Virtual seconds for which clients work and troubles come; as long as they need when 0.
-    #[serde(default)]
+    /// Virtual seconds for which clients work and faults come; as long as they need when 0.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub time_s: u64,
     /// Planted bugs that are on.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub mutants: Vec<String>,
     /// Checkers whose violations are noted and ignored; `all` stands for all of them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[serde(alias = "blind")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", alias = "blind")]
     pub muted: Vec<String>,
     /// Versions that answers name are forgotten, so that only checkers see what is wrong that need none.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub black_box: bool,
     /// Least number of acknowledged operations, else the run proves nothing.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub acknowledged_min: u64,
     /// Sizes.
     pub knobs: Knobs,
     /// Crash images.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub images: Images,
     /// The nodes, when they form a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Cluster>,
-    /// What goes wrong with a node that is alone, in order.
-    #[serde(default)]
-    #[serde(alias = "incidents")]
+    /// What goes wrong with a single node, in order.
+    #[serde(default, skip_serializing_if = "is_default", alias = "incidents")]
     pub node_faults: Vec<ScheduledNodeFault>,
-    /// Who works meanwhile.
+    /// The clients.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub clients: Vec<Client>,
-}
-
-fn is_false(flag: &bool) -> bool {
-    !*flag
 }
 
 /// What the command line may set.
@@ -184,7 +187,7 @@ pub struct RunOptions {
     pub profile: Profile,
     /// What clients do; when absent what the profile says.
     pub workload: Option<Workload>,
-    /// Virtual seconds for which clients work and troubles come.
+    /// Virtual seconds for which clients work and faults come.
     pub time_s: u64,
     /// Planted bugs.
     pub mutants: Vec<String>,
@@ -203,6 +206,7 @@ impl Plan {
         let profile = match options.profile {
             Profile::Mix => *rng.pick(&one),
             Profile::Swarm if rng.chance(1, 5) => *rng.pick(&one),
+            Profile::Machine if rng.chance(1, 5) => Profile::Disk,
             profile => profile,
         };
         let workload = match options.workload {
@@ -224,6 +228,11 @@ impl Plan {
                 Client { steps }
             })
             .collect();
+        let mut node_faults = draw_node_faults(profile, &bursts, &mut Rng::stream(seed, "troubles"));
+        if profile == Profile::Disk && matches!(options.profile, Profile::Swarm | Profile::Machine) {
+            node_faults.extend(draw_file_limits(&bursts, &mut Rng::stream(seed, "machine faults")));
+            node_faults.sort_by_key(|scheduled| scheduled.at_ms);
+        }
         let total = clients.iter().map(|client| client.steps.len() as u64).sum::<u64>();
         Plan {
             seed,
@@ -240,7 +249,7 @@ impl Plan {
             },
             images: Images { count: options.images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
             cluster,
-            node_faults: draw_node_faults(profile, &bursts, &mut Rng::stream(seed, "troubles")),
+            node_faults,
             clients,
         }
     }
@@ -261,7 +270,7 @@ impl Plan {
         alone || cluster
     }
 
-    /// Reads a plan that was kept.
+    /// Reads a saved plan.
     ///
     /// # Errors
     /// What is wrong with the text, with its line.
@@ -269,9 +278,18 @@ impl Plan {
         toml::from_str(text).map_err(|error| error.to_string())
     }
 
+    /// Reads a saved plan from a file.
+    ///
+    /// # Errors
+    /// The path, and what is wrong with the file.
+    pub fn read(path: &Path) -> Result<Plan, String> {
+        let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+        Plan::parse(&text).map_err(|error| format!("{}: {error}", path.display()))
+    }
+
     /// The plan as a text.
     pub fn print(&self) -> String {
-        toml::to_string(self).expect("a plan holds nothing that TOML cannot say")
+        text::print(self)
     }
 }
 
@@ -315,6 +333,17 @@ fn draw_node_faults(profile: Profile, bursts: &Bursts, rng: &mut Rng) -> Vec<Sch
     let scheduled =
         |at_ms| ScheduledNodeFault { at_ms, wait_ms: rng.spread(1, 300), fault: draw_node_fault(profile, rng) };
     moments_ms.into_iter().map(scheduled).collect()
+}
+
+fn draw_file_limits(bursts: &Bursts, rng: &mut Rng) -> Vec<ScheduledNodeFault> {
+    let [_, burst_ms] = BURST_MS;
+    let count = rng.between(1, 4);
+    let limit = |_| ScheduledNodeFault {
+        at_ms: bursts.moment_ms(burst_ms, rng),
+        wait_ms: rng.spread(1, 300),
+        fault: NodeFault::FileLimit { files_more: rng.below(8) },
+    };
+    (0..count).map(limit).collect()
 }
 
 fn draw_node_fault(profile: Profile, rng: &mut Rng) -> NodeFault {
@@ -386,18 +415,18 @@ mod tests {
     }
 
     #[test]
-    fn versions_are_forgotten_only_where_somebody_sees_without_them() {
+    fn only_workloads_with_a_black_box_checker_discard_versions() {
         let all = |options: &RunOptions| (0..300).map(|seed| Plan::draw(seed, options)).collect::<Vec<Plan>>();
         let plans = all(&of(Profile::Swarm));
         assert!(plans.iter().any(|plan| plan.black_box) && plans.iter().any(|plan| !plan.black_box));
         assert!(plans.iter().all(|plan| !plan.black_box || plan.knobs.workload.has_black_box_checker()));
-        assert!(all(&of(Profile::Mix)).iter().all(|plan| !plan.black_box), "nobody asked for it");
+        assert!(all(&of(Profile::Mix)).iter().all(|plan| !plan.black_box), "it was not requested");
         let wished = all(&RunOptions { black_box: true, ..of(Profile::Swarm) });
         assert!(wished.iter().all(|plan| plan.black_box == plan.knobs.workload.has_black_box_checker()));
     }
 
     #[test]
-    fn a_plan_that_says_nothing_of_it_keeps_its_versions() {
+    fn a_plan_keeps_versions_by_default() {
         let plan = Plan { black_box: true, ..Plan::draw(3, &of(Profile::Calm)) };
         assert_eq!(Plan::parse(&plan.print()).unwrap(), plan);
         let silent = plan.print().replace("black_box = true\n", "");

@@ -1,4 +1,4 @@
-//! Parts of a plan in words for people, whatever they hold: names and numbers with their units.
+//! Describes parts of a plan in readable text, with units.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! A run as a page for people: one file without a network, with all that is needed to see what went wrong.
+//! A run as one self-contained HTML page.
 //!
 //! What is drawn is data (`page_data.rs`); the page only shows it.
 

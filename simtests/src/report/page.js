@@ -280,7 +280,7 @@ function build() {
   wrong.append(element('div', { class: 'repeat' }, 'Repeat it:', element('code', {}, data.repeat),
     element('button', { class: 'small', onclick: (event) => { navigator.clipboard?.writeText(data.repeat); event.target.textContent = 'Copied'; } }, 'Copy')));
   $('jump').disabled = !violation;
-  const kinds = [['write, done', { end: 'done', writes: true }], ['read, done', { end: 'done' }], ['refused', { end: 'refused' }], ['lost: nobody knows', { end: 'lost' }]];
+  const kinds = [['write, done', { end: 'done', writes: true }], ['read, done', { end: 'done' }], ['refused', { end: 'refused' }], ['lost: outcome unknown', { end: 'lost' }]];
   for (const [name, call] of kinds) {
     const canvas = element('canvas', { width: 28, height: 12, 'aria-hidden': 'true' });
     $('legend').append(element('li', {}, canvas, name));

@@ -1,10 +1,10 @@
-//! The page around a picture: markup, styles, script and data in one file.
+//! Assembles markup, styles, script and data into one HTML file.
 
 use super::PageData;
 
 /// The whole page.
 pub fn page(page_data: &PageData) -> String {
-    // `<` could end the element that the data stands in.
+    // `<` could close the element that holds the data.
     let data = serde_json::to_string(page_data).expect("a picture is plain data").replace('<', "\\u003c");
     let script = concat!(include_str!("scene.js"), include_str!("details.js"), include_str!("page.js"));
     let parts = [

@@ -1,6 +1,6 @@
 //! What a page about a run shows, as data: lanes, bands, calls, and what went wrong with its place in time.
 //!
-//! Made from what was recorded and from the calls, never from words. Bounded: texts are cut before the page grows too big.
+//! Built from the timeline and the history, never from log text. Texts are truncated to bound the page's size.
 
 use super::describe;
 use crate::check::explain::Explanation;
@@ -55,7 +55,7 @@ pub struct PageData {
 /// What did not hold.
 #[derive(Clone, Debug, Serialize)]
 pub struct ShownViolation {
-    /// Who says so.
+    /// The checker that found it.
     pub checker: String,
     /// What kind it is.
     pub class: String,
@@ -69,7 +69,7 @@ pub struct ShownViolation {
     pub calls: Vec<u64>,
 }
 
-/// From when a node stands how: its role, the term, the leader that it knows, the voters.
+/// A node's status from a point in time: role, term, known leader, voters.
 pub type StatusChange = (u64, String, u64, Option<u64>, Vec<u64>);
 
 /// A machine.
@@ -79,7 +79,7 @@ pub struct Node {
     pub number: u64,
     /// From when it does what, and why.
     pub states: Vec<(u64, State, String)>,
-    /// How it stands.
+    /// Its status changes.
     pub statuses: Vec<StatusChange>,
     /// From when it serves which version of the schema.
     pub schemas: Vec<(u64, u32)>,
@@ -96,7 +96,7 @@ pub struct FaultSpan {
     pub kind: String,
     /// The rest in words.
     pub words: String,
-    /// Whom it befalls.
+    /// The affected nodes.
     pub nodes: Vec<u64>,
 }
 
@@ -107,7 +107,7 @@ pub struct ShownCall {
     pub order: u64,
     /// Which client made it; 0 is the harness.
     pub client: u64,
-    /// Through which node; 0 when nobody knows.
+    /// The node that was called; 0 when unknown.
     pub node: u64,
     /// What it does, in a word.
     pub kind: String,
@@ -132,7 +132,7 @@ pub struct ShownCall {
 }
 
 impl PageData {
-    /// The picture of a run.
+    /// The page data of a run.
     pub fn new(
         plan: &Plan,
         report: &Report,
@@ -168,7 +168,7 @@ impl PageData {
         let mut node_of = |number: u64, act: &mut dyn FnMut(&mut Node)| {
             act(nodes.entry(number).or_insert_with(|| Node { number, ..Node::default() }));
         };
-        // What comes after the end of the axis is another time line: crash images.
+        // What comes after the end of the axis is another timeline: crash images.
         for event in timeline.events.iter().filter(|event| event.micros <= self.ends) {
             let at = event.micros;
             match &event.what {
@@ -199,7 +199,7 @@ impl PageData {
         }
     }
 
-    /// Trouble with messages lasts as long as anything goes wrong.
+    /// Message faults last for the whole fault phase.
     fn add_messages(&mut self, plan: &Plan) {
         let Some(cluster) = &plan.cluster else { return };
         let Ok(Value::Object(messages)) = serde_json::to_value(cluster.messages) else { return };
@@ -266,7 +266,7 @@ fn facts(plan: &Plan, report: &Report) -> Vec<(String, String)> {
         ("kills", stats.kills.to_string()),
         ("power cuts", stats.power_cuts.to_string()),
         ("disk faults", stats.faults.to_string()),
-        ("messages in trouble", stats.messages.to_string()),
+        ("message faults", stats.messages.to_string()),
         ("trace", report.trace.clone()),
     ];
     if !plan.mutants.is_empty() {

@@ -1,4 +1,4 @@
-//! What goes into a page: lanes, bands and calls as data, and nothing that could end the element it stands in.
+//! Tests of the page data: lanes, bands, calls, and escaping.
 
 use super::*;
 use crate::check::Violation;
@@ -146,7 +146,7 @@ fn a_page_stays_small_whatever_was_answered() {
 }
 
 #[test]
-fn troubles_are_told_with_units() {
+fn faults_are_described_with_units() {
     let told = |what: Value| super::describe::fault(&what, Some(3));
     let clock = json!({ "clock": { "target": "leader", "skew_micros": -3_600_000_000_i64 } });
     assert_eq!(told(clock), ("clock".into(), "leader n3, skew -1 h".into()));

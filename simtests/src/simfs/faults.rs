@@ -1,5 +1,6 @@
 //! Which file calls fail, and how. Counted from the moment that a fault is armed, so that a plan can say "the third fsync".
 
+use crate::defaults::is_default;
 use serde::{Deserialize, Serialize};
 
 /// What kind of call.
@@ -39,7 +40,7 @@ impl Files {
     }
 }
 
-/// What the caller is told.
+/// The error that the call returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
@@ -66,12 +67,12 @@ pub struct IoFault {
     pub kind: Kind,
     /// On which files.
     pub files: Files,
-    /// The how manieth such call from now, from 1.
+    /// The n-th such call from now, from 1.
     pub nth: u64,
-    /// What the caller is told.
+    /// The error that the call returns.
     pub reason: Reason,
     /// Of a write, so many bytes are done first: a short write, and the error on the next call.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub short_bytes: u64,
 }
 
@@ -101,6 +102,8 @@ pub struct IoFaults {
     pub was_armed: bool,
     /// Bytes that files may take up together; no limit when absent.
     pub quota_bytes: Option<u64>,
+    /// Files that may be open at once; no limit when absent.
+    pub open_files_max: Option<u64>,
 }
 
 impl IoFaults {
@@ -116,10 +119,11 @@ impl IoFaults {
         self.quota_bytes = Some(bytes);
     }
 
-    /// Takes back what has not come about.
+    /// Takes back what has not fired.
     pub fn disarm(&mut self) {
         self.armed.clear();
         self.quota_bytes = None;
+        self.open_files_max = None;
     }
 
     /// True when some fault is still to come.

@@ -1,4 +1,4 @@
-//! What a node's log holds, read from its bytes as docs/format.md draws them, and not by the code that wrote them.
+//! A parser of the log format of docs/format.md, independent of the product's.
 
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
@@ -35,12 +35,12 @@ pub enum Record {
     Checkpoint(u64, u64),
 }
 
-/// The term that a node is in, and whom it gave its vote in it; 0 for nobody.
+/// A node's term and its vote in that term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HardState {
     /// The term.
     pub term: u64,
-    /// Who has the vote.
+    /// The candidate that it voted for; 0 for none.
     pub vote: u64,
 }
 
@@ -147,7 +147,7 @@ impl Log {
         log
     }
 
-    /// Goes on with a batch, or begins anew with the first one of another log.
+    /// Goes on with a batch, or begins again with the first one of another log.
     pub fn add(&mut self, batch: &Batch) {
         if self.begin(batch) {
             batch.records.iter().for_each(|record| self.take(*record));
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_purged_is_held_and_a_checkpoint_begins_anew() {
+    fn purged_entries_count_as_held_and_a_checkpoint_resets_the_log() {
         let purged = log(&[(1, &[entry(1, 1), entry(2, 1), entry(3, 2)]), (2, &[Record::Purge(2, 1)])]);
         assert_eq!((purged.holds(1, 9), purged.last(), purged.term_of(2)), (true, 3, Some(1)));
         let anew = log(&[(1, &[entry(1, 1)]), (2, &[Record::Checkpoint(9, 4), entry(10, 4)])]);

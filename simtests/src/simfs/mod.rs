@@ -1,4 +1,4 @@
-//! A disk that tears, loses and lies: file calls of this process below some folders are recorded, and failed on purpose.
+//! The simulated file system: records this process's file calls below some folders, and injects failures into them.
 //!
 //! The kernel (a tmpfs) does the work; `model` knows what of it a power failure may keep, `image` draws one such state.
 

@@ -174,7 +174,7 @@ impl Change {
 pub(super) enum Durability {
     /// In the page cache only.
     Cached,
-    /// Its fsync failed: nobody knows, for ever.
+    /// Its fsync failed, so its durability stays unknown.
     Unknown,
     /// Durable, but after one whose fate is unknown.
     Durable,
@@ -415,5 +415,5 @@ impl Disk {
     }
 }
 
-/// Bytes of a page, for those who count space.
+/// Bytes of a page, the unit of the space quota.
 pub const PAGE_BYTES: u64 = PAGE;

@@ -1,4 +1,4 @@
-//! Bytes that change on a disk by themselves, long after they were written, and folders that are gone.
+//! Bit rot and deleted folders: damage to data that was durable.
 //!
 //! The end of a log is left alone: damage there cannot be told from a write that a crash tore.
 
@@ -34,6 +34,22 @@ pub enum Damage {
     NoLog,
     /// Log and store are gone.
     NoLogAndStore,
+    /// Log, store and the `started` marker are gone: only the identity shows that the node has run.
+    NoLogStoreAndMarker,
+}
+
+/// A deletion that the node cannot repair by itself. See "What a folder that is not whole means" in docs/format.md.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Wipe {
+    /// Everything.
+    All,
+    /// Everything but `FORMAT`.
+    AllButFormat,
+    /// Everything but `FORMAT` and `identity`.
+    AllButIdentity,
+    /// Only `identity`.
+    Identity,
 }
 
 impl Damage {
@@ -42,18 +58,18 @@ impl Damage {
         match self {
             Damage::ListOfTables | Damage::Table | Damage::Rows | Damage::Log => "rots",
             Damage::NoLog => "is gone",
-            Damage::NoLogAndStore => "are gone",
+            Damage::NoLogAndStore | Damage::NoLogStoreAndMarker => "are gone",
         }
     }
 
-    /// True when a node may open, and go on until somebody reads what is damaged.
+    /// True when the node may open and run until it reads the damaged data.
     pub fn is_latent(self) -> bool {
         matches!(self, Damage::Table | Damage::Rows)
     }
 
     /// True when the node cannot know any more what it promised.
     pub fn loses_log(self) -> bool {
-        matches!(self, Damage::Log | Damage::NoLog | Damage::NoLogAndStore)
+        matches!(self, Damage::Log | Damage::NoLog | Damage::NoLogAndStore | Damage::NoLogStoreAndMarker)
     }
 }
 
@@ -84,11 +100,25 @@ impl Image {
                 Some(path)
             }
             Damage::NoLog => self.delete("log"),
+            Damage::NoLogStoreAndMarker => {
+                self.damage(Damage::NoLogAndStore, rng)?;
+                self.delete("started").map(|_| "log, store and start marker".to_owned())
+            }
             Damage::NoLogAndStore => {
                 self.delete("store")?;
                 self.delete("log").map(|_| "log and store".to_owned())
             }
         }
+    }
+
+    /// Deletes files and folders at the root.
+    pub fn wipe(&mut self, wipe: Wipe) {
+        self.root.retain(|name, _| match wipe {
+            Wipe::All => false,
+            Wipe::AllButFormat => name == "FORMAT",
+            Wipe::AllButIdentity => name == "FORMAT" || name == "identity",
+            Wipe::Identity => name != "identity",
+        });
     }
 
     fn delete(&mut self, folder: &str) -> Option<String> {
@@ -192,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn one_bit_is_another_one() {
+    fn rot_flips_exactly_one_bit() {
         let mut rotten = image();
         let path = rotten.rot(is_list_of_tables, &mut Rng::stream(1, "rot")).unwrap();
         assert_eq!(path, "store/keyspaces/1/current");
@@ -239,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_meant_rots() {
+    fn only_selected_files_rot() {
         let mut whole = image();
         assert_eq!(whole.rot(|path| path.starts_with("log/"), &mut Rng::stream(1, "rot")), None);
         assert_eq!(whole, image());

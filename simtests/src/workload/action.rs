@@ -6,6 +6,7 @@ use super::import;
 use super::rows::Operation;
 use super::schema_change;
 use super::task::Task;
+use crate::defaults::is_default;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
@@ -34,6 +35,7 @@ pub struct NewItem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub price: Option<String>,
     /// Its marks.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub marks: Vec<String>,
     /// The width of its size; the height is one more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -42,6 +44,7 @@ pub struct NewItem {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub r#box: Option<String>,
     /// Its labels.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub labels: Vec<String>,
 }
 
@@ -69,6 +72,7 @@ pub struct ItemChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     /// No note any more; wins over `note`.
+    #[serde(skip_serializing_if = "is_default")]
     pub clears_note: bool,
     /// Another price.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -80,19 +84,21 @@ pub struct ItemChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub r#box: Option<BoxLink>,
     /// Labels that it gets.
+    #[serde(skip_serializing_if = "is_default")]
     pub connects: Vec<String>,
     /// Labels that it loses.
+    #[serde(skip_serializing_if = "is_default")]
     pub disconnects: Vec<String>,
 }
 
-/// Where in a walk over pages a page stands.
+/// The position of a page in a walk.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct PagePlace {
     /// The cursor at the end of the page before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
     /// Records on the pages before.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub skip: u64,
     /// The version that the first page was read at: all others must be too.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,6 @@
-//! How new the answer to a read has to be: what a step says of it, and what that comes to when the step is taken.
+//! The consistency that a step asks of a read, and the request options that follow from it.
 //!
-//! A read of which nothing is said is strong.
+//! Reads are strong by default.
 
 use super::Action;
 use crate::history::History;
@@ -15,18 +15,18 @@ const BOUNDS_MS: [u64; 5] = [0, 20, 100, 500, 5_000];
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Freshness {
-    /// As new as whatever anybody was told before.
+    /// Strong: includes every acknowledged write.
     #[default]
     Newest,
     /// Whatever a node has.
     Any,
     /// It may lack only what was acknowledged less than so many milliseconds before.
     Within(u64),
-    /// As new as whatever this client was told before.
+    /// Includes every version acknowledged to this client.
     Own,
-    /// As new as whatever any client was told before: somebody passes a version on.
+    /// Includes every version acknowledged to any client, passed as a minimum version.
     Heard,
-    /// Both of what this client was told, and a bound in milliseconds.
+    /// This client's newest version together with a staleness bound in milliseconds.
     OwnWithin(u64),
 }
 
@@ -136,7 +136,7 @@ mod tests {
     fn a_read_says_what_it_asks_for() {
         let mut history = History::default();
         let asked = |freshness: Freshness, history: &History| freshness.asked(history, 1);
-        assert_eq!(asked(Freshness::Own, &history).at_least, None, "nobody was told anything");
+        assert_eq!(asked(Freshness::Own, &history).at_least, None, "nothing was acknowledged");
         for (client, version) in [(1, 5), (1, 3), (2, 9)] {
             acknowledged(&mut history, client, version);
         }

@@ -4,6 +4,7 @@
 
 use super::Reply;
 use super::action::word;
+use crate::defaults::is_default;
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -48,12 +49,8 @@ pub struct Row {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<u64>,
     /// An earlier answer said that its record is there without that.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub begun: bool,
-}
-
-fn is_false(flag: &bool) -> bool {
-    !*flag
 }
 
 /// How far an import is.
@@ -84,10 +81,10 @@ pub struct Batch {
     /// What they become.
     pub sort: Sort,
     /// How far the import is.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub stage: Stage,
     /// What becomes of records that differ.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub on_conflict: OnConflict,
     /// Under which key the rows are sent that have to wait.
     pub then: String,
@@ -123,7 +120,7 @@ pub enum ImportAction {
     Read,
 }
 
-/// A deed, and the town that it is about.
+/// An action and its town.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
     /// Which town.

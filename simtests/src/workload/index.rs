@@ -366,7 +366,7 @@ fn pairs(rng: &mut Rng) -> Query {
         0 => None,
         1 => Some(some("lefts")),
         2 => Some(Filter::Any(vec![some("lefts"), some("rights")])),
-        // Nobody should be found by this.
+        // This should match no record.
         _ => Some(Filter::All(vec![some("lefts"), some("rights")])),
     };
     Query { of: Table::Pair, first: ALL, counted: true, order: vec![OrderKey::up("name")], filter, below: None }

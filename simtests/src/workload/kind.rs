@@ -227,7 +227,7 @@ fn bank(key: String, rng: &mut Rng) -> Task {
 fn register((client, number): (u64, u64), rng: &mut Rng) -> Task {
     let name = format!("r{}", rng.below(REGISTERS));
     let (value, from) = (rng.below(VALUES) as i64, rng.below(VALUES) as i64);
-    // A value that nobody else writes tells more.
+    // A unique value identifies its write.
     let own = (client * STEPS_MAX + number) as i64;
     match rng.below(10) {
         0..=2 => Task::ReadRegister { name },

@@ -17,6 +17,7 @@ pub mod schema_change;
 pub mod task;
 mod unique;
 
+use crate::defaults::is_default;
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
@@ -46,13 +47,13 @@ pub struct Step {
     /// Virtual microseconds of thinking before it.
     pub pause_micros: u64,
     /// Not before so many virtual milliseconds after the clients began.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub at_ms: u64,
     /// The key under which a retry returns the first answer; reads have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     /// How often it is sent under that key.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub sent: Sent,
     /// How new its answer has to be.
     #[serde(default, skip_serializing_if = "Freshness::is_newest")]
@@ -66,10 +67,6 @@ impl Step {
     pub fn at_once(key: Option<String>, action: Action) -> Step {
         Step { pause_micros: 0, at_ms: 0, key, sent: Sent::Once, freshness: Freshness::Newest, action }
     }
-}
-
-fn is_zero(number: &u64) -> bool {
-    *number == 0
 }
 
 /// How often a call is sent.
@@ -89,7 +86,7 @@ pub enum Sent {
 fn draw(client: u64, count: u64, rng: &mut Rng) -> Vec<Step> {
     let mut steps = Vec::new();
     for number in 1..=count {
-        // The first client furnishes the house, so that others find something to connect to.
+        // The first client creates boxes and labels, so that others have something to connect to.
         let action = match (client, number) {
             (1, 1..=3) => Action::CreateBox { tag: format!("b{number}"), room: kind(rng), shelf: number as i64 },
             (1, 4..=7) => Action::CreateLabel { slug: format!("l{}", number - 4) },
@@ -101,7 +98,7 @@ fn draw(client: u64, count: u64, rng: &mut Rng) -> Vec<Step> {
         let pause_micros = rng.spread(1, 20_000);
         steps.push(Step { pause_micros, at_ms: 0, key, sent, freshness: Freshness::Newest, action });
     }
-    // From a stream of its own: whoever draws after this draws the same.
+    // A separate stream, so that later draws do not shift.
     let mut rng = Rng::stream(rng.clone().next(), "freshness");
     for step in steps.iter_mut().filter(|step| !step.action.is_mutation()) {
         step.freshness = Freshness::draw(&mut rng);

@@ -1,4 +1,4 @@
-//! Everything that a workload works on, read as its clients read it: what somebody outside can know at the end.
+//! Reads all data of a workload as its clients do: the final state as an outside observer sees it.
 //!
 //! The answers go to the checkers that need no versions, like those of any other client.
 

@@ -48,7 +48,7 @@ pub(super) fn draw(number: u64, rng: &mut Rng) -> Operation {
             let table = *rng.pick(&[Table::Author, Table::Author, Table::Author, Table::Shelf, Table::Topic]);
             vec![Part::Delete { of: table, name: name(table, rng) }]
         }
-        // Somebody's books go, and then, now and then, so does he.
+        // Deletes an author's books, and sometimes the author afterwards.
         21 => {
             let delete = |table, rng: &mut Rng| Part::Delete { of: table, name: name(table, rng) };
             vec![delete(Table::Book, rng), delete(Table::Author, rng)]

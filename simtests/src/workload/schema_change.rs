@@ -4,6 +4,7 @@
 
 use super::Reply;
 use super::revision::{CONVERTED, Feature, related, title};
+use crate::defaults::is_default;
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -127,13 +128,13 @@ pub enum Task {
         least: i64,
         renamed: Option<bool>,
         extra: bool,
-        #[serde(default)]
+        #[serde(default, skip_serializing_if = "is_default")]
         worth: bool,
         /// With all that changes its type.
-        #[serde(default)]
+        #[serde(default, skip_serializing_if = "is_default")]
         rate: bool,
         /// What they are near, which are several.
-        #[serde(default)]
+        #[serde(default, skip_serializing_if = "is_default")]
         several: Option<bool>,
     },
     /// Looks a thing up by its code, which is possible while that is unique.
@@ -161,7 +162,7 @@ pub struct Declaration {
     pub toggles: Vec<Feature>,
     /// Each change is accepted by its name, so that a value that does not fit refuses it. Else all are forced, and the value
     /// becomes null.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub accepted: bool,
 }
 

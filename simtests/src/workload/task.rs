@@ -10,14 +10,14 @@ use std::borrow::Cow;
 /// The name of the gate: the record that a transaction updates with nothing, so as to read before its first append.
 const GATE: &str = "gate";
 
-/// The name of a gate that nobody opens.
+/// The name of a gate record that is never created.
 const NO_GATE: &str = "no gate";
 
 /// A part of a transaction over lists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Part {
-    /// Appends a value that nobody else appends.
+    /// Appends a unique value.
     Append {
         /// To which list.
         list: u64,

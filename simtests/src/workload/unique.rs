@@ -1,4 +1,4 @@
-//! Values that only one may have, made, changed, swapped and deleted by many at the same time.
+//! Unique values that concurrent clients create, change, swap and delete.
 
 use super::rows::filter::{Datum, Filter, Operator, OrderKey};
 use super::rows::table::Table;
@@ -28,7 +28,7 @@ pub(super) fn draw(rng: &mut Rng) -> Operation {
         10 => exchange(rng),
         11 => vec![Part::Delete { of: Table::Person, name: person(rng) }],
         12 | 13 => vec![get(rng)],
-        // What somebody else has, looked for before it is taken.
+        // A value that another record may hold, looked up before it is taken.
         14 => vec![get(rng), Part::Change(change(rng)), get(rng)],
         15 => vec![Part::List(all_persons(rng))],
         16..=19 => vec![meets(rng)],
@@ -66,7 +66,7 @@ fn new_person(rng: &mut Rng) -> NewRow {
     NewRow::new(person(rng), fields)
 }
 
-/// Persons who may be there already, by their name, their mail or their number.
+/// Persons that may exist already, by name, mail or number.
 fn meets(rng: &mut Rng) -> Part {
     let by = *rng.pick(&["name", "mail", "mail", "number"]);
     let fields: &[&str] = match by {

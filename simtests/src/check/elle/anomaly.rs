@@ -32,9 +32,9 @@ pub enum Cycle {
 /// What can be wrong with a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Two appends have one value: whoever made the history did it wrong.
+    /// Two appends have the same value: the history is malformed.
     DuplicateWrite,
-    /// A read of what nobody appended.
+    /// A read of a value that was never appended.
     GarbageRead,
     /// A list with an element twice.
     DuplicateElements,
@@ -133,7 +133,7 @@ impl Found {
         self.report_with(class, 1, || (transactions.to_vec(), vec![sentence()]));
     }
 
-    /// Notes an anomaly of so many sentences; it is only told if it is the shortest of its class.
+    /// Records an anomaly; only the example with the fewest sentences of each class is reported.
     pub(super) fn report_with(
         &mut self,
         class: Class,

@@ -1,6 +1,6 @@
 //! Names the cycles of a graph: the weakest shape first, with as little beside data as it takes.
 //!
-//! That there is a cycle is exact. Which of several in one knot is named is best effort, within a bound on the search.
+//! Cycle detection is exact. Which cycle of a strongly connected component is named is best effort, within a bound.
 
 use super::anomaly::Found;
 use super::describe;

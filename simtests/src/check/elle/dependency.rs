@@ -1,6 +1,6 @@
 //! Which transaction must come before which, from what they read and wrote.
 //!
-//! Appends that nobody read come after all that were read, since every read is a beginning of the final list.
+//! Unread appends come after all that were read, since every read is a prefix of the final list.
 
 use super::graph::{Edge, GATE, Kinds, RW, WR, WW};
 use super::observation::{Observation, Observed};
@@ -84,7 +84,7 @@ impl Writers {
     }
 }
 
-/// Places the committed appends that nobody read after the rest of their list.
+/// Orders committed but unread appends after the rest of their list.
 fn connect_unread(
     writes: &[Write],
     committed: &[bool],

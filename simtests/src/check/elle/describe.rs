@@ -27,7 +27,7 @@ pub(super) fn sentence(step: &Step, history: &[Transaction], orders: &Orders<'_>
     }
 }
 
-/// Where an append stands among those to its list; behind all others if nobody read it.
+/// The position of an append in its list; last if it was never read.
 fn position(key: Key, value: Value, orders: &Orders<'_>) -> usize {
     let write = orders.write(orders.list(key), value);
     write.and_then(|write| write.position).unwrap_or(usize::MAX)

@@ -1,4 +1,4 @@
-//! Each class has its smallest history, the toy store is right when it is right, and each of its bugs is seen.
+//! A minimal history for each anomaly class; the test store passes without bugs, and each of its bugs is detected.
 
 use super::test_store::{self, Bug};
 use super::*;
@@ -85,7 +85,7 @@ fn each_class_has_its_smallest_history() {
 }
 
 #[test]
-fn a_cycle_is_told_step_by_step() {
+fn a_cycle_is_explained_step_by_step() {
     let found = check(&parse(&["1@0-1: a x 1", "2@0-9: r x 1, a x 2", "3@2-3: r x"]));
     let words: Vec<&str> = found[0].words.iter().map(String::as_str).collect();
     assert_eq!(found[0].class.name(), "G-single-realtime");
@@ -95,7 +95,7 @@ fn a_cycle_is_told_step_by_step() {
 }
 
 #[test]
-fn appends_that_nobody_read_come_last() {
+fn unread_appends_come_last() {
     let dropped = ["1@0-1: a x 1", "2@2-3: a x 2", "3@4-5: r x 1"];
     assert_eq!(names(&check(&parse(&dropped))), ["G-single-realtime"]);
     let unknown = ["1@0-1: a x 1", "2?@2-3: a x 2", "3@4-5: r x 1"];

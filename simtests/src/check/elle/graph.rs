@@ -132,7 +132,7 @@ impl Graph {
         strong_components
     }
 
-    /// The graph among some nodes, given in rising order; they are numbered anew in it.
+    /// The graph among some nodes, given in rising order; they are numbered again in it.
     pub(super) fn among(&self, nodes: &[usize]) -> Graph {
         let mut list = Vec::new();
         for (from, node) in nodes.iter().enumerate() {
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn knots_are_what_reaches_itself() {
+    fn strongly_connected_components_are_found() {
         let mut rng = Rng::stream(1, "graph");
         for _ in 0..300 {
             let nodes = rng.between(1, 9) as usize;

@@ -18,7 +18,7 @@ pub(super) struct Observation {
 pub(super) struct Observed {
     /// In the order of transactions.
     pub(super) observations: Vec<Observation>,
-    /// For each transaction: answered so, or seen by others although nobody knows.
+    /// For each transaction: acknowledged, or of unknown outcome but observed by others.
     pub(super) committed: Vec<bool>,
 }
 

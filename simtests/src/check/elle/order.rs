@@ -1,4 +1,4 @@
-//! Who appended what, and in which order: for each list the longest that anybody read, as all others must begin it.
+//! The writer of each element, and each list's version order: its longest read, of which all others must be prefixes.
 
 use super::anomaly::Found;
 use super::{Class, Key, MicroOperation, Outcome, Transaction, Value};
@@ -11,7 +11,7 @@ pub(super) struct Write {
     pub transaction: usize,
     /// The last append of its transaction to its list.
     pub is_final: bool,
-    /// Where it stands in the order of its list, if anybody read it.
+    /// Its position in the list's order, if it was read.
     pub position: Option<usize>,
 }
 
@@ -106,7 +106,7 @@ impl<'h> Orders<'h> {
         Some(self.starts[list] + found)
     }
 
-    /// Looks at each element of a read: is it somebody's, committed, and there once? Notes whose it is.
+    /// Checks that each element of a read was appended, is committed and occurs once. Records its writer.
     pub(super) fn check_elements(
         &self,
         reading: &Reading<'_>,
@@ -117,7 +117,7 @@ impl<'h> Orders<'h> {
         let (reader, key) = (reading.reader, self.key(reading.list));
         for value in reading.elements {
             let Some(writer) = self.write(reading.list, *value).map(|write| write.transaction) else {
-                let what = || format!("T{reader} read {value} in {key}, and nobody appended it");
+                let what = || format!("T{reader} read {value} in {key}, which was never appended");
                 found.report(Class::GarbageRead, &[reader], what);
                 continue;
             };

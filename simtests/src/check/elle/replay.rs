@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// Replays all committed transactions by version; a reader comes after the writer with its version.
 ///
 /// # Errors
-/// The first answer that the replay does not give, or the first that is older than what had been told before.
+/// The first answer that the replay does not give, or the first that is older than what had been acknowledged before.
 pub fn replay(history: &[Transaction]) -> Result<(), String> {
     let mut committed: Vec<(u64, bool, usize)> = Vec::new();
     for (number, transaction) in history.iter().enumerate() {
@@ -54,7 +54,7 @@ fn replay_one(transaction: &Transaction, lists: &mut BTreeMap<Key, Vec<Value>>) 
     Ok(())
 }
 
-/// Nobody sees less than what anybody had been told before.
+/// No transaction sees less than was acknowledged before it began.
 fn check_real_time(history: &[Transaction]) -> Result<(), String> {
     let mut events = Vec::new();
     for (number, transaction) in history.iter().enumerate() {
@@ -66,15 +66,17 @@ fn check_real_time(history: &[Transaction]) -> Result<(), String> {
         }
     }
     events.sort_unstable();
-    let mut told = 0;
+    let mut acknowledged = 0;
     for (_, ends, version, number) in events {
         if ends {
-            told = told.max(version);
+            acknowledged = acknowledged.max(version);
             continue;
         }
         let writes = history[number].appends().next().is_some();
-        if version < told || (writes && version == told) {
-            return Err(format!("T{number} has version {version}, but {told} had been told before it began"));
+        if version < acknowledged || (writes && version == acknowledged) {
+            return Err(format!(
+                "T{number} has version {version}, but {acknowledged} had been acknowledged before it began"
+            ));
         }
     }
     Ok(())

@@ -16,7 +16,7 @@ pub enum Bug {
     LostUpdate,
     /// Writes whole lists as they were at the snapshot, and validates nothing.
     Overwrite,
-    /// Reads without writes are sometimes older than what had been told.
+    /// Reads without writes are sometimes older than what had been acknowledged.
     StaleReads,
     /// Failed transactions are sometimes applied.
     AbortedVisible,
@@ -48,7 +48,7 @@ struct OpenTransaction {
     is_early: bool,
 }
 
-/// The store, and who uses it.
+/// The store and its clients.
 struct TestStore {
     bug: Bug,
     rng: Rng,
@@ -119,7 +119,7 @@ impl TestStore {
         MicroOperation::Append(Key(*list), Value(*values))
     }
 
-    /// Ends a transaction: when its process goes on, and as whom.
+    /// Ends a transaction. Returns when its process continues, and under which number.
     fn end(&mut self, mut flight: OpenTransaction) -> (u64, u64) {
         let appends: Vec<(Key, Value)> = appends(&flight.operations);
         let reads_only = appends.is_empty();
@@ -128,7 +128,7 @@ impl TestStore {
         }
         let fails = self.refuses(&flight, &appends) || self.rng.chance(3, 100);
         let is_unknown = self.rng.chance(1, 100);
-        // Of those that nobody knows of, half never came about.
+        // Half of those with an unknown outcome have no effect.
         let fails = fails || (is_unknown && self.rng.chance(1, 2));
         let mut version = None;
         if fails {
@@ -148,7 +148,7 @@ impl TestStore {
         };
         let OpenTransaction { process, invoked, operations, .. } = flight;
         self.history.push(Transaction { process, invoked, returned: returned * 2 + 1, outcome, operations, version });
-        // Whoever does not know goes on as somebody else.
+        // After an unknown outcome the client continues as a new process.
         (returned + 1, if is_unknown { process + self.processes } else { process })
     }
 

@@ -29,14 +29,14 @@ pub enum Outcome {
     Ok,
     /// Surely not committed.
     Fail,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Info,
 }
 
 /// One transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transaction {
-    /// Who did it: a process does one after the other.
+    /// Its process, which runs one transaction at a time.
     pub process: u64,
     /// When it was asked for.
     pub invoked: u64,

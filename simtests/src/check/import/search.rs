@@ -59,7 +59,7 @@ impl Act {
     }
 }
 
-/// A search, where it stands.
+/// The state of a search.
 pub(super) struct Search<'o> {
     /// Those that were answered first: they leave the least choice.
     operations: Vec<&'o Operation>,

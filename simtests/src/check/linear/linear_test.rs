@@ -1,4 +1,4 @@
-//! The search agrees with trying everything, gives up when told so, and says what does not fit.
+//! The search agrees with brute force, respects its step limit, and names what does not fit.
 
 use super::*;
 use crate::rng::Rng;
@@ -29,7 +29,7 @@ fn a_stale_read_is_named() {
 }
 
 #[test]
-fn what_nobody_knows_may_come_late_or_never() {
+fn an_unknown_outcome_may_take_effect_late_or_never() {
     let unknown = operation(1, (1, None), Action::Write(7));
     let read = |moment, value| operation(2, (moment, Some(moment + 1)), Action::Read(value));
     let never = [unknown, read(5, 0), read(7, 0)];
@@ -63,7 +63,7 @@ fn serial(rng: &mut Rng, count: u64, spread: u64) -> Vec<Operation> {
             _ if from == state => Action::Swap { from, to: value },
             _ => Action::Miss { from },
         };
-        // Of what nobody knows, half never happens.
+        // Half of those with an unknown outcome have no effect.
         let is_known = rng.chance(5, 6);
         if is_known || rng.chance(1, 2) {
             state = action.apply(state).expect("it was made to fit");

@@ -1,7 +1,7 @@
 //! Linearizability of registers with compare-and-set, one register at a time: the search of Wing and Gong, with Lowe's
 //! memory of what was tried.
 //!
-//! An operation whose end nobody knows may take effect at any later time, or never.
+//! An operation with an unknown outcome may take effect at any later time, or never.
 
 mod search;
 
@@ -32,11 +32,11 @@ pub enum Action {
 /// An operation. One that surely did nothing is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Who did it.
+    /// Its client.
     pub process: u64,
     /// When it was asked for.
     pub invoked: u64,
-    /// When it was answered; `None` when nobody knows whether it was done.
+    /// When it was answered; `None` when its outcome is unknown.
     pub returned: Option<u64>,
     /// What was done.
     pub action: Action,
@@ -55,7 +55,7 @@ pub enum Verdict {
 
 /// Looks for an order of the operations on one register in at most `steps_max` steps.
 pub fn check(initial: u64, operations: &[Operation], steps_max: u64) -> Verdict {
-    // What nobody may have seen may never have happened: mostly the others are in order without it, and are so much sooner.
+    // An unobserved operation may never have happened. The rest is usually linearizable without it, and found much sooner.
     let seen = seen(operations);
     if seen.len() < operations.len() && search::Search::new(initial, &seen).run(steps_max) == Verdict::Linearizable {
         return Verdict::Linearizable;
@@ -63,7 +63,7 @@ pub fn check(initial: u64, operations: &[Operation], steps_max: u64) -> Verdict 
     search::Search::new(initial, operations).run(steps_max)
 }
 
-/// The operations but for those whose end nobody knows and whose value no other one met.
+/// All operations except those with an unknown outcome whose value was never observed.
 fn seen(operations: &[Operation]) -> Vec<Operation> {
     let mut left = operations.to_vec();
     loop {

@@ -5,7 +5,7 @@
 use super::{Operation, Verdict};
 use std::collections::BTreeSet;
 
-/// How many of the operations that were ordered last are told of a broken history.
+/// How many of the last linearized operations a failure reports.
 const REPORTED_MAX: usize = 4;
 /// Stands before the first and after the last event.
 const ENDS: usize = 0;
@@ -18,7 +18,7 @@ enum Event {
     Return(usize),
 }
 
-/// A search, where it stands.
+/// The state of a search.
 pub(super) struct Search {
     operations: Vec<Operation>,
     /// By time, after [`ENDS`].

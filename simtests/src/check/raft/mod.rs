@@ -1,6 +1,6 @@
-//! Whether nodes keep Raft's promises: what they say and count is compared with what is durable on their disks.
+//! Checks Raft's safety properties by comparing the nodes' votes, acknowledgements and commits with their disks.
 //!
-//! The disks are the simulator's, and the log on them is read anew from its format: no word of the product is taken for it.
+//! The logs are parsed from the simulated disks without any code of the product.
 
 #[cfg(madsim)]
 pub mod monitor;

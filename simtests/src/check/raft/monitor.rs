@@ -1,4 +1,4 @@
-//! Listens to what nodes do while they run, looks at their disks at that very moment, and writes both into the chronicle.
+//! Receives the nodes' Raft events, reads their disks at the same instant, and feeds both to the [`RaftHistory`].
 
 use super::raft_history::CommitClaim;
 use super::{Batch, Log, RaftHistory, Record};
@@ -18,7 +18,7 @@ const IDENTITY: &str = "identity";
 /// The first byte of an entry that carries a version.
 const COMMAND: u8 = 1;
 
-/// The watch over all nodes of a run. Clones share it.
+/// Monitors all nodes of a run. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub struct RaftMonitor {
     state: Arc<Mutex<MonitorState>>,
@@ -31,7 +31,7 @@ struct MonitorState {
     machines: BTreeMap<NodeId, Machine>,
     /// Where each node was last heard.
     nodes: BTreeMap<u64, NodeId>,
-    /// Machines that lost their log, until their node speaks again, as whom ever.
+    /// Machines that lost their log, until their node emits an event again under any number.
     damaged: BTreeSet<NodeId>,
     /// What was durable of a log that is lost, by the node whose it was: until then it counted.
     lost: BTreeMap<u64, Log>,
@@ -42,9 +42,9 @@ struct MonitorState {
 #[derive(Debug)]
 struct Machine {
     drive: Drive,
-    /// Operations of this life that were looked at.
+    /// Operations of this boot that were looked at.
     seen: usize,
-    /// The node whose log it is; 0 when nobody knows yet.
+    /// The node that owns the log; 0 while unknown.
     node: u64,
     /// Everything that was written.
     written: Log,
@@ -55,7 +55,7 @@ struct Machine {
 }
 
 impl RaftMonitor {
-    /// A watch that listens to all nodes of this process.
+    /// A monitor of all nodes of this process.
     pub fn begin() -> RaftMonitor {
         let monitor = RaftMonitor::default();
         let state = Arc::clone(&monitor.state);
@@ -63,19 +63,19 @@ impl RaftMonitor {
         monitor
     }
 
-    /// A machine begins a life on this disk, whose changes go to `drive` from here on.
+    /// A machine boots on this disk; `drive` records its changes from here on.
     pub fn on_start(&self, machine: NodeId, drive: Drive, disk: &Disk) {
         locked(&self.state).on_start(machine, drive, disk);
     }
 
-    /// A machine's life ends; its drive is still there to be looked at.
+    /// A machine goes down; its drive can still be read.
     pub fn on_stop(&self, machine: NodeId) {
         let state = &mut *locked(&self.state);
         let checked = state.read_disk(machine);
         state.note(checked);
     }
 
-    /// Between two lives the log of a machine is damaged. What its node promised binds it all the same.
+    /// The log of a stopped machine was damaged. Its node's votes and acknowledgements still bind it.
     pub fn log_is_lost(&self, machine: NodeId) {
         let state = &mut *locked(&self.state);
         state.damaged.insert(machine);
@@ -94,7 +94,7 @@ impl RaftMonitor {
         locked(&self.state).history.shared_version(log)
     }
 
-    /// Forgets everything: another time line begins.
+    /// Forgets everything: another timeline begins.
     pub fn forget(&self) {
         *locked(&self.state) = MonitorState::default();
     }
@@ -154,7 +154,7 @@ impl MonitorState {
                     machine.on_write(ino, batch, &mut self.history)?;
                 }
                 Op::Sync { ino } => machine.on_sync(ino, &mut self.history)?,
-                // Nobody knows whether it is durable: then it is not.
+                // After a failed fsync the batch does not count as durable.
                 Op::SyncFailed { ino } => machine.pending.retain(|(file, _)| *file != ino),
                 _ => {}
             }
@@ -164,7 +164,7 @@ impl MonitorState {
 
     fn on_event(&mut self, at: NodeId, node: u64, event: &RaftEvent<'_>) {
         let Some(machine) = self.machines.get_mut(&at) else { return };
-        // What it does after its end nobody hears.
+        // Events after a power cut reach no peer.
         if machine.drive.is_cut() || self.found.is_some() {
             return;
         }
@@ -180,7 +180,7 @@ impl MonitorState {
         self.note(checked);
     }
 
-    /// Who speaks knows what it vowed.
+    /// An active node must still have its term and vote on disk.
     fn check_hard_state(&mut self, at: NodeId, node: u64) -> Result<(), Violation> {
         let hard_state = self.machines.get(&at).map(|machine| machine.durable.hard_state);
         hard_state.map_or(Ok(()), |hard_state| self.history.on_hard_state(node, hard_state))

@@ -1,6 +1,6 @@
-//! What nodes of one cluster said and did over all their lives, and whether it can be true of a cluster that keeps Raft's rules.
+//! The Raft events of a cluster across all restarts, checked against Raft's invariants.
 //!
-//! Election safety, log matching, leader completeness, state-machine safety; a vote, and a word about a disk, are durable.
+//! Election safety, log matching, leader completeness, state-machine safety; votes and acknowledged entries are durable.
 
 use crate::check::Violation;
 use crate::simfs::log_image::{HardState, Log};
@@ -13,15 +13,15 @@ type Checked = Result<(), Violation>;
 pub struct RaftHistory {
     /// What the disk of each node said last of its vote.
     hard_states: BTreeMap<u64, HardState>,
-    /// Whom each node gave its vote in each term.
+    /// The vote of each node in each term.
     votes: BTreeMap<(u64, u64), u64>,
-    /// Who led in each term, and what it knew to be committed when it began.
+    /// The leader of each term, and its commit index when it was elected.
     leaders: BTreeMap<u64, (u64, u64)>,
     /// By index and term, each entry that ever was in a log: the term of the one before it, its hash, whose log.
     entries: BTreeMap<(u64, u64), Entry>,
     /// The entries that a leader counted as the last committed one, with their terms.
     committed: BTreeMap<u64, u64>,
-    /// Term and hash of each entry that was applied, and who was first.
+    /// Term and hash of each applied entry, and the first node that applied it.
     applied: BTreeMap<u64, (u64, u64, u64)>,
     /// The version of the store after entries that carry one.
     versions: BTreeMap<u64, u64>,
@@ -37,7 +37,7 @@ struct Entry {
 /// A leader's count.
 #[derive(Clone, Copy, Debug)]
 pub struct CommitClaim<'a> {
-    /// Who counts.
+    /// The leader.
     pub node: u64,
     /// The term in which it leads.
     pub term: u64,
@@ -45,7 +45,7 @@ pub struct CommitClaim<'a> {
     pub index: u64,
     /// The term of that entry, if its log has it.
     pub entry_term: Option<u64>,
-    /// Who votes.
+    /// The voters.
     pub voters: &'a [u64],
 }
 
@@ -54,7 +54,7 @@ fn violation(class: &str, detail: String) -> Checked {
 }
 
 impl RaftHistory {
-    /// A node says whom it gave its vote, with this on its disk.
+    /// A node grants a vote while its disk holds `durable`.
     ///
     /// # Errors
     /// When it said something else before, or its disk does not say so.
@@ -76,7 +76,7 @@ impl RaftHistory {
     /// # Errors
     /// When that is not so.
     pub fn on_persisted(&self, node: u64, term: u64, index: u64, durable: &Log) -> Checked {
-        // Said to somebody who leads no more: what it has now may be another leader's.
+        // The acknowledgement went to a deposed leader; a newer one may have overwritten the entries.
         if durable.hard_state.term > term || index <= durable.last() {
             return Ok(());
         }
@@ -174,7 +174,7 @@ impl RaftHistory {
     /// A node goes by another configuration: these voted before, and those vote after.
     ///
     /// # Errors
-    /// When a majority before and a majority after may have nobody in common.
+    /// When the old and the new majority may be disjoint.
     pub fn on_reconfigure(&self, node: u64, before: &[u64], after: &[u64]) -> Checked {
         let majority = |voters: &[u64]| voters.len() / 2 + 1;
         let all: BTreeSet<u64> = before.iter().chain(after).copied().collect();
@@ -187,7 +187,7 @@ impl RaftHistory {
     /// A node hands an entry on to be applied.
     ///
     /// # Errors
-    /// When another one was applied in its place, or nobody ever wrote it.
+    /// When another entry was applied at its index, or no log ever held it.
     pub fn on_apply(&mut self, node: u64, (index, term): (u64, u64), hash: u64) -> Checked {
         let (known_term, known_hash, first) = *self.applied.entry(index).or_insert((term, hash, node));
         if (known_term, known_hash) != (term, hash) {
@@ -205,7 +205,7 @@ impl RaftHistory {
             Some(entry) if entry.hash == hash => Ok(()),
             _ => violation(
                 "never-written",
-                format!("node {node} applies entry {index} of term {term} as nobody wrote it"),
+                format!("node {node} applies entry {index} of term {term}, which no log held"),
             ),
         }
     }

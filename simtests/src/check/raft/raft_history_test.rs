@@ -1,4 +1,4 @@
-//! Histories made by hand: each breaks one rule, and that rule is named.
+//! Small fixed histories: each breaks one rule, which the checker must name.
 
 use super::*;
 
@@ -52,7 +52,7 @@ fn a_disk_forgets_neither_terms_nor_votes() {
 }
 
 #[test]
-fn what_a_follower_says_that_it_has_is_on_its_disk() {
+fn acknowledged_entries_are_on_the_followers_disk() {
     let history = RaftHistory::default();
     let mut log = Log::default();
     (log.entries, log.hard_state) = (BTreeMap::from([(1, (1, 0)), (2, (1, 0))]), hard_state(1, 0));
@@ -138,7 +138,7 @@ fn a_log_shares_what_was_applied_up_to_the_last_entry_of_the_same_term() {
         log
     };
     assert_eq!(history.shared_version(&log(&[(6, 2), (7, 4), (8, 4)])), 700);
-    // What another leader wrote there is of another time line.
+    // What another leader wrote there is of another timeline.
     assert_eq!(history.shared_version(&log(&[(6, 2), (7, 3)])), 600);
     assert_eq!(history.shared_version(&log(&[])), 0, "no entry before carried a version");
 }

@@ -81,7 +81,7 @@ impl Drive {
         self.with(|recorder| recorder.on_cut = Some(Box::new(act)));
     }
 
-    /// Takes a cut back that has not come about yet.
+    /// Takes a cut back that has not fired yet.
     pub fn cancel_cut(self) {
         self.with(|recorder| recorder.cut_at = None);
     }
@@ -109,6 +109,13 @@ impl Drive {
     /// Limits the space of all files to what they take now and so many bytes more.
     pub fn limit_space(self, bytes_more: u64) {
         self.with(|recorder| recorder.limit_space(bytes_more));
+    }
+
+    /// Limits the open files to those that are open now and `files_more` others.
+    pub fn limit_files(self, files_more: u64) {
+        let (open, ..) = self.open_files();
+        self.expect_errors();
+        self.with(|recorder| recorder.faults.open_files_max = Some(files_more.saturating_add(open as u64)));
     }
 
     /// True when faults were armed or the space was limited since it started: errors are then to be expected.

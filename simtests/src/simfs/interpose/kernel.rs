@@ -1,4 +1,4 @@
-//! The way past our own definitions: raw system calls, and what C functions take and answer.
+//! Raw system calls that bypass the interposed functions, and conversions of C arguments and results.
 
 use libc::{c_char, c_int, c_long};
 use std::ffi::CStr;

@@ -1,4 +1,4 @@
-//! The C library's file calls, in front of the C library's: forwarded as raw system calls, recorded below some folders.
+//! Interposes the C library's file calls: forwards them as raw system calls, and records those below some folders.
 //!
 //! Each recorded folder is a disk of its own. Whatever is below none of them passes untouched. Calls that the model does
 //! not know are reported as escapes.

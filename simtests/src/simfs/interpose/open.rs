@@ -18,6 +18,9 @@ unsafe fn open_at(dirfd: c_int, path: *const c_char, flags: c_int, mode: mode_t)
     // SAFETY: the caller's contract.
     let name = unsafe { text(path) };
     let watched = at_path(dirfd, name, |recorder, place, files| {
+        if let Err(errno) = recorder.take_descriptor(files) {
+            return Some(fail(errno));
+        }
         let known = recorder.ino(&place);
         let creates = known.is_none() && flags & libc::O_CREAT != 0;
         if creates

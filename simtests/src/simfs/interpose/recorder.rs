@@ -7,6 +7,7 @@ use crate::trace;
 use libc::c_int;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use vivarium_storage::runtime::sometimes;
 
 /// A recorded folder.
 pub struct Recorder {
@@ -161,6 +162,19 @@ impl Recorder {
     pub fn limit_space(&mut self, bytes_more: u64) {
         let used = self.space.values().map(|pages| pages.len() as u64 * PAGE_BYTES).sum::<u64>();
         self.faults.limit(used + bytes_more);
+    }
+
+    /// Admits one more open file, or fails with EMFILE. Open folders do not count, as in [`super::Drive::open_files`].
+    pub fn take_descriptor(&mut self, open: &registry::Files) -> Result<(), c_int> {
+        let Some(limit) = self.faults.open_files_max else { return Ok(()) };
+        let own = open.values().filter(|(drive, ino)| *drive == self.drive && !self.disk.is_folder(*ino));
+        if (own.count() as u64) < limit {
+            return Ok(());
+        }
+        sometimes("an open fails at the limit of open files");
+        trace::event(&self.subject, "too many open files", &[]);
+        self.faults.fired += 1;
+        Err(libc::EMFILE)
     }
 
     /// Takes up space for a write, or says that there is none.

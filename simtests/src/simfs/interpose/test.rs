@@ -165,7 +165,7 @@ fn each_folder_is_a_disk_of_its_own() {
 }
 
 #[test]
-fn a_call_that_fails_says_why_whoever_else_makes_calls() {
+fn errno_survives_calls_of_other_threads() {
     const THREADS: usize = 4;
     const CALLS: usize = 20_000;
     let root = folder("errors");

@@ -1,6 +1,10 @@
-//! One whole node inside the simulation, all but HTTP: opened on a folder, spoken to through its door.
+//! A whole node without HTTP inside the simulation: opened on a folder and called through a [`NodeHandle`].
 //!
-//! Everything behind the door dies with the simulated machine; the door then answers nothing.
+//! The node dies with its simulated machine; the handle then returns no responses.
+
+mod handle;
+
+pub use handle::{AdminResult, NodeHandle};
 
 use crate::check::replica::Dump;
 use crate::plan::Knobs;
@@ -9,20 +13,21 @@ use crate::timeline;
 use crate::trace;
 use crate::workload::revision::Revision;
 use crate::workload::schema_change::{self, Declaration};
-use crate::workload::{Action, Asked, Reply, Workload};
-use madsim::time::{Instant, sleep, timeout};
+use crate::workload::{Reply, Workload};
+use handle::NodeRequest;
+use madsim::time::sleep;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, QueueDepths, Role, Status, Token};
+use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, Role, Status, Token};
 use vivarium_schema::database::bulk::BulkBatch;
-use vivarium_schema::database::{ApplyOptions, Error, VerifyReport};
+use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Database, Request, Response, Session};
+use vivarium_schema::{Database, Session};
 use vivarium_storage::runtime::{Runtime, now};
-use vivarium_storage::{DatabaseId, StoreOptions, Version, WalOptions};
+use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
 
 /// The one database of a simulated node.
 const DATABASE: DatabaseId = DatabaseId(1);
@@ -31,17 +36,17 @@ const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// After so much virtual time without an answer something hangs.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// How often a node says how it stands.
+/// How often a node publishes its status.
 const STATUS_INTERVAL: Duration = Duration::from_millis(10);
 /// Between two attempts to open the database of a node that cannot read yet, or to read from one that is opened again.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// After this a newcomer asks somebody else.
+/// After this a joining node tries another member.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
-/// And so long it waits before it does.
+/// The pause before that next attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// So long a change of who belongs to the cluster, or who leads it, is waited for.
-const CHANGE_TIME_MAX: Duration = Duration::from_secs(10);
+/// The deadline of a membership change or leadership transfer.
+pub const CHANGE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// How a node is opened.
 #[derive(Clone, Debug)]
@@ -52,7 +57,7 @@ pub struct StartOptions {
     pub dir: PathBuf,
     /// Sizes.
     pub knobs: Knobs,
-    /// Its chance.
+    /// The seed of its runtime.
     pub seed: u64,
     /// How far its wall clock is off.
     pub skew_micros: i64,
@@ -60,13 +65,13 @@ pub struct StartOptions {
     pub start: Start,
     /// The record of its folder, if there is one.
     pub drive: Option<Drive>,
-    /// Its store may have been damaged: then it may be built anew, which no crash should come to.
+    /// The store was corrupted on purpose, so it may be rebuilt. A crash alone must never cause that.
     pub is_rotten: bool,
-    /// Where the node says how it stands, while it lives.
+    /// Where the node publishes its status.
     pub status: SharedStatus,
 }
 
-/// How a node stands, looked up again and again; nothing while it does not run.
+/// The latest status of a node; `None` while it is not running.
 pub type SharedStatus = Arc<Mutex<Option<Status>>>;
 
 /// What a node is to become.
@@ -86,9 +91,9 @@ pub enum Start {
     Joiner {
         /// Where it listens for others.
         address: String,
-        /// What it shows.
+        /// The join token.
         token: Token,
-        /// Whom it asks, one after the other and again and again.
+        /// The members that it tries in turn.
         members: Vec<String>,
     },
     /// A node that has its place in a cluster.
@@ -107,64 +112,7 @@ impl Start {
     }
 }
 
-/// One request to a node.
-enum NodeRequest {
-    Execute(Box<Request>, oneshot::Sender<Response>),
-    Import(BulkBatch, oneshot::Sender<Reply>),
-    Verify(oneshot::Sender<Result<VerifyReport, String>>),
-    Declare(oneshot::Sender<Result<(), String>>),
-    Schema(oneshot::Sender<Result<String, String>>),
-    Revise(Declaration, oneshot::Sender<Reply>),
-    Dump(oneshot::Sender<Result<Dump, String>>),
-    Snapshots(oneshot::Sender<Result<usize, String>>),
-    QueueDepths(oneshot::Sender<Result<QueueDepths, String>>),
-    Unready(oneshot::Sender<Result<usize, String>>),
-    Close(oneshot::Sender<Result<(), String>>),
-    Remove(u64, oneshot::Sender<AdminResult>),
-    Transfer(Option<u64>, oneshot::Sender<AdminResult>),
-    Skew(i64),
-}
-
-/// What is answered to who asks for a change of who belongs to the cluster, or who leads it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AdminResult {
-    /// It is done.
-    Done,
-    /// Nothing was changed, and why.
-    Refused(String),
-    /// Nothing that says what became of it.
-    Unknown,
-}
-
-impl AdminResult {
-    fn of(answer: vivarium_consensus::Result<()>) -> AdminResult {
-        match answer {
-            Ok(()) => AdminResult::Done,
-            Err(vivarium_consensus::Error::Refused(reason)) => AdminResult::Refused(reason),
-            Err(_) => AdminResult::Unknown,
-        }
-    }
-}
-
-/// The way into a node. Cheap to clone.
-#[derive(Clone)]
-pub struct NodeHandle {
-    /// The number of the machine that it leads into.
-    pub number: u64,
-    requests: mpsc::UnboundedSender<NodeRequest>,
-    stopped: Arc<Mutex<Option<String>>>,
-    drive: Option<Drive>,
-    /// False when the database has no schema yet.
-    pub declared: bool,
-    /// What others need to join, of the first node of a new cluster.
-    pub token: Option<Token>,
-    /// The store was found damaged and built anew from the log: no crash should come to that.
-    pub rebuilt: bool,
-    /// What is worked on.
-    pub workload: Workload,
-}
-
-/// Opens a node and serves it for as long as the simulated machine lives.
+/// Opens a node and serves it until the simulated machine goes down.
 pub async fn run_node(start_options: StartOptions, ready: oneshot::Sender<Result<NodeHandle, String>>) {
     let runtime = Runtime::seeded(start_options.seed);
     runtime.skew(start_options.skew_micros);
@@ -177,8 +125,8 @@ pub async fn run_node(start_options: StartOptions, ready: oneshot::Sender<Result
     }
 }
 
-/// Makes the node in a folder the only voter of its cluster, as the operator's command does. To be told that there is
-/// nothing to recover is to be told that it was done before.
+/// Makes the node in a folder the only voter of its cluster, as `cluster recover --force` does. "Nothing to recover"
+/// means that an earlier attempt succeeded.
 pub async fn recover(start_options: StartOptions, result: oneshot::Sender<Result<(), String>>) {
     let runtime = Runtime::seeded(start_options.seed);
     runtime.skew(start_options.skew_micros);
@@ -191,7 +139,7 @@ pub async fn recover(start_options: StartOptions, result: oneshot::Sender<Result
         Err(vivarium_consensus::Error::Refused(reason)) if reason.contains("nothing to recover") => Ok(()),
         Err(error) => Err(error.to_string()),
     };
-    // Nobody listens any more when the power has gone meanwhile.
+    // The receiver is dropped after a power failure.
     let _ = result.send(answer);
 }
 
@@ -360,7 +308,7 @@ async fn init_or_join(start_options: &StartOptions, runtime: &Runtime) -> Result
     }
 }
 
-/// Says how the node stands, again and again.
+/// Publishes the node's status periodically.
 async fn publish_status(node: Node, published: SharedStatus) {
     loop {
         let status = node.status();
@@ -410,144 +358,4 @@ async fn change_schema(database: &Database, declaration: Declaration) -> Result<
     let mut transaction = begun.map_err(|error| unknown(error.to_string()))?;
     transaction.read_only();
     Ok(transaction.catalog_version(database.id()).0)
-}
-
-/// The request for an action.
-fn request(action: &Action, key: Option<&str>, asked: Asked) -> Request {
-    Request {
-        query: asked.document(action).into_owned(),
-        variables: Some(action.variables().to_string()),
-        at_least: asked.at_least.map(Version),
-        idempotency_key: key.map(str::to_owned),
-        ..Request::default()
-    }
-}
-
-impl NodeHandle {
-    /// Does what a client does, as strongly as can be. `None` when no answer came.
-    pub async fn act(&self, action: &Action, key: Option<&str>) -> Option<Result<Reply, String>> {
-        self.act_as_asked(action, key, Asked::default()).await
-    }
-
-    /// Does what a client does that may ask for less than the newest. `None` when no answer came.
-    pub async fn act_as_asked(
-        &self,
-        action: &Action,
-        key: Option<&str>,
-        asked: Asked,
-    ) -> Option<Result<Reply, String>> {
-        if let Some(declaration) = action.declares() {
-            return self.ask(|answer| NodeRequest::Revise(declaration, answer)).await.map(Ok);
-        }
-        if let Some(body) = action.imports() {
-            let batch = match serde_json::from_value(body) {
-                Ok(batch) => batch,
-                Err(error) => return Some(Err(format!("{action:?} is no batch: {error}"))),
-            };
-            return self.ask(|answer| NodeRequest::Import(batch, answer)).await.map(Ok);
-        }
-        self.execute(request(action, key, asked)).await
-    }
-
-    /// The schema that is declared. `None` when no answer came.
-    pub async fn schema(&self) -> Option<Result<String, String>> {
-        self.ask(NodeRequest::Schema).await
-    }
-
-    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> NodeRequest) -> Option<T> {
-        let (answer, answered) = oneshot::channel();
-        self.requests.send(ask(answer)).ok()?;
-        timeout(ANSWER_TIME_MAX, answered).await.ok()?.ok()
-    }
-
-    /// Asks again while the node is opened again, as whoever reads is told to: it is, when what is read turns out damaged.
-    async fn ask_after_reopen<T>(
-        &self,
-        ask: impl Fn(oneshot::Sender<Result<T, String>>) -> NodeRequest,
-    ) -> Option<Result<T, String>> {
-        let reopened = vivarium_consensus::Error::Reopened.to_string();
-        let since = Instant::now();
-        loop {
-            match self.ask(&ask).await? {
-                Err(error) if error == reopened && since.elapsed() < ANSWER_TIME_MAX => sleep(RETRY).await,
-                answer => return Some(answer),
-            }
-        }
-    }
-
-    /// Runs a request. `None` when no answer came.
-    pub async fn execute(&self, request: Request) -> Option<Result<Reply, String>> {
-        let response = self.ask(|answer| NodeRequest::Execute(Box::new(request), answer)).await?;
-        Some(Reply::parse(&response.body, response.version.map(|version| version.0)))
-    }
-
-    /// Compares indexes and documents. `None` when no answer came.
-    pub async fn verify(&self) -> Option<Result<VerifyReport, String>> {
-        self.ask_after_reopen(NodeRequest::Verify).await
-    }
-
-    /// Declares the schema. `None` when no answer came.
-    pub async fn declare(&self) -> Option<Result<(), String>> {
-        self.ask(NodeRequest::Declare).await
-    }
-
-    /// All cells of the store. `None` when no answer came.
-    pub async fn dump(&self) -> Option<Result<Dump, String>> {
-        self.ask_after_reopen(NodeRequest::Dump).await
-    }
-
-    /// How many snapshots of the store somebody holds. `None` when no answer came.
-    pub async fn snapshots(&self) -> Option<Result<usize, String>> {
-        self.ask(NodeRequest::Snapshots).await
-    }
-
-    /// What waits in the node. `None` when no answer came.
-    pub async fn queues(&self) -> Option<Result<QueueDepths, String>> {
-        self.ask(NodeRequest::QueueDepths).await
-    }
-
-    /// How many indexes are not built yet. `None` when no answer came.
-    pub async fn unready(&self) -> Option<Result<usize, String>> {
-        self.ask(NodeRequest::Unready).await
-    }
-
-    /// Closes the node in good order. `None` when no answer came.
-    pub async fn close(&self) -> Option<Result<(), String>> {
-        self.ask(NodeRequest::Close).await
-    }
-
-    /// Asks that a node be removed from the cluster.
-    pub async fn remove(&self, number: u64) -> AdminResult {
-        self.ask(|answer| NodeRequest::Remove(number, answer)).await.unwrap_or(AdminResult::Unknown)
-    }
-
-    /// Asks for another leader.
-    pub async fn transfer(&self, to: Option<u64>) -> AdminResult {
-        self.ask(|answer| NodeRequest::Transfer(to, answer)).await.unwrap_or(AdminResult::Unknown)
-    }
-
-    /// Moves the node's wall clock.
-    pub fn skew(&self, micros: i64) {
-        let _ = self.requests.send(NodeRequest::Skew(micros));
-    }
-
-    /// Why the node stopped by itself, if it did.
-    pub fn stopped(&self) -> Option<String> {
-        self.stopped.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// True when its machine lost power, was killed, or began another life.
-    pub fn is_off(&self) -> bool {
-        self.drive.is_some_and(Drive::is_cut)
-    }
-
-    /// Faults of its disk that fired.
-    pub fn faults(&self) -> u64 {
-        self.drive.map_or(0, Drive::fired)
-    }
-
-    /// True when its disk was given faults: errors are to be expected.
-    pub fn expects_errors(&self) -> bool {
-        self.drive.is_some_and(Drive::expects_errors)
-    }
 }

@@ -1,0 +1,212 @@
+//! The handle through which clients and checkers call a simulated node.
+
+use super::{ANSWER_TIME_MAX, RETRY};
+use crate::check::replica::Dump;
+use crate::simfs::Drive;
+use crate::workload::schema_change::Declaration;
+use crate::workload::{Action, Asked, Reply, Workload};
+use madsim::time::{Instant, sleep, timeout};
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::{mpsc, oneshot};
+use vivarium_consensus::{QueueDepths, Token};
+use vivarium_schema::database::VerifyReport;
+use vivarium_schema::database::bulk::BulkBatch;
+use vivarium_schema::{Request, Response};
+use vivarium_storage::Version;
+
+/// One request to a node.
+pub(super) enum NodeRequest {
+    Execute(Box<Request>, oneshot::Sender<Response>),
+    Import(BulkBatch, oneshot::Sender<Reply>),
+    Verify(oneshot::Sender<Result<VerifyReport, String>>),
+    Declare(oneshot::Sender<Result<(), String>>),
+    Schema(oneshot::Sender<Result<String, String>>),
+    Revise(Declaration, oneshot::Sender<Reply>),
+    Dump(oneshot::Sender<Result<Dump, String>>),
+    Snapshots(oneshot::Sender<Result<usize, String>>),
+    QueueDepths(oneshot::Sender<Result<QueueDepths, String>>),
+    Unready(oneshot::Sender<Result<usize, String>>),
+    Close(oneshot::Sender<Result<(), String>>),
+    Remove(u64, oneshot::Sender<AdminResult>),
+    Transfer(Option<u64>, oneshot::Sender<AdminResult>),
+    Skew(i64),
+}
+
+/// The result of a membership change or leadership transfer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AdminResult {
+    /// It is done.
+    Done,
+    /// Nothing was changed, and why.
+    Refused(String),
+    /// The outcome is unknown.
+    Unknown,
+}
+
+impl AdminResult {
+    pub(super) fn of(answer: vivarium_consensus::Result<()>) -> AdminResult {
+        match answer {
+            Ok(()) => AdminResult::Done,
+            Err(vivarium_consensus::Error::Refused(reason)) => AdminResult::Refused(reason),
+            Err(_) => AdminResult::Unknown,
+        }
+    }
+}
+
+/// The handle of a node. Cheap to clone.
+#[derive(Clone)]
+pub struct NodeHandle {
+    /// The number of the machine that it leads into.
+    pub number: u64,
+    pub(super) requests: mpsc::UnboundedSender<NodeRequest>,
+    pub(super) stopped: Arc<Mutex<Option<String>>>,
+    pub(super) drive: Option<Drive>,
+    /// False when the database has no schema yet.
+    pub declared: bool,
+    /// What others need to join, of the first node of a new cluster.
+    pub token: Option<Token>,
+    /// The store was found corrupt and rebuilt from the log. A crash alone must never cause that.
+    pub rebuilt: bool,
+    /// What is worked on.
+    pub workload: Workload,
+}
+
+/// The request for an action.
+fn request(action: &Action, key: Option<&str>, asked: Asked) -> Request {
+    Request {
+        query: asked.document(action).into_owned(),
+        variables: Some(action.variables().to_string()),
+        at_least: asked.at_least.map(Version),
+        idempotency_key: key.map(str::to_owned),
+        ..Request::default()
+    }
+}
+
+impl NodeHandle {
+    /// Does what a client does, as strongly as can be. `None` when no answer came.
+    pub async fn act(&self, action: &Action, key: Option<&str>) -> Option<Result<Reply, String>> {
+        self.act_as_asked(action, key, Asked::default()).await
+    }
+
+    /// Does what a client does that may ask for less than the newest. `None` when no answer came.
+    pub async fn act_as_asked(
+        &self,
+        action: &Action,
+        key: Option<&str>,
+        asked: Asked,
+    ) -> Option<Result<Reply, String>> {
+        if let Some(declaration) = action.declares() {
+            return self.ask(|answer| NodeRequest::Revise(declaration, answer)).await.map(Ok);
+        }
+        if let Some(body) = action.imports() {
+            let batch = match serde_json::from_value(body) {
+                Ok(batch) => batch,
+                Err(error) => return Some(Err(format!("{action:?} is no batch: {error}"))),
+            };
+            return self.ask(|answer| NodeRequest::Import(batch, answer)).await.map(Ok);
+        }
+        self.execute(request(action, key, asked)).await
+    }
+
+    /// The schema that is declared. `None` when no answer came.
+    pub async fn schema(&self) -> Option<Result<String, String>> {
+        self.ask(NodeRequest::Schema).await
+    }
+
+    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> NodeRequest) -> Option<T> {
+        let (answer, answered) = oneshot::channel();
+        self.requests.send(ask(answer)).ok()?;
+        timeout(ANSWER_TIME_MAX, answered).await.ok()?.ok()
+    }
+
+    /// Retries while the node reopens, which it does when a read finds corruption.
+    async fn ask_after_reopen<T>(
+        &self,
+        ask: impl Fn(oneshot::Sender<Result<T, String>>) -> NodeRequest,
+    ) -> Option<Result<T, String>> {
+        let reopened = vivarium_consensus::Error::Reopened.to_string();
+        let since = Instant::now();
+        loop {
+            match self.ask(&ask).await? {
+                Err(error) if error == reopened && since.elapsed() < ANSWER_TIME_MAX => sleep(RETRY).await,
+                answer => return Some(answer),
+            }
+        }
+    }
+
+    /// Runs a request. `None` when no answer came.
+    pub async fn execute(&self, request: Request) -> Option<Result<Reply, String>> {
+        let response = self.ask(|answer| NodeRequest::Execute(Box::new(request), answer)).await?;
+        Some(Reply::parse(&response.body, response.version.map(|version| version.0)))
+    }
+
+    /// Compares indexes and documents. `None` when no answer came.
+    pub async fn verify(&self) -> Option<Result<VerifyReport, String>> {
+        self.ask_after_reopen(NodeRequest::Verify).await
+    }
+
+    /// Declares the schema. `None` when no answer came.
+    pub async fn declare(&self) -> Option<Result<(), String>> {
+        self.ask(NodeRequest::Declare).await
+    }
+
+    /// All cells of the store. `None` when no answer came.
+    pub async fn dump(&self) -> Option<Result<Dump, String>> {
+        self.ask_after_reopen(NodeRequest::Dump).await
+    }
+
+    /// How many snapshots of the store are held. `None` when no answer came.
+    pub async fn snapshots(&self) -> Option<Result<usize, String>> {
+        self.ask(NodeRequest::Snapshots).await
+    }
+
+    /// What waits in the node. `None` when no answer came.
+    pub async fn queues(&self) -> Option<Result<QueueDepths, String>> {
+        self.ask(NodeRequest::QueueDepths).await
+    }
+
+    /// How many indexes are not built yet. `None` when no answer came.
+    pub async fn unready(&self) -> Option<Result<usize, String>> {
+        self.ask(NodeRequest::Unready).await
+    }
+
+    /// Closes the node cleanly. `None` when no answer came.
+    pub async fn close(&self) -> Option<Result<(), String>> {
+        self.ask(NodeRequest::Close).await
+    }
+
+    /// Asks that a node be removed from the cluster.
+    pub async fn remove(&self, number: u64) -> AdminResult {
+        self.ask(|answer| NodeRequest::Remove(number, answer)).await.unwrap_or(AdminResult::Unknown)
+    }
+
+    /// Asks for another leader.
+    pub async fn transfer(&self, to: Option<u64>) -> AdminResult {
+        self.ask(|answer| NodeRequest::Transfer(to, answer)).await.unwrap_or(AdminResult::Unknown)
+    }
+
+    /// Moves the node's wall clock.
+    pub fn skew(&self, micros: i64) {
+        let _ = self.requests.send(NodeRequest::Skew(micros));
+    }
+
+    /// Why the node stopped by itself, if it did.
+    pub fn stopped(&self) -> Option<String> {
+        self.stopped.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// True when its machine lost power, was killed or has rebooted.
+    pub fn is_off(&self) -> bool {
+        self.drive.is_some_and(Drive::is_cut)
+    }
+
+    /// Faults of its disk that fired.
+    pub fn faults(&self) -> u64 {
+        self.drive.map_or(0, Drive::fired)
+    }
+
+    /// True when its disk was given faults: errors are to be expected.
+    pub fn expects_errors(&self) -> bool {
+        self.drive.is_some_and(Drive::expects_errors)
+    }
+}
