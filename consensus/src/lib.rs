@@ -2,44 +2,39 @@
 //!
 //! A commit is one entry of the log. It is answered when a majority has it on disk and this node has applied it.
 
-mod applier;
-mod checkpoint;
-mod cluster;
-mod command;
-mod driver;
+mod address_book;
+mod conflict_check;
 mod error;
-mod event;
-mod footprint;
-mod healing;
+mod events;
+mod membership;
 mod node;
-mod outcome;
-mod overlay;
+mod options;
 mod progress;
 mod raft;
-mod reading;
+mod raft_loop;
 mod recovery;
-mod tombstone;
+mod rpc;
+mod running_node;
+mod state_machine;
+mod state_transfer;
+mod store_repair;
 mod transaction;
 mod transport;
-mod turns;
-mod window;
 
-pub use cluster::{
-    CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, Connection, Member, MemberState, NODES_MAX, RecoveryReport,
-    Restored, Token, initialise, join, recover, restore, token,
-};
-pub use driver::QueueDepths;
 pub use error::{Error, Result};
-pub use event::RaftEvent;
+pub use events::RaftEvent;
 #[cfg(madsim)]
-pub use event::set_listener;
-pub use node::{Node, NodeOptions, Role, Status};
-pub use raft::Follower;
-pub use reading::ReadLimit;
-pub use recovery::inspect;
-pub use tombstone::{Unlinked, tombstones};
-pub use transaction::{
-    CommitOptions, Consistency, IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome, TRANSACTION_BYTES_MAX, Transaction,
+pub use events::set_listener;
+pub use membership::{
+    Connection, Member, MemberState, NODES_MAX, RecoveryReport, Restored, Token, initialise, join, recover, restore,
+    token,
 };
+pub use node::Node;
+pub use options::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX};
+pub use raft::{Follower, Role};
+pub use raft_loop::QueueDepths;
+pub use recovery::inspect;
+pub use running_node::Status;
+pub use state_machine::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
+pub use transaction::{CommitOptions, Consistency, ReadLimit, Transaction, Turn, Unlinked, tombstones};
 pub use transport::PeerTls;
-pub use turns::Turn;

@@ -34,24 +34,24 @@ pub(crate) struct Progress {
     /// The applied index that the driver wants to be woken at; the greatest number when none.
     wake_driver_at: AtomicU64,
     lone_leader: AtomicBool,
-    /// Beside [`Life::Reopening`], for reads, which must not take a lock.
+    /// Beside [`NodeState::Reopening`], for reads, which must not take a lock.
     reopening: AtomicBool,
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<Waiters>,
 }
 
 #[derive(Default)]
-struct Waiting {
-    life: Life,
+struct Waiters {
+    state: NodeState,
     /// Whatever was acknowledged before this can be read here.
     fresh: Option<Instant>,
-    next_ticket: u64,
+    next_waiter_id: u64,
     indexes: BTreeMap<(u64, u64), oneshot::Sender<()>>,
     versions: BTreeMap<(u64, u64), oneshot::Sender<()>>,
     ends: Vec<oneshot::Sender<()>>,
 }
 
 #[derive(Clone, Default)]
-enum Life {
+enum NodeState {
     #[default]
     Running,
     Closing,
@@ -61,7 +61,7 @@ enum Life {
 
 /// How a node's life ends other than by being closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum Termination {
     /// It stopped by itself, for this reason.
     Stopped(String),
     /// It has to be opened again: a checkpoint is decided.
@@ -70,7 +70,7 @@ pub(crate) enum End {
 
 /// What is waited for.
 #[derive(Clone, Copy, Debug)]
-enum Goal {
+enum Target {
     Index(u64),
     Version(Version),
 }
@@ -133,7 +133,7 @@ impl Progress {
     }
 
     /// The applier is done with bytes of entries.
-    pub fn unqueue(&self, bytes: usize) {
+    pub fn dequeue(&self, bytes: usize) {
         self.queued_bytes.fetch_sub(bytes, Ordering::AcqRel);
     }
 
@@ -160,15 +160,15 @@ impl Progress {
 
     /// True while this node leads alone and has applied all that its predecessors left: then whatever was
     /// acknowledged was acknowledged by this process, after it was applied here.
-    pub fn leads_alone(&self) -> bool {
+    pub fn is_sole_leader(&self) -> bool {
         self.lone_leader.load(Ordering::Acquire)
     }
 
-    /// Says whether this node leads alone, see [`Progress::leads_alone`].
-    pub fn set_leads_alone(&self, alone: bool) {
+    /// Says whether this node leads alone, see [`Progress::is_sole_leader`].
+    pub fn set_sole_leader(&self, alone: bool) {
         // Under the lock, so that a node that has stopped never leads again.
         let waiting = self.waiting();
-        self.lone_leader.store(alone && matches!(waiting.life, Life::Running), Ordering::Release);
+        self.lone_leader.store(alone && matches!(waiting.state, NodeState::Running), Ordering::Release);
     }
 
     /// Whatever was acknowledged before `asked` can be read here now.
@@ -179,63 +179,63 @@ impl Progress {
 
     /// True when whatever was acknowledged `age` ago or earlier can be read here.
     pub fn is_fresh(&self, age: Duration) -> bool {
-        self.leads_alone() || self.waiting().fresh.is_some_and(|fresh| fresh.elapsed() <= age)
+        self.is_sole_leader() || self.waiting().fresh.is_some_and(|fresh| fresh.elapsed() <= age)
     }
 
     /// Waits until the entry at `index` is applied.
     ///
     /// # Errors
     /// `DeadlineExceeded`, `Stopped`, `Unavailable` when too many wait.
-    pub async fn reach_index(&self, index: u64, deadline: Instant) -> Result<()> {
-        self.reach(Goal::Index(index), deadline).await
+    pub async fn wait_for_index(&self, index: u64, deadline: Instant) -> Result<()> {
+        self.reach(Target::Index(index), deadline).await
     }
 
     /// Waits until `version` is applied.
     ///
     /// # Errors
-    /// As [`Progress::reach_index`].
-    pub async fn reach_version(&self, version: Version, deadline: Instant) -> Result<()> {
-        self.reach(Goal::Version(version), deadline).await
+    /// As [`Progress::wait_for_index`].
+    pub async fn wait_for_version(&self, version: Version, deadline: Instant) -> Result<()> {
+        self.reach(Target::Version(version), deadline).await
     }
 
-    async fn reach(&self, goal: Goal, deadline: Instant) -> Result<()> {
-        let Some((_entry, woken)) = self.enlist(goal)? else { return Ok(()) };
-        match by(deadline, woken).await {
+    async fn reach(&self, target: Target, deadline: Instant) -> Result<()> {
+        let Some((_entry, woken)) = self.register(target)? else { return Ok(()) };
+        match with_deadline(deadline, woken).await {
             Some(Ok(())) => Ok(()),
             Some(Err(_)) => Err(self.stop_error()),
             None => Err(Error::DeadlineExceeded),
         }
     }
 
-    fn enlist(&self, goal: Goal) -> Result<Option<(Enlisted<'_>, oneshot::Receiver<()>)>> {
+    fn register(&self, target: Target) -> Result<Option<(Waiter<'_>, oneshot::Receiver<()>)>> {
         let mut waiting = self.waiting();
-        waiting.life.check()?;
-        if match goal {
-            Goal::Index(index) => index <= self.applied(),
-            Goal::Version(version) => version <= self.version(),
+        waiting.state.check()?;
+        if match target {
+            Target::Index(index) => index <= self.applied(),
+            Target::Version(version) => version <= self.version(),
         } {
             return Ok(None);
         }
         if waiting.indexes.len() + waiting.versions.len() >= WAITERS_MAX {
             return Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL });
         }
-        let ticket = waiting.next_ticket;
-        waiting.next_ticket += 1;
+        let waiter_id = waiting.next_waiter_id;
+        waiting.next_waiter_id += 1;
         let (wake, woken) = oneshot::channel();
-        match goal {
-            Goal::Index(index) => waiting.indexes.insert((index, ticket), wake),
-            Goal::Version(version) => waiting.versions.insert((version.0, ticket), wake),
+        match target {
+            Target::Index(index) => waiting.indexes.insert((index, waiter_id), wake),
+            Target::Version(version) => waiting.versions.insert((version.0, waiter_id), wake),
         };
-        Ok(Some((Enlisted { progress: self, goal, ticket }, woken)))
+        Ok(Some((Waiter { progress: self, target, waiter_id }, woken)))
     }
 
     /// Stops the node: nothing is taken any more, whoever waits gets an error. The first reason counts.
     pub fn stop(&self, reason: String) {
         let mut waiting = self.waiting();
         self.lone_leader.store(false, Ordering::Release);
-        if !matches!(waiting.life, Life::Stopped(_)) {
+        if !matches!(waiting.state, NodeState::Stopped(_)) {
             tracing::error!(%reason, "the node stops");
-            waiting.life = Life::Stopped(reason);
+            waiting.state = NodeState::Stopped(reason);
         }
         waiting.end();
     }
@@ -244,8 +244,8 @@ impl Progress {
     pub fn begin_closing(&self) {
         let mut waiting = self.waiting();
         self.lone_leader.store(false, Ordering::Release);
-        if matches!(waiting.life, Life::Running | Life::Reopening) {
-            waiting.life = Life::Closing;
+        if matches!(waiting.state, NodeState::Running | NodeState::Reopening) {
+            waiting.state = NodeState::Closing;
         }
     }
 
@@ -253,8 +253,8 @@ impl Progress {
     pub fn begin_reopening(&self) {
         let mut waiting = self.waiting();
         self.lone_leader.store(false, Ordering::Release);
-        if matches!(waiting.life, Life::Running) {
-            waiting.life = Life::Reopening;
+        if matches!(waiting.state, NodeState::Running) {
+            waiting.state = NodeState::Reopening;
             self.reopening.store(true, Ordering::Release);
             waiting.end();
         }
@@ -262,9 +262,9 @@ impl Progress {
 
     /// Why the node stopped by itself, if it did.
     pub fn stop_reason(&self) -> Option<String> {
-        match &self.waiting().life {
-            Life::Stopped(reason) => Some(reason.clone()),
-            Life::Running | Life::Closing | Life::Reopening => None,
+        match &self.waiting().state {
+            NodeState::Stopped(reason) => Some(reason.clone()),
+            NodeState::Running | NodeState::Closing | NodeState::Reopening => None,
         }
     }
 
@@ -276,29 +276,29 @@ impl Progress {
     /// # Errors
     /// `Stopped` when the node takes no more work.
     pub fn check(&self) -> Result<()> {
-        self.waiting().life.check()
+        self.waiting().state.check()
     }
 
     /// True when the node is about to be opened again.
-    pub fn reopens(&self) -> bool {
+    pub fn is_reopening(&self) -> bool {
         self.reopening.load(Ordering::Acquire)
     }
 
     /// # Errors
     /// `Reopened` when the node is about to be opened again: what was read until then must be let go.
     pub fn check_reads(&self) -> Result<()> {
-        if self.reopens() { Err(Error::Reopened) } else { Ok(()) }
+        if self.is_reopening() { Err(Error::Reopened) } else { Ok(()) }
     }
 
     /// Waits until the node has stopped by itself or is to be opened again, and says which.
-    pub async fn ended(&self) -> End {
+    pub async fn ended(&self) -> Termination {
         loop {
             let end = {
                 let mut waiting = self.waiting();
-                match &waiting.life {
-                    Life::Stopped(reason) => return End::Stopped(reason.clone()),
-                    Life::Reopening => return End::Reopening,
-                    Life::Running | Life::Closing => {}
+                match &waiting.state {
+                    NodeState::Stopped(reason) => return Termination::Stopped(reason.clone()),
+                    NodeState::Reopening => return Termination::Reopening,
+                    NodeState::Running | NodeState::Closing => {}
                 }
                 waiting.ends.retain(|end| !end.is_closed());
                 let (wake, end) = oneshot::channel();
@@ -312,7 +312,7 @@ impl Progress {
 
     /// The future's result, unless the node stops or is to be opened again first: whoever waits for somebody else
     /// must not keep the store open.
-    pub async fn while_it_runs<F: Future>(&self, future: F) -> Option<F::Output> {
+    pub async fn unless_terminated<F: Future>(&self, future: F) -> Option<F::Output> {
         let (mut future, mut ended) = (pin!(future), pin!(self.ended()));
         poll_fn(|context| match future.as_mut().poll(context) {
             Poll::Ready(output) => Poll::Ready(Some(output)),
@@ -321,13 +321,13 @@ impl Progress {
         .await
     }
 
-    fn waiting(&self) -> MutexGuard<'_, Waiting> {
+    fn waiting(&self) -> MutexGuard<'_, Waiters> {
         // Whoever panicked left the lists whole: every step on them is one call.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Waiting {
+impl Waiters {
     /// Wakes everybody: nothing more will be reached.
     fn end(&mut self) {
         self.indexes.clear();
@@ -339,30 +339,30 @@ impl Waiting {
     }
 }
 
-impl Life {
+impl NodeState {
     fn check(&self) -> Result<()> {
         match self {
-            Life::Running => Ok(()),
-            Life::Closing => Err(Error::Stopped("it is closing".to_owned())),
-            Life::Reopening => Err(Error::Reopened),
-            Life::Stopped(reason) => Err(Error::Stopped(reason.clone())),
+            NodeState::Running => Ok(()),
+            NodeState::Closing => Err(Error::Stopped("it is closing".to_owned())),
+            NodeState::Reopening => Err(Error::Reopened),
+            NodeState::Stopped(reason) => Err(Error::Stopped(reason.clone())),
         }
     }
 }
 
 /// A place in a list of waiters, given up when the wait ends.
-struct Enlisted<'a> {
+struct Waiter<'a> {
     progress: &'a Progress,
-    goal: Goal,
-    ticket: u64,
+    target: Target,
+    waiter_id: u64,
 }
 
-impl Drop for Enlisted<'_> {
+impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         let mut waiting = self.progress.waiting();
-        match self.goal {
-            Goal::Index(index) => waiting.indexes.remove(&(index, self.ticket)),
-            Goal::Version(version) => waiting.versions.remove(&(version.0, self.ticket)),
+        match self.target {
+            Target::Index(index) => waiting.indexes.remove(&(index, self.waiter_id)),
+            Target::Version(version) => waiting.versions.remove(&(version.0, self.waiter_id)),
         };
     }
 }
@@ -375,33 +375,33 @@ fn wake(waiting: &mut BTreeMap<(u64, u64), oneshot::Sender<()>>, reached: u64) {
 }
 
 /// The future's result, unless the deadline passes first.
-pub(crate) async fn by<F: Future>(deadline: Instant, future: F) -> Option<F::Output> {
+pub(crate) async fn with_deadline<F: Future>(deadline: Instant, future: F) -> Option<F::Output> {
     timeout(deadline.saturating_duration_since(now()), future).await.ok()
 }
 
-/// Stops the node when the task that owns it ends in any other way than by [`Sentinel::dismiss`]: by a panic.
-pub(crate) struct Sentinel {
+/// Stops the node when the task that owns it ends in any other way than by [`PanicGuard::disarm`]: by a panic.
+pub(crate) struct PanicGuard {
     progress: std::sync::Arc<Progress>,
     task: &'static str,
-    dismissed: bool,
+    disarmed: bool,
 }
 
-impl Sentinel {
+impl PanicGuard {
     /// Watches over the task of this name.
-    pub fn new(progress: std::sync::Arc<Progress>, task: &'static str) -> Sentinel {
-        Sentinel { progress, task, dismissed: false }
+    pub fn new(progress: std::sync::Arc<Progress>, task: &'static str) -> PanicGuard {
+        PanicGuard { progress, task, disarmed: false }
     }
 
     /// The task ends as it should.
-    pub fn dismiss(mut self) {
-        self.dismissed = true;
+    pub fn disarm(mut self) {
+        self.disarmed = true;
     }
 }
 
-impl Drop for Sentinel {
+impl Drop for PanicGuard {
     fn drop(&mut self) {
         // A task that is dropped at a suspension point went with its node; only a panic is news.
-        if !self.dismissed && std::thread::panicking() {
+        if !self.disarmed && std::thread::panicking() {
             self.progress.stop(format!("the {} met a broken invariant", self.task));
         }
     }
@@ -424,13 +424,13 @@ mod tests {
     #[tokio::test]
     async fn whoever_waits_is_woken_when_it_is_reached_and_not_before() {
         let progress = Arc::new(Progress::new(position(1, 10)));
-        progress.reach_index(1, soon()).await.unwrap();
-        progress.reach_version(Version(10), soon()).await.unwrap();
+        progress.wait_for_index(1, soon()).await.unwrap();
+        progress.wait_for_version(Version(10), soon()).await.unwrap();
         let mut waiting = tokio::task::JoinSet::new();
-        for goal in [Goal::Index(2), Goal::Index(3), Goal::Version(Version(20))] {
+        for target in [Target::Index(2), Target::Index(3), Target::Version(Version(20))] {
             let progress = progress.clone();
             waiting.spawn(async move {
-                progress.reach(goal, soon()).await.unwrap();
+                progress.reach(target, soon()).await.unwrap();
                 (progress.applied(), progress.version())
             });
         }
@@ -445,7 +445,7 @@ mod tests {
     #[tokio::test]
     async fn whoever_gives_up_leaves_no_trace() {
         let progress = Progress::new(position(1, 10));
-        let late = progress.reach_index(2, now() + Duration::from_millis(5)).await;
+        let late = progress.wait_for_index(2, now() + Duration::from_millis(5)).await;
         assert!(matches!(late, Err(Error::DeadlineExceeded)));
         assert!(progress.waiting().indexes.is_empty());
     }
@@ -453,12 +453,12 @@ mod tests {
     #[tokio::test]
     async fn a_stop_wakes_everybody_and_the_first_reason_counts() {
         let progress = Arc::new(Progress::new(position(1, 10)));
-        progress.set_leads_alone(true);
+        progress.set_sole_leader(true);
         let mut waiting = tokio::task::JoinSet::new();
         for _ in 0..2 {
             let progress = progress.clone();
             waiting.spawn(async move {
-                let refused = progress.reach_index(2, soon()).await;
+                let refused = progress.wait_for_index(2, soon()).await;
                 assert!(matches!(&refused, Err(Error::Stopped(reason)) if reason == "first"), "{refused:?}");
                 progress.ended().await
             });
@@ -466,26 +466,29 @@ mod tests {
         tokio::task::yield_now().await;
         progress.stop("first".to_owned());
         progress.stop("second".to_owned());
-        assert_eq!(waiting.join_all().await, [End::Stopped("first".to_owned()), End::Stopped("first".to_owned())]);
-        progress.set_leads_alone(true);
-        assert!(!progress.leads_alone(), "a node that has stopped leads no more");
+        assert_eq!(
+            waiting.join_all().await,
+            [Termination::Stopped("first".to_owned()), Termination::Stopped("first".to_owned())]
+        );
+        progress.set_sole_leader(true);
+        assert!(!progress.is_sole_leader(), "a node that has stopped leads no more");
     }
 
     #[tokio::test]
     async fn whoever_waits_when_the_node_is_opened_again_is_told_to_come_back() {
         let progress = Arc::new(Progress::new(position(1, 10)));
         let waiting = progress.clone();
-        let waiting = tokio::task::JoinSet::from_iter([async move { waiting.reach_index(2, soon()).await }]);
+        let waiting = tokio::task::JoinSet::from_iter([async move { waiting.wait_for_index(2, soon()).await }]);
         tokio::task::yield_now().await;
         progress.check_reads().unwrap();
-        assert_eq!(progress.while_it_runs(std::future::ready(7)).await, Some(7));
+        assert_eq!(progress.unless_terminated(std::future::ready(7)).await, Some(7));
         progress.begin_reopening();
-        assert_eq!(progress.while_it_runs(std::future::pending::<()>()).await, None);
+        assert_eq!(progress.unless_terminated(std::future::pending::<()>()).await, None);
         assert!(matches!(&waiting.join_all().await[..], [Err(Error::Reopened)]));
         assert!(matches!(progress.check_reads(), Err(Error::Reopened)));
-        assert_eq!(progress.ended().await, End::Reopening);
+        assert_eq!(progress.ended().await, Termination::Reopening);
         progress.stop("the disk".to_owned());
-        assert_eq!(progress.ended().await, End::Stopped("the disk".to_owned()));
+        assert_eq!(progress.ended().await, Termination::Stopped("the disk".to_owned()));
     }
 
     #[tokio::test]
@@ -512,11 +515,11 @@ mod tests {
         let progress = Arc::new(Progress::new(position(1, 10)));
         let guarded = progress.clone();
         let ended = std::panic::catch_unwind(move || {
-            let _sentinel = Sentinel::new(guarded, "applier");
+            let _panic_guard = PanicGuard::new(guarded, "applier");
             panic!("a broken invariant");
         });
         assert!(ended.is_err());
         assert_eq!(progress.stop_reason().as_deref(), Some("the applier met a broken invariant"));
-        drop(Sentinel::new(Arc::new(Progress::new(position(1, 10))), "driver"));
+        drop(PanicGuard::new(Arc::new(Progress::new(position(1, 10))), "driver"));
     }
 }

@@ -10,11 +10,11 @@ use std::iter::once;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Divergence {
     /// This node acknowledged entries up to `acknowledged`, but its log ends at `last`.
-    Forgotten { last: u64, acknowledged: u64 },
+    LostEntries { last: u64, acknowledged: u64 },
     /// The entry at `index` is committed here, and the leader has another one there.
-    Overruled { leader: u64, index: u64 },
+    ConflictingEntry { leader: u64, index: u64 },
     /// This node decides alone and never met another, and `peer` speaks to it as to a member of its cluster.
-    Alone { peer: u64 },
+    UnknownPeer { peer: u64 },
 }
 
 impl Group {
@@ -27,7 +27,7 @@ impl Group {
         match message.get_msg_type() {
             // A leader names at most what this node has acknowledged to it.
             MessageType::MsgHeartbeat if message.commit > self.last_index() => {
-                Some(Divergence::Forgotten { last: self.last_index(), acknowledged: message.commit })
+                Some(Divergence::LostEntries { last: self.last_index(), acknowledged: message.commit })
             }
             MessageType::MsgAppend => {
                 let entries = message.entries.iter().map(|entry| (entry.index, entry.term));
@@ -37,14 +37,14 @@ impl Group {
                     .chain(entries)
                     .take_while(|(index, _)| *index <= *committed.end())
                     .find(|(index, term)| committed.contains(index) && differs(*index, *term))
-                    .map(|(index, _)| Divergence::Overruled { leader: message.from, index })
+                    .map(|(index, _)| Divergence::ConflictingEntry { leader: message.from, index })
             }
             _ => None,
         }
     }
     /// That a node speaks to one that decides alone and never had it join. `knows` says which nodes the directory has, as of
     /// the whole log.
-    pub fn solitude(&self, Message(message): &Message, knows: impl FnOnce(u64) -> bool) -> Option<Divergence> {
-        (self.is_lone_voter() && !knows(message.from)).then_some(Divergence::Alone { peer: message.from })
+    pub fn unknown_peer(&self, Message(message): &Message, knows: impl FnOnce(u64) -> bool) -> Option<Divergence> {
+        (self.is_lone_voter() && !knows(message.from)).then_some(Divergence::UnknownPeer { peer: message.from })
     }
 }

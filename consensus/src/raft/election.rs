@@ -1,6 +1,6 @@
 //! How long a follower waits before it wants to lead: a pure function, since raft-rs draws from real entropy.
 
-use crate::Role;
+use super::role::Role;
 use vivarium_storage::wal::GroupId;
 
 /// Ticks without word from a leader before an election, at least: longer than a slow fsync takes.
@@ -12,7 +12,7 @@ pub(super) const HEARTBEAT_TICKS: usize = 2;
 
 /// What the wait depends on: it changes with every election, and differs between nodes and groups.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Circumstances {
+pub(super) struct ElectionInput {
     pub seed: u64,
     pub node: u64,
     pub group: GroupId,
@@ -21,7 +21,7 @@ pub(super) struct Circumstances {
     pub last_index: u64,
 }
 
-impl Circumstances {
+impl ElectionInput {
     /// Ticks in `ELECTION_TICKS_MIN..ELECTION_TICKS_MAX`.
     pub fn election_ticks(self) -> usize {
         let role = match self.role {
@@ -48,8 +48,8 @@ fn mix(value: u64) -> u64 {
 mod tests {
     use super::*;
 
-    fn at(node: u64, term: u64) -> Circumstances {
-        Circumstances { seed: 7, node, group: GroupId(1), term, role: Role::Follower, last_index: 9 }
+    fn at(node: u64, term: u64) -> ElectionInput {
+        ElectionInput { seed: 7, node, group: GroupId(1), term, role: Role::Follower, last_index: 9 }
     }
 
     #[test]

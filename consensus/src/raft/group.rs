@@ -3,17 +3,17 @@
 //! Nothing is applied before it is durable here, and no promise leaves before what it promises is durable.
 //! A broken invariant inside raft-rs breaks the group for good, and only the group.
 
-use super::effects::Effects;
-use super::election::{Circumstances, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, HEARTBEAT_TICKS};
-use super::log::GroupLog;
+use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, HEARTBEAT_TICKS};
+use super::liveness::Liveness;
+use super::log::RaftStorage;
 use super::logger;
 use super::message::Message;
-use super::presence::Presence;
-use crate::Role;
-use crate::checkpoint::Need;
+use super::ready::Ready;
+use super::role::Role;
+use super::snapshot::SnapshotRequired;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, HardState, MessageType};
-use raft::{Config, RawNode, Ready, StateRole};
+use raft::{Config, RawNode, Ready as RawReady, StateRole};
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -24,7 +24,7 @@ use vivarium_storage::{Store, Wal};
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
 /// Messages with entries on their way to a follower.
 const MESSAGES_IN_FLIGHT_MAX: usize = 256;
-/// Bytes of committed entries that one [`Effects`] carries: the unit in which a restart replays.
+/// Bytes of committed entries that one [`Ready`] carries: the unit in which a restart replays.
 const COMMITTED_BYTES_MAX: u64 = 4 << 20;
 
 /// How a group is opened.
@@ -40,14 +40,14 @@ pub(crate) struct GroupOptions {
     /// Bytes proposed and not yet committed. More is refused: a leader without its majority must not fill memory.
     pub uncommitted_bytes_max: usize,
     /// The voters of a new group.
-    pub founders: Vec<u64>,
+    pub initial_voters: Vec<u64>,
     /// The configuration as of the last entry that the store has, as [`Group::reconfigure`] gave it, unless it is still that of the founders.
     pub configuration: Option<Vec<u8>>,
 }
 
 /// What happens to a group.
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum Input {
     /// Time passed.
     Tick,
     /// Lead without waiting for a timeout.
@@ -66,7 +66,7 @@ pub(crate) enum Event {
 
 /// Where a proposal went in the log, unless another leader overwrites it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct EntryId {
     pub index: u64,
     pub term: u64,
 }
@@ -74,13 +74,13 @@ pub(crate) struct Place {
 /// A broken invariant: the group does nothing any more.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("raft group {group}: {reason}")]
-pub(crate) struct Broken {
+pub(crate) struct GroupFailed {
     group: u32,
     reason: String,
 }
 
 /// Records that are on their way to the disk, and what may be said when they are there.
-pub(super) struct Outstanding {
+pub(super) struct UnsyncedReady {
     pub number: u64,
     pub writes: bool,
     pub messages: Vec<Message>,
@@ -89,23 +89,23 @@ pub(super) struct Outstanding {
 /// One Raft group on this node.
 pub(crate) struct Group {
     pub(super) options: GroupOptions,
-    pub(super) raw: RawNode<GroupLog>,
-    pub(super) outstanding: VecDeque<Outstanding>,
+    pub(super) raw: RawNode<RaftStorage>,
+    pub(super) unsynced: VecDeque<UnsyncedReady>,
     /// What raft-rs gave out and has not been told of yet: between [`Group::ready`] and [`Group::advance`].
-    pub(super) handed: Option<Handed>,
+    pub(super) taken: Option<TakenReady>,
     /// A hard state that differs from the written one in its commit index only, also where the store knew of more than the
     /// log. It costs no fsync of its own.
     pub(super) unsaved: Option<HardState>,
     /// A leader's word that has not been taken from here yet.
-    pub(super) need: Option<Need>,
-    pub(super) presence: Presence,
+    pub(super) required: Option<SnapshotRequired>,
+    pub(super) liveness: Liveness,
     /// For how many ticks followers that need a checkpoint have not been heard to have one.
-    pub(super) behind: BTreeMap<u64, u32>,
-    broken: Option<Broken>,
+    pub(super) snapshot_wait_ticks: BTreeMap<u64, u32>,
+    failure: Option<GroupFailed>,
 }
 
-pub(super) struct Handed {
-    pub ready: Ready,
+pub(super) struct TakenReady {
+    pub ready: RawReady,
     pub checkpoint: Option<(u64, u64)>,
     pub last: Option<(u64, u64)>,
     pub durable: bool,
@@ -115,15 +115,15 @@ impl Group {
     /// Opens a group on what it left in the log.
     ///
     /// # Errors
-    /// [`Broken`] when the log's hard state, the configuration or the store's position contradict each other.
-    pub fn open(wal: Wal, store: Store, recovered: &Recovered, options: GroupOptions) -> Result<Group, Broken> {
-        let broken = |reason: String| Broken { group: options.id.0, reason };
+    /// [`GroupFailed`] when the log's hard state, the configuration or the store's position contradict each other.
+    pub fn open(wal: Wal, store: Store, recovered: &Recovered, options: GroupOptions) -> Result<Group, GroupFailed> {
+        let failure = |reason: String| GroupFailed { group: options.id.0, reason };
         let voters = match &options.configuration {
-            Some(bytes) => ConfState::parse_from_bytes(bytes).map_err(|error| broken(error.to_string()))?,
-            None => ConfState::from((options.founders.clone(), vec![])),
+            Some(bytes) => ConfState::parse_from_bytes(bytes).map_err(|error| failure(error.to_string()))?,
+            None => ConfState::from((options.initial_voters.clone(), vec![])),
         };
         let applied = store.position().index;
-        let group_log = GroupLog::new(wal, store, options.id, recovered, voters).map_err(broken)?;
+        let group_log = RaftStorage::new(wal, store, options.id, recovered, voters).map_err(failure)?;
         let config = Config {
             id: options.node,
             election_tick: ELECTION_TICKS_MIN,
@@ -146,19 +146,19 @@ impl Group {
         let opened = catch_unwind(AssertUnwindSafe(|| RawNode::new(&config, group_log, &logger)));
         let raw = match opened {
             Ok(Ok(raw)) => raw,
-            Ok(Err(error)) => return Err(broken(error.to_string())),
-            Err(panic) => return Err(broken(panic_text(&*panic))),
+            Ok(Err(error)) => return Err(failure(error.to_string())),
+            Err(panic) => return Err(failure(panic_text(&*panic))),
         };
         let mut group = Group {
             options,
             raw,
-            outstanding: VecDeque::new(),
-            handed: None,
+            unsynced: VecDeque::new(),
+            taken: None,
             unsaved,
-            need: None,
-            presence: Presence::default(),
-            behind: BTreeMap::new(),
-            broken: None,
+            required: None,
+            liveness: Liveness::default(),
+            snapshot_wait_ticks: BTreeMap::new(),
+            failure: None,
         };
         group.set_election_timeout();
         Ok(group)
@@ -167,36 +167,36 @@ impl Group {
     /// Takes an event. Returns messages that waited for it and may be sent now.
     ///
     /// # Errors
-    /// [`Broken`].
-    pub fn step(&mut self, event: Event) -> Result<Vec<Message>, Broken> {
-        self.contained(|group| match event {
-            Event::Tick => {
-                group.presence.tick();
+    /// [`GroupFailed`].
+    pub fn step(&mut self, event: Input) -> Result<Vec<Message>, GroupFailed> {
+        self.catch_panic(|group| match event {
+            Input::Tick => {
+                group.liveness.tick();
                 group.tick();
-                group.remind();
+                group.retry_snapshots();
                 Vec::new()
             }
-            Event::Campaign => {
+            Input::Campaign => {
                 group.campaign();
                 Vec::new()
             }
-            Event::Message(message) => {
-                group.presence.hear(message.0.from);
+            Input::Message(message) => {
+                group.liveness.record_message(message.0.from);
                 group.receive(message);
                 Vec::new()
             }
-            Event::Persisted(number) => group.persisted(number),
-            Event::Applied(index) => {
+            Input::Persisted(number) => group.persisted(number),
+            Input::Applied(index) => {
                 if index > group.raw.raft.raft_log.applied {
                     group.raw.advance_apply_to(index);
                 }
                 Vec::new()
             }
-            Event::ReadIndex(number) => {
-                group.raw.read_index(group.question(number));
+            Input::ReadIndex(number) => {
+                group.raw.read_index(group.read_context(number));
                 Vec::new()
             }
-            Event::Transfer(to) => {
+            Input::Transfer(to) => {
                 group.raw.transfer_leader(to);
                 Vec::new()
             }
@@ -206,26 +206,26 @@ impl Group {
     /// Proposes an entry. `None` when this node does not lead, too much is uncommitted, or the log has no room.
     ///
     /// # Errors
-    /// [`Broken`].
-    pub fn propose(&mut self, payload: Vec<u8>) -> Result<Option<Place>, Broken> {
-        self.contained(|group| {
+    /// [`GroupFailed`].
+    pub fn propose(&mut self, payload: Vec<u8>) -> Result<Option<EntryId>, GroupFailed> {
+        self.catch_panic(|group| {
             // raft-rs would forward the proposal of a follower. The version in it is the leader's to choose,
             // so only a leader may propose (raft-rs #552 made this a setting).
-            if group.raw.raft.state != StateRole::Leader || !group.has_room(payload.len()) {
+            if group.raw.raft.state != StateRole::Leader || !group.has_capacity(payload.len()) {
                 return None;
             }
             group.raw.propose(Vec::new(), payload).ok()?;
-            Some(Place { index: group.last_index(), term: group.term() })
+            Some(EntryId { index: group.last_index(), term: group.term() })
         })
     }
 
     /// What is to be done now; `None` when nothing is. Afterwards call [`Group::advance`].
     ///
     /// # Errors
-    /// [`Broken`].
-    pub fn ready(&mut self) -> Result<Option<Effects>, Broken> {
-        self.contained(|group| {
-            assert!(group.handed.is_none(), "effects are taken one at a time");
+    /// [`GroupFailed`].
+    pub fn ready(&mut self) -> Result<Option<Ready>, GroupFailed> {
+        self.catch_panic(|group| {
+            assert!(group.taken.is_none(), "effects are taken one at a time");
             if !group.raw.has_ready() {
                 return None;
             }
@@ -235,26 +235,26 @@ impl Group {
     }
 
     /// Leaves committed entries out of what is to be done next, or no more: whoever applies them has enough to do.
-    pub fn hold_back(&mut self, holds: bool) {
-        self.raw.mut_store().holds_back = holds;
+    pub fn pause_apply(&mut self, paused: bool) {
+        self.raw.mut_store().apply_paused = paused;
     }
 
     /// Says that the records of the last effects are queued in the log, where they can be read back.
     ///
     /// # Errors
-    /// [`Broken`].
-    pub fn advance(&mut self) -> Result<(), Broken> {
-        self.contained(|group| {
-            let handed = group.handed.take().expect("effects come before advance");
-            if let Some(checkpoint) = handed.checkpoint {
+    /// [`GroupFailed`].
+    pub fn advance(&mut self) -> Result<(), GroupFailed> {
+        self.catch_panic(|group| {
+            let taken = group.taken.take().expect("effects come before advance");
+            if let Some(checkpoint) = taken.checkpoint {
                 (group.raw.mut_store().first, group.raw.mut_store().last) = (checkpoint, checkpoint);
             }
-            if let Some(last) = handed.last {
+            if let Some(last) = taken.last {
                 group.raw.mut_store().last = last;
             }
-            let number = handed.ready.number();
-            group.raw.advance_append_async(handed.ready);
-            if handed.durable {
+            let number = taken.ready.number();
+            group.raw.advance_append_async(taken.ready);
+            if taken.durable {
                 group.raw.on_persist_ready(number);
             }
         })
@@ -291,7 +291,7 @@ impl Group {
         Some(self.raw.raft.leader_id).filter(|leader| *leader != 0)
     }
 
-    /// True when [`Event::ReadIndex`] has somebody to answer it. raft-rs drops the others silently (its #569). A leader that has
+    /// True when [`Input::ReadIndex`] has somebody to answer it. raft-rs drops the others silently (its #569). A leader that has
     /// lost its vote answers none: raft-rs 0.7.0 asks nobody when a single voter is left, not even when that is another node,
     /// which may lead long since.
     pub fn can_read_index(&self) -> bool {
@@ -323,14 +323,14 @@ impl Group {
     }
 
     /// The name of a read index of this life of this node. Leaders tell the questions of several nodes apart by it.
-    fn question(&self, number: u64) -> Vec<u8> {
+    fn read_context(&self, number: u64) -> Vec<u8> {
         [self.options.node, self.options.incarnation, number].map(u64::to_le_bytes).concat()
     }
 
     /// The number of a question that this life of this node asked.
-    pub(super) fn own(&self, name: &[u8]) -> Option<u64> {
+    pub(super) fn own_read_number(&self, name: &[u8]) -> Option<u64> {
         let number = u64::from_le_bytes(*name.last_chunk()?);
-        (name == self.question(number)).then_some(number)
+        (name == self.read_context(number)).then_some(number)
     }
 
     /// Lets time pass. The time for an election may come while committed entries are not applied: then it waits for them.
@@ -368,10 +368,10 @@ impl Group {
             sometimes("a leader without a vote answers no reads");
             return;
         }
-        if self.is_told_of_a_need(&message) {
+        if self.intercept_snapshot(&message) {
             return;
         }
-        self.cut_short(&mut message);
+        self.truncate_append(&mut message);
         if let Err(error) = self.raw.step(message) {
             tracing::debug!(%error, "a message was not taken");
         }
@@ -384,17 +384,17 @@ impl Group {
             let (index, _) = self.raw.raft.mut_prs().maximal_committed_index();
             self.raw.raft.raft_log.commit_to(index);
         }
-        self.go_on_with_the_log();
+        self.resume_replication();
     }
 
     fn persisted(&mut self, number: u64) -> Vec<Message> {
         let mut messages = Vec::new();
         let mut durable = None;
-        while let Some(front) = self.outstanding.front() {
+        while let Some(front) = self.unsynced.front() {
             if front.number > number && front.writes {
                 break;
             }
-            let front = self.outstanding.pop_front().expect("it was looked at");
+            let front = self.unsynced.pop_front().expect("it was looked at");
             durable = Some(front.number);
             messages.extend(front.messages);
         }
@@ -410,9 +410,9 @@ impl Group {
     }
 
     /// Runs a step of raft-rs. Its invariants panic; a panic breaks this group and nothing else.
-    pub(super) fn contained<T>(&mut self, act: impl FnOnce(&mut Group) -> T) -> Result<T, Broken> {
-        if let Some(broken) = &self.broken {
-            return Err(broken.clone());
+    pub(super) fn catch_panic<T>(&mut self, act: impl FnOnce(&mut Group) -> T) -> Result<T, GroupFailed> {
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
         }
         let done = catch_unwind(AssertUnwindSafe(|| {
             let done = act(self);
@@ -420,14 +420,14 @@ impl Group {
             done
         }));
         done.map_err(|panic| {
-            let broken = Broken { group: self.options.id.0, reason: panic_text(&*panic) };
-            self.broken = Some(broken.clone());
-            broken
+            let failure = GroupFailed { group: self.options.id.0, reason: panic_text(&*panic) };
+            self.failure = Some(failure.clone());
+            failure
         })
     }
 
     fn set_election_timeout(&mut self) {
-        let circumstances = Circumstances {
+        let input = ElectionInput {
             seed: self.options.seed,
             node: self.options.node,
             group: self.options.id,
@@ -435,7 +435,7 @@ impl Group {
             role: self.role(),
             last_index: self.last_index(),
         };
-        self.raw.raft.set_randomized_election_timeout(circumstances.election_ticks());
+        self.raw.raft.set_randomized_election_timeout(input.election_ticks());
     }
 }
 

@@ -3,7 +3,7 @@
 //! Invariant: the log has every entry of `first.0 + 1..=last.0`, those on their way to the disk included.
 
 use super::entry;
-use crate::checkpoint::Origin;
+use super::snapshot::SnapshotMeta;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
@@ -14,10 +14,10 @@ use vivarium_storage::{Position, Store, Wal};
 const HARD_STATE_BYTES: usize = 25;
 const HARD_STATE_FORMAT: u8 = 1;
 /// Bytes of entries that are read at once to see of what kind they are.
-const KINDS_BYTES_MAX: u64 = 1 << 20;
+const HEADER_SCAN_BYTES_MAX: u64 = 1 << 20;
 
 /// One group's entries in the node's log.
-pub(super) struct GroupLog {
+pub(super) struct RaftStorage {
     wal: Wal,
     group: GroupId,
     /// The last entry that is gone, as (index, term).
@@ -28,15 +28,15 @@ pub(super) struct GroupLog {
     /// False where the log itself knows of less that is committed, or of more than it has.
     is_written: bool,
     /// The configuration as of the last entry that the store had when it was opened.
-    founders: ConfState,
+    initial_voters: ConfState,
     /// The configuration now.
     voters: ConfState,
     /// True while nothing more is to be applied.
-    pub holds_back: bool,
+    pub apply_paused: bool,
     store: Store,
 }
 
-impl GroupLog {
+impl RaftStorage {
     /// What the group left in the log. What the store has is known to be committed, whatever the hard state says:
     /// a commit index is written only along with something else, and when its node closes.
     ///
@@ -48,7 +48,7 @@ impl GroupLog {
         group: GroupId,
         recovered: &Recovered,
         voters: ConfState,
-    ) -> Result<GroupLog, String> {
+    ) -> Result<RaftStorage, String> {
         let applied = store.position().index;
         let mut hard_state = match &recovered.hard_state {
             Some(bytes) => decode_hard_state(bytes)?,
@@ -59,8 +59,19 @@ impl GroupLog {
         let is_written = commit == hard_state.commit;
         hard_state.commit = commit;
         let (first, last) = (recovered.first, recovered.last);
-        let founders = voters.clone();
-        Ok(GroupLog { wal, group, first, last, hard_state, is_written, founders, voters, holds_back: false, store })
+        let initial_voters = voters.clone();
+        Ok(RaftStorage {
+            wal,
+            group,
+            first,
+            last,
+            hard_state,
+            is_written,
+            initial_voters,
+            voters,
+            apply_paused: false,
+            store,
+        })
     }
 
     /// The hard state that the group begins with, where the log says something else.
@@ -70,7 +81,7 @@ impl GroupLog {
 
     /// The configuration that counts while the store holds none.
     pub fn configuration(&self) -> Vec<u8> {
-        self.founders.write_to_bytes().expect("a configuration is encoded in memory")
+        self.initial_voters.write_to_bytes().expect("a configuration is encoded in memory")
     }
 
     /// The configuration from here on.
@@ -90,23 +101,23 @@ impl GroupLog {
     }
 
     /// The entries of `low..high`, without what commands carry.
-    fn kinds(&self, low: u64, high: u64) -> Result<Vec<Entry>, vivarium_storage::Error> {
-        let mut kinds: Vec<Entry> = Vec::new();
+    fn entry_headers(&self, low: u64, high: u64) -> Result<Vec<Entry>, vivarium_storage::Error> {
+        let mut entry_headers: Vec<Entry> = Vec::new();
         let mut next = low;
         while next < high {
-            let mut entries = self.read(next, high, KINDS_BYTES_MAX)?;
+            let mut entries = self.read(next, high, HEADER_SCAN_BYTES_MAX)?;
             assert!(!entries.is_empty(), "the log has no entry {next}");
             next += entries.len() as u64;
             for entry in entries.iter_mut().filter(|entry| entry.entry_type == EntryType::EntryNormal) {
                 drop(std::mem::take(&mut entry.data));
             }
-            kinds.append(&mut entries);
+            entry_headers.append(&mut entries);
         }
-        Ok(kinds)
+        Ok(entry_headers)
     }
 }
 
-impl Storage for GroupLog {
+impl Storage for RaftStorage {
     fn initial_state(&self) -> raft::Result<RaftState> {
         Ok(RaftState::new(self.hard_state.clone(), self.voters.clone()))
     }
@@ -124,10 +135,10 @@ impl Storage for GroupLog {
         assert!(high <= self.last.0 + 1, "entries up to {high} are asked for, the last is {}", self.last.0);
         let entries = match max_size.into() {
             // Those for messages could come later; raft-rs 0.7.0 gives the others out to be applied.
-            Some(_) if self.holds_back && !context.can_async() => Ok(Vec::new()),
+            Some(_) if self.apply_paused && !context.can_async() => Ok(Vec::new()),
             Some(bytes_max) => self.read(low, high, bytes_max),
             // raft-rs 0.7.0 wants all at once only to see whether one changes the voters, before an election.
-            None => self.kinds(low, high),
+            None => self.entry_headers(low, high),
         };
         entries.map_err(|error| StorageError::Other(Box::new(error)).into())
     }
@@ -165,9 +176,9 @@ impl Storage for GroupLog {
 ///
 /// # Errors
 /// What is wrong with its configuration.
-pub(super) fn snapshot(origin: &Origin) -> Result<Snapshot, String> {
-    let voters = ConfState::parse_from_bytes(&origin.configuration).map_err(|error| error.to_string())?;
-    Ok(snapshot_at(origin.position, voters))
+pub(super) fn snapshot(meta: &SnapshotMeta) -> Result<Snapshot, String> {
+    let voters = ConfState::parse_from_bytes(&meta.configuration).map_err(|error| error.to_string())?;
+    Ok(snapshot_at(meta.position, voters))
 }
 
 fn snapshot_at(position: Position, voters: ConfState) -> Snapshot {
@@ -192,7 +203,7 @@ pub(super) fn encode_hard_state(state: &HardState) -> Vec<u8> {
 ///
 /// # Errors
 /// What is wrong with the hard state before.
-pub(crate) fn raised(before: Option<&[u8]>, term: u64, commit: u64) -> Result<Vec<u8>, String> {
+pub(crate) fn advance_hard_state(before: Option<&[u8]>, term: u64, commit: u64) -> Result<Vec<u8>, String> {
     let mut state = before.map_or(Ok(HardState::default()), decode_hard_state)?;
     if state.term < term {
         (state.term, state.vote) = (term, 0);
@@ -254,12 +265,14 @@ mod tests {
     #[test]
     fn a_checkpoint_raises_what_is_known_and_forgets_no_vote_of_its_own_term() {
         let state = HardState { term: 3, vote: 1, commit: 9, ..HardState::default() };
-        let raised = |term, commit| decode_hard_state(&raised(Some(&encode_hard_state(&state)), term, commit).unwrap());
-        assert_eq!(raised(3, 5), Ok(state.clone()));
-        assert_eq!(raised(2, 12), Ok(HardState { commit: 12, ..state.clone() }));
-        assert_eq!(raised(4, 12), Ok(HardState { term: 4, vote: 0, commit: 12, ..HardState::default() }));
-        let new = super::raised(None, 4, 12).unwrap();
+        let advance_hard_state = |term, commit| {
+            decode_hard_state(&advance_hard_state(Some(&encode_hard_state(&state)), term, commit).unwrap())
+        };
+        assert_eq!(advance_hard_state(3, 5), Ok(state.clone()));
+        assert_eq!(advance_hard_state(2, 12), Ok(HardState { commit: 12, ..state.clone() }));
+        assert_eq!(advance_hard_state(4, 12), Ok(HardState { term: 4, vote: 0, commit: 12, ..HardState::default() }));
+        let new = super::advance_hard_state(None, 4, 12).unwrap();
         assert_eq!(decode_hard_state(&new), Ok(HardState { term: 4, commit: 12, ..HardState::default() }));
-        assert!(super::raised(Some(&[9]), 4, 12).is_err());
+        assert!(super::advance_hard_state(Some(&[9]), 4, 12).is_err());
     }
 }

@@ -1,7 +1,7 @@
 //! Who votes and who follows: what a leader knows of the others, and how the configuration changes, one node at a time.
 
-use super::group::{Broken, Group, Place};
-use crate::Role;
+use super::group::{EntryId, Group, GroupFailed};
+use super::role::Role;
 use protobuf::Message as _;
 use raft::StateRole;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeType, ConfChangeV2};
@@ -11,7 +11,7 @@ use vivarium_storage::runtime::mutant;
 
 /// One step of a change of the configuration. Each is safe on its own: its quorums overlap with those before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum MembershipChange {
     /// The node follows and does not vote.
     AddLearner(u64),
     /// A learner votes from here on.
@@ -37,7 +37,11 @@ pub struct Follower {
 ///
 /// # Errors
 /// What is wrong with the entry.
-pub(crate) fn changed(change: &[u8], voters: Vec<u64>, learners: Vec<u64>) -> Result<(Vec<u64>, Vec<u64>), String> {
+pub(crate) fn apply_change(
+    change: &[u8],
+    voters: Vec<u64>,
+    learners: Vec<u64>,
+) -> Result<(Vec<u64>, Vec<u64>), String> {
     let change = ConfChangeV2::parse_from_bytes(change).map_err(|error| error.to_string())?;
     let (mut voters, mut learners): (BTreeSet<u64>, BTreeSet<u64>) =
         (voters.into_iter().collect(), learners.into_iter().collect());
@@ -65,18 +69,18 @@ impl Group {
     /// Proposes a change of the configuration. `None` when this node does not lead or another change is under way.
     ///
     /// # Errors
-    /// [`Broken`].
-    pub fn propose_change(&mut self, change: Change) -> Result<Option<Place>, Broken> {
-        self.contained(|group| {
+    /// [`GroupFailed`].
+    pub fn propose_change(&mut self, change: MembershipChange) -> Result<Option<EntryId>, GroupFailed> {
+        self.catch_panic(|group| {
             let raft = &group.raw.raft;
             // raft-rs would put an empty entry in the place of a second change, and not say so.
             if raft.state != StateRole::Leader || raft.has_pending_conf() {
                 return None;
             }
             let (kind, node) = match change {
-                Change::AddLearner(node) => (ConfChangeType::AddLearnerNode, node),
-                Change::Promote(node) => (ConfChangeType::AddNode, node),
-                Change::Remove(node) => (ConfChangeType::RemoveNode, node),
+                MembershipChange::AddLearner(node) => (ConfChangeType::AddLearnerNode, node),
+                MembershipChange::Promote(node) => (ConfChangeType::AddNode, node),
+                MembershipChange::Remove(node) => (ConfChangeType::RemoveNode, node),
             };
             let mut single = ConfChangeSingle { node_id: node, ..ConfChangeSingle::default() };
             single.set_change_type(kind);
@@ -88,16 +92,16 @@ impl Group {
             }
             let change = ConfChangeV2 { changes: changes.into(), ..ConfChangeV2::default() };
             group.raw.propose_conf_change(Vec::new(), change).ok()?;
-            Some(Place { index: group.last_index(), term: group.term() })
+            Some(EntryId { index: group.last_index(), term: group.term() })
         })
     }
 
     /// Changes the configuration as a committed entry says, and returns the bytes of the new one.
     ///
     /// # Errors
-    /// [`Broken`].
-    pub fn reconfigure(&mut self, change: &[u8]) -> Result<Vec<u8>, Broken> {
-        self.contained(|group| {
+    /// [`GroupFailed`].
+    pub fn reconfigure(&mut self, change: &[u8]) -> Result<Vec<u8>, GroupFailed> {
+        self.catch_panic(|group| {
             let change = ConfChangeV2::parse_from_bytes(change).expect("a committed change was encoded by a leader");
             let before = group.voters();
             let mut state = None;
@@ -105,7 +109,7 @@ impl Group {
                 let change = ConfChangeV2 { changes: vec![single].into(), ..ConfChangeV2::default() };
                 state = Some(group.raw.apply_conf_change(&change).expect("a leader proposes only what can be made"));
             }
-            group.tell_of_reconfiguring(&before);
+            group.trace_reconfigured(&before);
             let mut state = state.expect("a leader proposes one step at least");
             group.raw.mut_store().set_voters(state.clone());
             // raft-rs keeps sets without an order; all nodes are to store the same bytes.
@@ -118,7 +122,7 @@ impl Group {
     }
 
     /// The configuration that counts while the store holds none.
-    pub fn founders(&self) -> Vec<u8> {
+    pub fn initial_voters(&self) -> Vec<u8> {
         self.raw.store().configuration()
     }
 
@@ -150,7 +154,7 @@ impl Group {
                 node: *node,
                 voter: voters.contains(node),
                 matched: progress.matched,
-                active: self.presence.has(*node),
+                active: self.liveness.has(*node),
             })
             .collect();
         followers.sort_unstable_by_key(|follower| follower.node);

@@ -15,7 +15,7 @@ impl Message {
 
     /// True when it counts on what its sender has on disk: votes, the wish for some, and what was appended. That a node follows
     /// and where its log ends is true without that.
-    pub(super) fn promises(&self) -> bool {
+    pub(super) fn requires_sync(&self) -> bool {
         match self.0.get_msg_type() {
             MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex => false,
             MessageType::MsgAppendResponse => !self.0.reject,
@@ -35,8 +35,8 @@ impl Message {
     pub fn decode(bytes: &[u8], from: u64, to: u64) -> Result<Message, String> {
         let message = raft::eraftpb::Message::parse_from_bytes(bytes).map_err(|error| error.to_string())?;
         // A follower hands a question for an index on to its leader, in the name of the node that asked.
-        let speaks_for_itself = message.from == from || message.get_msg_type() == MessageType::MsgReadIndex;
-        if message.to != to || !speaks_for_itself {
+        let has_valid_sender = message.from == from || message.get_msg_type() == MessageType::MsgReadIndex;
+        if message.to != to || !has_valid_sender {
             return Err(format!("a message of node {} to node {} came from node {from}", message.from, message.to));
         }
         Ok(Message(message))
@@ -54,13 +54,13 @@ mod tests {
             (MessageType::MsgAppendResponse, false),
             (MessageType::MsgRequestVoteResponse, false),
         ];
-        for (kind, hands_on) in kinds {
+        for (kind, is_forwardable) in kinds {
             let mut message = raft::eraftpb::Message { from: 2, to: 1, ..Default::default() };
             message.set_msg_type(kind);
             let bytes = Message(message).encode();
             assert!(Message::decode(&bytes, 2, 1).is_ok());
             assert!(Message::decode(&bytes, 2, 4).is_err(), "{kind:?} is for another node");
-            assert_eq!(Message::decode(&bytes, 3, 1).is_ok(), hands_on, "{kind:?} of node 2 came from node 3");
+            assert_eq!(Message::decode(&bytes, 3, 1).is_ok(), is_forwardable, "{kind:?} of node 2 came from node 3");
         }
     }
 }

@@ -1,29 +1,32 @@
-//! The only place that names raft-rs. Everything else speaks of a `Group`, its `Effects` and its `Payload`s.
+//! The only place that names raft-rs. Everything else speaks of a `Group`, its `Ready` and its `Payload`s.
 
-mod behind;
+mod backpressure;
 mod divergence;
-mod effects;
 mod election;
 mod entry;
 mod group;
+mod liveness;
 mod log;
 mod logger;
 mod members;
 mod message;
-mod presence;
-mod room;
-mod telling;
-
+mod ready;
+mod role;
+mod snapshot;
 #[cfg(test)]
 mod tests;
+mod trace;
 
 pub(crate) use divergence::Divergence;
-pub(crate) use effects::Effects;
 pub(crate) use entry::{Committed, Payload, changes_configuration, payload};
-pub(crate) use group::{Broken, Event, Group, GroupOptions, Place};
-pub(crate) use log::{configuration_of, members_of, raised, term_of};
+pub(crate) use group::{EntryId, Group, GroupFailed, GroupOptions, Input};
+pub(crate) use log::{advance_hard_state, configuration_of, members_of, term_of};
 pub use members::Follower;
+pub(crate) use members::{MembershipChange, apply_change};
+pub(crate) use message::Message;
+pub(crate) use ready::Ready;
+pub use role::Role;
+pub(crate) use snapshot::{SnapshotMeta, SnapshotRequired};
+
 #[cfg(test)]
 pub(crate) use members::promotion_of;
-pub(crate) use members::{Change, changed};
-pub(crate) use message::Message;

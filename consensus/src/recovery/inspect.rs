@@ -1,7 +1,9 @@
 //! What is damaged in a data folder before a start repairs it, or refuses it.
 
-use super::{GROUP, lost_log};
-use crate::{NodeOptions, Result};
+use super::log_loss::lost_log;
+use crate::Result;
+use crate::options::NodeOptions;
+use vivarium_storage::wal::GROUP;
 use vivarium_storage::{DataFolder, Error, Store, Wal};
 
 /// Says what is damaged in a data folder that no process has open, a sentence each. Tables are not read in full: see

@@ -2,27 +2,27 @@
 //!
 //! Afterwards: first - 1 <= applied <= last, where they meet the terms agree, and the log holds what the store lacks.
 
-use crate::applier;
-use crate::driver::GROUP;
-use crate::raft::{Group, GroupOptions};
-use crate::{NodeOptions, Result, TRANSACTION_BYTES_MAX};
-use std::path::Path;
-use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::{Runtime, mutant, sometimes};
-use vivarium_storage::wal::Recovered;
-use vivarium_storage::{DataFolder, Epoch, Error, Identity, Leftovers, Store, StoreOptions, Wal, WalOptions};
-
+mod fetch_store;
 mod inspect;
-mod lost;
-mod repair;
-mod rescue;
+mod log_loss;
+mod salvage;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use fetch_store::fetch_store;
 pub use inspect::inspect;
-pub(crate) use lost::{lost_log, lost_log_and_secret};
-pub(crate) use repair::repair;
-pub(crate) use rescue::{Remainder, appraise, install};
+pub(crate) use log_loss::{lost_log, lost_log_and_secret};
+pub(crate) use salvage::{Salvageable, assess_salvage, install_salvaged_log};
+
+use crate::Result;
+use crate::options::NodeOptions;
+use crate::raft::{Group, GroupOptions};
+use crate::state_machine::stored_configuration;
+use std::path::Path;
+use vivarium_storage::engine::Position;
+use vivarium_storage::runtime::{Runtime, mutant, sometimes};
+use vivarium_storage::wal::{GROUP, Recovered};
+use vivarium_storage::{DataFolder, Epoch, Error, Identity, Leftovers, Store, StoreOptions, Wal};
 
 /// What was found.
 pub(crate) struct Recovery {
@@ -100,13 +100,18 @@ pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Reco
     }
     folder.complete_log()?;
     let identity = folder.identity()?;
-    if let Some(detail) = lost::missing_log(folder)? {
-        let detail = format!("{detail}. {}", lost::way_out(folder, identity)?);
+    if let Some(detail) = log_loss::missing_log(folder)? {
+        let detail = format!("{detail}. {}", log_loss::missing_log_advice(folder, identity)?);
         return Err(Error::Corrupt { what: "log", path: folder.log(), detail }.into());
     }
     let wal = match Wal::open(&folder.log(), wal.clone(), runtime) {
         Err(damage @ Error::Corrupt { .. }) => {
-            rescue::go_on_alone(folder, options, identity.map_or(FIRST_NODE, |identity| identity.node), damage)?;
+            salvage::salvage_if_lossless(
+                folder,
+                options,
+                identity.map_or(FIRST_NODE, |identity| identity.node),
+                damage,
+            )?;
             Wal::open(&folder.log(), wal.clone(), runtime)?
         }
         opened => opened?,
@@ -122,7 +127,7 @@ pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Reco
         Err(error @ Error::Corrupt { .. }) => rebuild(&dir, store, &recovered, error)?,
         opened => opened?,
     };
-    judge(folder, store.position(), &recovered, &wal)?;
+    check_consistency(folder, store.position(), &recovered, &wal)?;
     Ok(Recovery { store, wal, recovered })
 }
 
@@ -134,7 +139,7 @@ pub(crate) fn open_group(
     identity: &Identity,
     found: &Recovery,
     options: &NodeOptions,
-    founders: Vec<u64>,
+    initial_voters: Vec<u64>,
 ) -> Result<Group> {
     let options = GroupOptions {
         id: GROUP,
@@ -144,20 +149,15 @@ pub(crate) fn open_group(
         // Half of what the log's queue takes: a leader whose majority is slow does not fill it.
         uncommitted_bytes_max: options.wal.queue_bytes_max / 2,
         // Every cluster begins as one node. Whoever joins later reads the same log from the same beginning.
-        founders: if founders.is_empty() { vec![FIRST_NODE] } else { founders },
+        initial_voters: if initial_voters.is_empty() { vec![FIRST_NODE] } else { initial_voters },
         // A checkpoint's configuration is that of its founders, unless the store says that it changed.
-        configuration: match applier::stored_configuration(&found.store.snapshot())? {
+        configuration: match stored_configuration(&found.store.snapshot())? {
             None => found.recovered.checkpoint.clone(),
             stored => stored,
         },
     };
     Group::open(found.wal.clone(), found.store.clone(), &found.recovered, options)
         .map_err(|broken| corrupt(found.store.dir(), broken.to_string()))
-}
-
-/// The most that one transaction may write, so that several fit into the log's queue.
-pub(crate) fn transaction_bytes_max(options: &WalOptions) -> usize {
-    TRANSACTION_BYTES_MAX.min(options.queue_bytes_max / 4)
 }
 
 /// Completes the installation of a checkpoint that was decided, and removes one that was not.
@@ -217,18 +217,18 @@ fn rebuild(dir: &Path, options: &StoreOptions, recovered: &Recovered, error: Err
     Ok(Store::open(dir, options.clone())?)
 }
 
-fn judge(folder: &DataFolder, position: Position, recovered: &Recovered, wal: &Wal) -> Result<()> {
+fn check_consistency(folder: &DataFolder, position: Position, recovered: &Recovered, wal: &Wal) -> Result<()> {
     let (dir, first, last) = (folder.store(), recovered.first.0, recovered.last.0);
     if position.index < first {
         let detail =
             format!("it ends at entry {}, and the log begins at {}: restore a backup", position.index, first + 1);
         return Err(corrupt(&dir, detail));
     }
-    let Some(detail) = disagreement(position, recovered, wal) else { return Ok(()) };
+    let Some(detail) = mismatch(position, recovered, wal) else { return Ok(()) };
     let detail = if position.index > last {
         format!(
             "{detail}, or the folder is a copy that was made while a server used it (`vivarium backup` copies a running server). {}",
-            lost::way_out(folder, folder.identity()?)?
+            log_loss::missing_log_advice(folder, folder.identity()?)?
         )
     } else {
         detail
@@ -237,7 +237,7 @@ fn judge(folder: &DataFolder, position: Position, recovered: &Recovered, wal: &W
 }
 
 /// How a store contradicts a log that should have all that the store has.
-fn disagreement(position: Position, recovered: &Recovered, wal: &Wal) -> Option<String> {
+fn mismatch(position: Position, recovered: &Recovered, wal: &Wal) -> Option<String> {
     let (at, last) = (position.index, recovered.last.0);
     if at > last {
         return Some(format!("it ends at entry {at}, and the log at {last}: the log was lost or replaced"));

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use tempfile::TempDir;
 use vivarium_storage::engine::Apply;
 use vivarium_storage::wal::Record;
-use vivarium_storage::{Mutation, Space, Version};
+use vivarium_storage::{Mutation, Space, Version, WalOptions};
 
 const OLD: Position = Position { index: 5, term: 1, version: Version(50) };
 const NEW: Position = Position { index: 10, term: 2, version: Version(100) };

@@ -2,13 +2,13 @@
 //!
 //! An answer is never dropped alone: when one is lost, its connection ends, and the other side knows.
 
-use super::ending::{Ending, Said};
+use super::connection::{Duplex, Incoming, Outgoing, first, halves};
+use super::disconnect::{DisconnectReason, LogThrottle};
 use super::frame::{self, BODY_BYTES_MAX, FRAME_BYTES_MAX, Frame, Reason};
-use super::handshake::{Identity, take};
+use super::handshake::{Credentials, accept};
 use super::peers::Peers;
-use super::queue::{BATCH_BYTES_MAX, WRITTEN_MAX};
-use super::wire::{Duplex, Incoming, Outgoing, first, halves};
-use super::{Answering, Receiver};
+use super::send_queue::{BATCH_BYTES_MAX, IN_FLIGHT_MAX};
+use super::{InboundHandler, ResponseFuture};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,34 +23,47 @@ const CONNECTIONS_MAX: usize = 128;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Requests that are answered at once, on all connections together.
-const ANSWERING_MAX: usize = CONNECTIONS_MAX * WRITTEN_MAX;
+const HANDLERS_MAX: usize = CONNECTIONS_MAX * IN_FLIGHT_MAX;
 
 /// All that was dialled to us.
-pub(super) struct Accepted {
-    us: Arc<Identity>,
-    receiver: Arc<dyn Receiver>,
+pub(super) struct InboundConnections {
+    local: Arc<Credentials>,
+    receiver: Arc<dyn InboundHandler>,
     peers: Arc<Peers>,
-    said: Arc<Said>,
-    connections: Mutex<BTreeMap<u64, Connection>>,
-    answering: Arc<Semaphore>,
+    throttle: Arc<LogThrottle>,
+    connections: Mutex<BTreeMap<u64, InboundConnection>>,
+    handlers: Arc<Semaphore>,
     /// Where requests are answered: they may read the store.
     threads: Threads,
 }
 
-struct Connection {
+struct InboundConnection {
     /// 0 until the handshake is over, and for one who is no member yet.
     from: u64,
     remote: SocketAddr,
     task: Task,
 }
 
-impl Accepted {
-    pub fn new(us: Arc<Identity>, receiver: Arc<dyn Receiver>, peers: Arc<Peers>, said: Arc<Said>) -> Accepted {
-        let answering = Arc::new(Semaphore::new(ANSWERING_MAX));
-        Accepted { us, receiver, peers, said, connections: Mutex::default(), answering, threads: Threads::here() }
+impl InboundConnections {
+    pub fn new(
+        local: Arc<Credentials>,
+        receiver: Arc<dyn InboundHandler>,
+        peers: Arc<Peers>,
+        throttle: Arc<LogThrottle>,
+    ) -> InboundConnections {
+        let handlers = Arc::new(Semaphore::new(HANDLERS_MAX));
+        InboundConnections {
+            local,
+            receiver,
+            peers,
+            throttle,
+            connections: Mutex::default(),
+            handlers,
+            threads: Threads::here(),
+        }
     }
 
-    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, Connection>> {
+    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, InboundConnection>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -62,11 +75,11 @@ impl Accepted {
     /// Waits until nothing is being answered any more. Connections have ended before.
     pub async fn idle(&self) {
         // It is never closed.
-        let _ = self.answering.acquire_many(ANSWERING_MAX as u32).await;
+        let _ = self.handlers.acquire_many(HANDLERS_MAX as u32).await;
     }
 
     /// Names who is on a connection. An older connection of the same node is half open, or will be: it ends.
-    fn introduce(&self, number: u64, from: u64) {
+    fn identify_peer(&self, number: u64, from: u64) {
         let mut connections = self.connections();
         let Some(remote) = connections.get_mut(&number).map(|connection| {
             connection.from = from;
@@ -76,7 +89,7 @@ impl Accepted {
         };
         connections.retain(|other, older| {
             let replaced = from != 0 && older.from == from && *other < number;
-            if replaced && older.remote.ip() != remote.ip() && self.said.is_due(from, "two addresses") {
+            if replaced && older.remote.ip() != remote.ip() && self.throttle.is_due(from, "two addresses") {
                 tracing::warn!(from, %remote, earlier = %older.remote, "a peer calls from another address: is its data \
                      directory used by two processes?");
             }
@@ -84,71 +97,74 @@ impl Accepted {
         });
     }
 
-    fn tell(&self, from: u64, remote: SocketAddr, ending: &Ending) {
+    fn log_disconnect(&self, from: u64, remote: SocketAddr, disconnect: &DisconnectReason) {
         // A peer that goes away is no news on this side: it is said where it was dialled.
-        let plain = matches!(ending, Ending::Closed | Ending::Broken(_) | Ending::Silent(_));
+        let plain = matches!(
+            disconnect,
+            DisconnectReason::Closed | DisconnectReason::Broken(_) | DisconnectReason::IdleTimeout(_)
+        );
         if plain {
-            tracing::debug!(from, %remote, reason = %ending, "a connection of a peer ended");
-        } else if self.said.is_due(from, ending.key()) {
-            tracing::warn!(from, %remote, reason = %ending, "a connection to the peer port was ended");
+            tracing::debug!(from, %remote, reason = %disconnect, "a connection of a peer ended");
+        } else if self.throttle.is_due(from, disconnect.key()) {
+            tracing::warn!(from, %remote, reason = %disconnect, "a connection to the peer port was ended");
         }
     }
 }
 
 /// Takes connections for as long as its task lives.
-pub(super) async fn listen(accepted: Arc<Accepted>, listener: TcpListener) {
+pub(super) async fn listen(inbound: Arc<InboundConnections>, listener: TcpListener) {
     for number in 1u64.. {
         let (stream, remote) = loop {
             match listener.accept().await {
-                Ok(accepted) => break accepted,
+                Ok(inbound) => break inbound,
                 Err(error) => {
                     tracing::debug!(%error, "no connection can be accepted");
                     sleep(ACCEPT_PAUSE).await;
                 }
             }
         };
-        let mut connections = accepted.connections();
+        let mut connections = inbound.connections();
         connections.retain(|_, connection| !connection.task.is_finished());
         if connections.len() >= CONNECTIONS_MAX {
             drop(connections);
-            accepted.tell(0, remote, &Ending::Crowded(CONNECTIONS_MAX));
+            inbound.log_disconnect(0, remote, &DisconnectReason::TooManyConnections(CONNECTIONS_MAX));
             continue;
         }
-        let serving = serve(accepted.clone(), number, stream, remote);
-        connections.insert(number, Connection { from: 0, remote, task: spawn("peer connection", serving) });
+        let serving = serve(inbound.clone(), number, stream, remote);
+        connections.insert(number, InboundConnection { from: 0, remote, task: spawn("peer connection", serving) });
     }
 }
 
-async fn serve(accepted: Arc<Accepted>, number: u64, stream: TcpStream, remote: SocketAddr) {
+async fn serve(inbound: Arc<InboundConnections>, number: u64, stream: TcpStream, remote: SocketAddr) {
     // Without it answers are late, not wrong.
     let _ = stream.set_nodelay(true);
-    let us = &accepted.us;
-    let stream: Box<dyn Duplex> = match &us.tls {
+    let local = &inbound.local;
+    let stream: Box<dyn Duplex> = match &local.tls {
         Some(tls) => match tls.accept(stream).await {
             Ok(stream) => stream,
-            Err(ending) => return accepted.tell(0, remote, &ending),
+            Err(disconnect) => return inbound.log_disconnect(0, remote, &disconnect),
         },
         None => Box::new(stream),
     };
     let (mut incoming, mut outgoing) = halves(stream);
-    let from = match take(us, &mut incoming, &mut outgoing).await {
+    let from = match accept(local, &mut incoming, &mut outgoing).await {
         Ok(from) => from,
-        Err(ending) => return accepted.tell(0, remote, &ending),
+        Err(disconnect) => return inbound.log_disconnect(0, remote, &disconnect),
     };
-    accepted.introduce(number, from);
-    accepted.peers.hear_of(from);
-    let answers = Arc::new(Answers::default());
-    let hearing = hear(from, &accepted, &answers, &mut incoming);
-    let ending = first(hearing, speak(us, from, &answers, &mut outgoing)).await;
-    if let Some(refusal) = ending.farewell(us) {
-        outgoing.farewell(&mut incoming, &Frame::Refusal(refusal).bytes()).await;
+    inbound.identify_peer(number, from);
+    inbound.peers.on_inbound_connection(from);
+    let responses = Arc::new(ResponseQueue::default());
+    let reading = read_loop(from, &inbound, &responses, &mut incoming);
+    let disconnect = first(reading, write_loop(local, from, &responses, &mut outgoing)).await;
+    if let Some(refusal) = disconnect.goodbye(local) {
+        outgoing.goodbye(&mut incoming, &Frame::Refusal(refusal).bytes()).await;
     }
-    accepted.tell(from, remote, &ending);
+    inbound.log_disconnect(from, remote, &disconnect);
 }
 
 /// What is said on one connection in answer to what was heard.
 #[derive(Default)]
-struct Answers {
+struct ResponseQueue {
     state: Mutex<State>,
     wake: Notify,
 }
@@ -159,10 +175,10 @@ struct State {
     open: usize,
     ready: Vec<(u64, Vec<u8>)>,
     pong_due: bool,
-    lost: Option<Ending>,
+    lost: Option<DisconnectReason>,
 }
 
-impl Answers {
+impl ResponseQueue {
     fn change<T>(&self, act: impl FnOnce(&mut State) -> T) -> T {
         let result = act(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner));
         self.wake.notify_one();
@@ -170,11 +186,11 @@ impl Answers {
     }
 
     /// Appends the answers that are ready. `Ok(false)` when there are none.
-    fn take_now(&self, out: &mut Vec<u8>) -> Result<bool, Ending> {
+    fn take_now(&self, out: &mut Vec<u8>) -> Result<bool, DisconnectReason> {
         let (ready, pong_due) = {
             let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(ending) = &state.lost {
-                return Err(ending.clone());
+            if let Some(disconnect) = &state.lost {
+                return Err(disconnect.clone());
             }
             let mut bytes = 0;
             let taken = state.ready.iter().take_while(|(_, body)| {
@@ -190,92 +206,102 @@ impl Answers {
             Frame::Pong.put(out);
         }
         for (number, body) in &ready {
-            frame::put_answer(out, *number, body);
+            frame::put_response(out, *number, body);
         }
         Ok(!out.is_empty())
     }
 }
 
 /// A request that is being answered. When it is dropped without an answer, the connection ends.
-struct Open {
-    answers: Arc<Answers>,
+struct InFlightRequest {
+    responses: Arc<ResponseQueue>,
     number: u64,
     answered: bool,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Open {
-    async fn answer(mut self, answering: Answering) {
-        let body = answering.await;
+impl InFlightRequest {
+    async fn respond(mut self, handlers: ResponseFuture) {
+        let body = handlers.await;
         self.answered = true;
-        self.answers.change(|state| match body.len() {
-            bytes if bytes > BODY_BYTES_MAX => state.lost = Some(Ending::AnswerTooLarge(bytes)),
+        self.responses.change(|state| match body.len() {
+            bytes if bytes > BODY_BYTES_MAX => state.lost = Some(DisconnectReason::ResponseTooLarge(bytes)),
             _ => state.ready.push((self.number, body)),
         });
     }
 }
 
-impl Drop for Open {
+impl Drop for InFlightRequest {
     fn drop(&mut self) {
         if !self.answered {
-            self.answers.change(|state| state.lost = Some(Ending::AnswerLost));
+            self.responses.change(|state| state.lost = Some(DisconnectReason::ResponseDropped));
         }
     }
 }
 
-async fn hear(from: u64, accepted: &Accepted, answers: &Arc<Answers>, incoming: &mut Incoming) -> Ending {
-    let mut answering: Vec<Task> = Vec::new();
+async fn read_loop(
+    from: u64,
+    inbound: &InboundConnections,
+    responses: &Arc<ResponseQueue>,
+    incoming: &mut Incoming,
+) -> DisconnectReason {
+    let mut handlers: Vec<Task> = Vec::new();
     loop {
         match incoming.frame(FRAME_BYTES_MAX).await {
-            Ok(Frame::Messages(messages)) if from != 0 => accepted.receiver.messages(from, messages),
+            Ok(Frame::Messages(messages)) if from != 0 => inbound.receiver.messages(from, messages),
             Ok(Frame::Request { number, body }) => {
-                let open = answers.change(|state| {
+                let open = responses.change(|state| {
                     state.open += 1;
                     state.open
                 });
-                if open > WRITTEN_MAX {
-                    return Ending::OutOfTurn("more requests at once than are taken");
+                if open > IN_FLIGHT_MAX {
+                    return DisconnectReason::UnexpectedFrame("more requests at once than are taken");
                 }
-                answering.retain(|task| !task.is_finished());
+                handlers.retain(|task| !task.is_finished());
                 // Those of connections that just ended may be there for a moment still.
-                let Ok(_permit) = accepted.answering.clone().try_acquire_owned() else {
-                    return Ending::OutOfTurn("more requests at once than are taken");
+                let Ok(_permit) = inbound.handlers.clone().try_acquire_owned() else {
+                    return DisconnectReason::UnexpectedFrame("more requests at once than are taken");
                 };
-                let open = Open { answers: answers.clone(), number, answered: false, _permit };
-                let answer = open.answer(accepted.receiver.request(from, body));
-                answering.push(accepted.threads.spawn("answer to a peer", answer));
+                let open = InFlightRequest { responses: responses.clone(), number, answered: false, _permit };
+                let response = open.respond(inbound.receiver.request(from, body));
+                handlers.push(inbound.threads.spawn("answer to a peer", response));
             }
-            Ok(Frame::Ping) => answers.change(|state| state.pong_due = true),
+            Ok(Frame::Ping) => responses.change(|state| state.pong_due = true),
             Ok(Frame::Refusal(refusal)) => {
                 if refusal.reason == Reason::Removed && from != 0 {
-                    accepted.receiver.removed(from);
+                    inbound.receiver.removed(from);
                 }
-                return refusal.refused(&accepted.us, from);
+                return refusal.refused(&inbound.local, from);
             }
-            Ok(_) => return Ending::OutOfTurn("something else than messages or requests"),
-            Err(ending) => return ending,
+            Ok(_) => return DisconnectReason::UnexpectedFrame("something else than messages or requests"),
+            Err(disconnect) => return disconnect,
         }
     }
 }
 
-async fn speak(us: &Identity, from: u64, answers: &Answers, outgoing: &mut Outgoing) -> Ending {
+async fn write_loop(
+    local: &Credentials,
+    from: u64,
+    responses: &ResponseQueue,
+    outgoing: &mut Outgoing,
+) -> DisconnectReason {
     let mut batch = Vec::new();
     loop {
         batch.clear();
         batch.shrink_to(2 * BATCH_BYTES_MAX);
-        match answers.take_now(&mut batch) {
+        match responses.take_now(&mut batch) {
             Ok(true) => {}
             Ok(false) => {
-                answers.wake.notified().await;
+                responses.wake.notified().await;
                 continue;
             }
-            Err(ending) => return ending,
+            Err(disconnect) => return disconnect,
         }
-        if reset_due(us.node, from) {
-            return Ending::Simulated;
+        if reset_due(local.node, from) {
+            return DisconnectReason::Simulated;
         }
-        if let Err(ending) = outgoing.write(&batch).await {
-            return ending;
+        if let Err(disconnect) = outgoing.write(&batch).await {
+            return disconnect;
         }
     }
 }

@@ -13,7 +13,7 @@ pub(super) const BODY_BYTES_MAX: usize = 33 << 20;
 /// Kind and body of the largest frame: such a body with its number, or as many bytes of messages.
 pub(super) const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 64;
 /// Before a stranger has proved who it is, frames are small: it cannot make us hold more.
-pub(super) const STRANGER_BYTES_MAX: usize = 256;
+pub(super) const HANDSHAKE_FRAME_BYTES_MAX: usize = 256;
 /// Length and checksum.
 const HEADER_BYTES: usize = 8;
 
@@ -49,7 +49,7 @@ pub(super) enum Reason {
     ProtocolTooOld,
     ProtocolTooNew,
     OtherNode,
-    Garbled,
+    MalformedFrame,
     OtherEpoch,
     Removed,
     Unknown(u8),
@@ -76,14 +76,14 @@ pub(super) enum Frame {
     Refusal(Refusal),
     Messages(Vec<(GroupId, Vec<u8>)>),
     Request { number: u64, body: Vec<u8> },
-    Answer { number: u64, body: Vec<u8> },
+    Response { number: u64, body: Vec<u8> },
     Ping,
     Pong,
 }
 
 /// What makes bytes no frame.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Garbled {
+pub(super) enum MalformedFrame {
     #[error("a frame of {0} bytes where at most {1} are taken")]
     Length(u32, usize),
     #[error("a checksum does not match its frame")]
@@ -101,7 +101,7 @@ const WELCOME: u8 = 4;
 const REFUSAL: u8 = 5;
 const MESSAGES: u8 = 16;
 const REQUEST: u8 = 17;
-const ANSWER: u8 = 18;
+const RESPONSE: u8 = 18;
 const PING: u8 = 19;
 const PONG: u8 = 20;
 
@@ -136,8 +136,8 @@ pub(super) fn put_request(out: &mut Vec<u8>, number: u64, body: &[u8]) {
 }
 
 /// Appends the answer to the request of this number.
-pub(super) fn put_answer(out: &mut Vec<u8>, number: u64, body: &[u8]) {
-    put_numbered(out, ANSWER, number, body);
+pub(super) fn put_response(out: &mut Vec<u8>, number: u64, body: &[u8]) {
+    put_numbered(out, RESPONSE, number, body);
 }
 
 fn put_numbered(out: &mut Vec<u8>, kind: u8, number: u64, body: &[u8]) {
@@ -170,7 +170,7 @@ impl Frame {
             }),
             Frame::Messages(messages) => put_messages(out, messages),
             Frame::Request { number, body } => put_request(out, *number, body),
-            Frame::Answer { number, body } => put_answer(out, *number, body),
+            Frame::Response { number, body } => put_response(out, *number, body),
             Frame::Ping => framed(out, PING, |_| ()),
             Frame::Pong => framed(out, PONG, |_| ()),
         }
@@ -187,24 +187,24 @@ impl Frame {
     /// it is not whole yet.
     ///
     /// # Errors
-    /// [`Garbled`] when these bytes never become a frame. The length is judged before anything is waited for.
-    pub fn take(bytes: &[u8], bytes_max: usize) -> Result<Result<(Frame, usize), usize>, Garbled> {
+    /// [`MalformedFrame`] when these bytes never become a frame. The length is judged before anything is waited for.
+    pub fn take(bytes: &[u8], bytes_max: usize) -> Result<Result<(Frame, usize), usize>, MalformedFrame> {
         let Some((length, _)) = bytes.split_first_chunk::<4>() else { return Ok(Err(HEADER_BYTES + 1 - bytes.len())) };
         let length = u32::from_le_bytes(*length);
         if length == 0 || length as usize > bytes_max {
-            return Err(Garbled::Length(length, bytes_max));
+            return Err(MalformedFrame::Length(length, bytes_max));
         }
         let whole = HEADER_BYTES + length as usize;
         let Some(frame) = bytes.get(..whole) else { return Ok(Err(whole - bytes.len())) };
         let (header, content) = frame.split_at(HEADER_BYTES);
         let sum = crc32c::crc32c_append(crc32c::crc32c(&header[..4]), content);
         if sum.to_le_bytes() != header[4..] {
-            return Err(Garbled::Checksum);
+            return Err(MalformedFrame::Checksum);
         }
         Ok(Ok((Frame::parse(content[0], &content[1..])?, whole)))
     }
 
-    fn parse(kind: u8, body: &[u8]) -> Result<Frame, Garbled> {
+    fn parse(kind: u8, body: &[u8]) -> Result<Frame, MalformedFrame> {
         let name = match kind {
             HELLO => "hello",
             CHALLENGE => "challenge",
@@ -213,13 +213,13 @@ impl Frame {
             REFUSAL => "refusal",
             MESSAGES => "batch of messages",
             REQUEST => "request",
-            ANSWER => "answer",
+            RESPONSE => "answer",
             PING => "ping",
             PONG => "pong",
-            _ => return Err(Garbled::Kind(kind)),
+            _ => return Err(MalformedFrame::Kind(kind)),
         };
         let mut body = Body(body);
-        Frame::fields(kind, &mut body).filter(|_| body.0.is_empty()).ok_or(Garbled::Body(name))
+        Frame::fields(kind, &mut body).filter(|_| body.0.is_empty()).ok_or(MalformedFrame::Body(name))
     }
 
     fn fields(kind: u8, body: &mut Body<'_>) -> Option<Frame> {
@@ -259,7 +259,7 @@ impl Frame {
                 Frame::Messages(messages)
             }
             REQUEST => Frame::Request { number: body.u64()?, body: body.rest() },
-            ANSWER => Frame::Answer { number: body.u64()?, body: body.rest() },
+            RESPONSE => Frame::Response { number: body.u64()?, body: body.rest() },
             PING => Frame::Ping,
             _ => Frame::Pong,
         })
@@ -287,7 +287,7 @@ impl Reason {
             Reason::ProtocolTooOld => 3,
             Reason::ProtocolTooNew => 4,
             Reason::OtherNode => 5,
-            Reason::Garbled => 6,
+            Reason::MalformedFrame => 6,
             Reason::OtherEpoch => 7,
             Reason::Removed => 8,
             Reason::Unknown(code) => code,
@@ -301,7 +301,7 @@ impl Reason {
             3 => Reason::ProtocolTooOld,
             4 => Reason::ProtocolTooNew,
             5 => Reason::OtherNode,
-            6 => Reason::Garbled,
+            6 => Reason::MalformedFrame,
             7 => Reason::OtherEpoch,
             8 => Reason::Removed,
             code => Reason::Unknown(code),

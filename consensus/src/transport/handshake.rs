@@ -4,10 +4,10 @@
 //! serves once, in one direction, between these two, for this protocol.
 
 use super::Secret;
-use super::ending::{Ending, refusal};
-use super::frame::{Challenge, Frame, Hello, MAGIC, PROTOCOLS, Reason, STRANGER_BYTES_MAX};
+use super::connection::{Incoming, Outgoing};
+use super::disconnect::{DisconnectReason, refusal};
+use super::frame::{Challenge, Frame, HANDSHAKE_FRAME_BYTES_MAX, Hello, MAGIC, PROTOCOLS, Reason};
 use super::tls::Tls;
-use super::wire::{Incoming, Outgoing};
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,7 +20,7 @@ use vivarium_storage::runtime::{Runtime, mutant, sometimes, timeout};
 pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(2);
 
 /// Who we are, and what we prove with.
-pub(super) struct Identity {
+pub(super) struct Credentials {
     pub cluster: Uuid,
     /// 0 for somebody who is no member yet.
     pub node: u64,
@@ -28,19 +28,19 @@ pub(super) struct Identity {
     pub secret: Secret,
     pub tls: Option<Tls>,
     pub runtime: Runtime,
-    pub echo: Echo,
+    pub loopback: LoopbackDetector,
 }
 
 /// Tells a node that the address which it dials is its own: the nonce of its newest call, and whether that arrived here.
 #[derive(Default)]
-pub(super) struct Echo(Mutex<([u8; 32], bool)>);
+pub(super) struct LoopbackDetector(Mutex<([u8; 32], bool)>);
 
-impl Echo {
+impl LoopbackDetector {
     fn newest(&self) -> MutexGuard<'_, ([u8; 32], bool)> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn hear(&self, hello: &Hello) {
+    fn observe(&self, hello: &Hello) {
         let mut newest = self.newest();
         newest.1 |= newest.0 == hello.nonce;
     }
@@ -48,7 +48,7 @@ impl Echo {
 
 /// Which node listens at an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum Endpoint {
     /// This very process.
     Itself,
     /// The node with this number, which may be this node's own: then another process runs under it.
@@ -57,12 +57,12 @@ pub(crate) enum Found {
 
 /// Which side's proof it is.
 #[derive(Clone, Copy)]
-enum Role {
-    Dialled = 1,
-    Dials = 2,
+enum Side {
+    Acceptor = 1,
+    Dialer = 2,
 }
 
-impl Identity {
+impl Credentials {
     fn nonce(&self) -> [u8; 32] {
         let mut nonce = [0; 32];
         for part in nonce.chunks_exact_mut(8) {
@@ -71,24 +71,24 @@ impl Identity {
         nonce
     }
 
-    fn mac(&self, role: Role, hello: &Hello, challenge: &Challenge) -> Hmac<Sha256> {
-        let mut said = b"vivarium peer handshake".to_vec();
-        said.push(role as u8);
-        hello.put(&mut said);
-        said.extend_from_slice(&challenge.protocol.to_le_bytes());
-        said.extend_from_slice(&challenge.node.to_le_bytes());
-        said.extend_from_slice(&challenge.nonce);
+    fn mac(&self, role: Side, hello: &Hello, challenge: &Challenge) -> Hmac<Sha256> {
+        let mut transcript = b"vivarium peer handshake".to_vec();
+        transcript.push(role as u8);
+        hello.put(&mut transcript);
+        transcript.extend_from_slice(&challenge.protocol.to_le_bytes());
+        transcript.extend_from_slice(&challenge.node.to_le_bytes());
+        transcript.extend_from_slice(&challenge.nonce);
         let mut mac = Hmac::<Sha256>::new_from_slice(&self.secret.0).expect("HMAC takes keys of any length");
-        mac.update(&said);
+        mac.update(&transcript);
         mac
     }
 
-    fn proof(&self, role: Role, hello: &Hello, challenge: &Challenge) -> [u8; 32] {
+    fn proof(&self, role: Side, hello: &Hello, challenge: &Challenge) -> [u8; 32] {
         self.mac(role, hello, challenge).finalize().into_bytes().into()
     }
 
     /// Compares in constant time.
-    fn proves(&self, role: Role, hello: &Hello, challenge: &Challenge, proof: &[u8; 32]) -> bool {
+    fn verify(&self, role: Side, hello: &Hello, challenge: &Challenge, proof: &[u8; 32]) -> bool {
         self.mac(role, hello, challenge).verify_slice(proof).is_ok()
     }
 
@@ -107,7 +107,7 @@ impl Identity {
     }
 
     /// Judges a hello and answers it with the newest protocol that both speak.
-    fn challenge(&self, hello: &Hello) -> Result<Challenge, Ending> {
+    fn challenge(&self, hello: &Hello) -> Result<Challenge, DisconnectReason> {
         let (min, max) = PROTOCOLS;
         let reason = if hello.protocol_max < min {
             Some(Reason::ProtocolTooOld)
@@ -128,24 +128,24 @@ impl Identity {
         }
         let protocol = hello.protocol_max.min(max);
         let mut challenge = Challenge { protocol, node: self.node, nonce: self.nonce(), proof: [0; 32] };
-        challenge.proof = self.proof(Role::Dialled, hello, &challenge);
+        challenge.proof = self.proof(Side::Acceptor, hello, &challenge);
         Ok(challenge)
     }
 
     /// Judges the answer to our hello, and proves in turn that we know the secret.
-    fn answer(&self, hello: &Hello, challenge: &Challenge) -> Result<[u8; 32], Ending> {
-        if !self.proves(Role::Dialled, hello, challenge, &challenge.proof) {
+    fn respond(&self, hello: &Hello, challenge: &Challenge) -> Result<[u8; 32], DisconnectReason> {
+        if !self.verify(Side::Acceptor, hello, challenge, &challenge.proof) {
             let text = format!(
                 "node {} does not know this node's secret: one of the two must join again with a token from \
                  `vivarium cluster token`",
                 challenge.node
             );
-            return Err(Ending::Refusing(refusal(Reason::WrongSecret, self), text));
+            return Err(DisconnectReason::Refusing(refusal(Reason::WrongSecret, self), text));
         }
         if !(hello.protocol_min..=hello.protocol_max).contains(&challenge.protocol) {
-            return Err(Ending::OutOfTurn("a protocol that was not offered"));
+            return Err(DisconnectReason::UnexpectedFrame("a protocol that was not offered"));
         }
-        Ok(self.proof(Role::Dials, hello, challenge))
+        Ok(self.proof(Side::Dialer, hello, challenge))
     }
 }
 
@@ -154,47 +154,56 @@ impl Identity {
 /// # Errors
 /// When the other side refuses us or we refuse it. Then it was told why.
 pub(super) async fn open(
-    us: &Identity,
+    local: &Credentials,
     to: u64,
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
-) -> Result<(), Ending> {
-    let opened = timeout(HANDSHAKE_MAX, opening(us, us.hello(to), incoming, outgoing)).await;
-    let opened = opened.unwrap_or(Err(Ending::Late("answer to the handshake", HANDSHAKE_MAX)));
-    finished(us, opened, incoming, outgoing).await.map(drop)
+) -> Result<(), DisconnectReason> {
+    let opened = timeout(HANDSHAKE_MAX, dialer_handshake(local, local.hello(to), incoming, outgoing)).await;
+    let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("answer to the handshake", HANDSHAKE_MAX)));
+    finished(local, opened, incoming, outgoing).await.map(drop)
 }
 
 /// Asks which node is on the other side of a connection that we dialled, as one that is no member.
 ///
 /// # Errors
 /// As [`open`].
-pub(super) async fn identify(us: &Identity, incoming: &mut Incoming, outgoing: &mut Outgoing) -> Result<Found, Ending> {
-    let hello = Hello { from: 0, ..us.hello(0) };
-    *us.echo.newest() = (hello.nonce, false);
-    let opened = timeout(HANDSHAKE_MAX, opening(us, hello, incoming, outgoing)).await;
-    let opened = opened.unwrap_or(Err(Ending::Late("answer to the handshake", HANDSHAKE_MAX)));
-    let node = finished(us, opened, incoming, outgoing).await?;
-    Ok(if us.echo.newest().1 { Found::Itself } else { Found::Node(node) })
+pub(super) async fn identify(
+    local: &Credentials,
+    incoming: &mut Incoming,
+    outgoing: &mut Outgoing,
+) -> Result<Endpoint, DisconnectReason> {
+    let hello = Hello { from: 0, ..local.hello(0) };
+    *local.loopback.newest() = (hello.nonce, false);
+    let opened = timeout(HANDSHAKE_MAX, dialer_handshake(local, hello, incoming, outgoing)).await;
+    let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("answer to the handshake", HANDSHAKE_MAX)));
+    let node = finished(local, opened, incoming, outgoing).await?;
+    Ok(if local.loopback.newest().1 { Endpoint::Itself } else { Endpoint::Node(node) })
 }
 
 /// Says hello, proves that we know the secret, and learns the other side's number.
-async fn opening(us: &Identity, hello: Hello, incoming: &mut Incoming, outgoing: &mut Outgoing) -> Result<u64, Ending> {
+async fn dialer_handshake(
+    local: &Credentials,
+    hello: Hello,
+    incoming: &mut Incoming,
+    outgoing: &mut Outgoing,
+) -> Result<u64, DisconnectReason> {
     let to = hello.to;
     let mut first = MAGIC.to_vec();
     Frame::Hello(hello.clone()).put(&mut first);
     outgoing.write(&first).await?;
     incoming.magic().await?;
-    let challenge = match incoming.frame(STRANGER_BYTES_MAX).await? {
+    let challenge = match incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? {
         Frame::Challenge(challenge) => challenge,
-        Frame::Refusal(refusal) => return Err(refusal.refused(us, to)),
-        _ => return Err(Ending::OutOfTurn("something else than the answer to the handshake")),
+        Frame::Refusal(refusal) => return Err(refusal.refused(local, to)),
+        _ => return Err(DisconnectReason::UnexpectedFrame("something else than the answer to the handshake")),
     };
-    let proof = us.answer(&hello, &challenge)?;
+    let proof = local.respond(&hello, &challenge)?;
     outgoing.write(&Frame::Proof(proof).bytes()).await?;
-    match incoming.frame(STRANGER_BYTES_MAX).await? {
+    match incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? {
         Frame::Welcome => Ok(challenge.node),
-        Frame::Refusal(refusal) => Err(refusal.refused(us, to)),
-        _ => Err(Ending::OutOfTurn("something else than the end of the handshake")),
+        Frame::Refusal(refusal) => Err(refusal.refused(local, to)),
+        _ => Err(DisconnectReason::UnexpectedFrame("something else than the end of the handshake")),
     }
 }
 
@@ -202,51 +211,61 @@ async fn opening(us: &Identity, hello: Hello, incoming: &mut Incoming, outgoing:
 ///
 /// # Errors
 /// When we refuse the other side, or it us. Then it was told why.
-pub(super) async fn take(us: &Identity, incoming: &mut Incoming, outgoing: &mut Outgoing) -> Result<u64, Ending> {
-    let taken = timeout(HANDSHAKE_MAX, taking(us, incoming, outgoing)).await;
-    finished(us, taken.unwrap_or(Err(Ending::Late("handshake", HANDSHAKE_MAX))), incoming, outgoing).await
+pub(super) async fn accept(
+    local: &Credentials,
+    incoming: &mut Incoming,
+    outgoing: &mut Outgoing,
+) -> Result<u64, DisconnectReason> {
+    let taken = timeout(HANDSHAKE_MAX, acceptor_handshake(local, incoming, outgoing)).await;
+    finished(local, taken.unwrap_or(Err(DisconnectReason::TimedOut("handshake", HANDSHAKE_MAX))), incoming, outgoing)
+        .await
 }
 
-async fn taking(us: &Identity, incoming: &mut Incoming, outgoing: &mut Outgoing) -> Result<u64, Ending> {
+async fn acceptor_handshake(
+    local: &Credentials,
+    incoming: &mut Incoming,
+    outgoing: &mut Outgoing,
+) -> Result<u64, DisconnectReason> {
     incoming.magic().await?;
     // Whoever speaks our language is answered in it, also when the answer is a refusal.
     outgoing.write(&MAGIC).await?;
-    let Frame::Hello(hello) = incoming.frame(STRANGER_BYTES_MAX).await? else {
-        return Err(Ending::OutOfTurn("something else than a hello"));
+    let Frame::Hello(hello) = incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? else {
+        return Err(DisconnectReason::UnexpectedFrame("something else than a hello"));
     };
-    us.echo.hear(&hello);
-    let challenge = us.challenge(&hello)?;
+    local.loopback.observe(&hello);
+    let challenge = local.challenge(&hello)?;
     outgoing.write(&Frame::Challenge(challenge.clone()).bytes()).await?;
-    let proof = match incoming.frame(STRANGER_BYTES_MAX).await? {
+    let proof = match incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? {
         Frame::Proof(proof) => proof,
-        Frame::Refusal(refusal) => return Err(refusal.refused(us, hello.from)),
-        _ => return Err(Ending::OutOfTurn("something else than a proof")),
+        Frame::Refusal(refusal) => return Err(refusal.refused(local, hello.from)),
+        _ => return Err(DisconnectReason::UnexpectedFrame("something else than a proof")),
     };
-    if !us.proves(Role::Dials, &hello, &challenge, &proof) {
-        return Err(Reason::WrongSecret.refusing(&hello, us));
+    if !local.verify(Side::Dialer, &hello, &challenge, &proof) {
+        return Err(Reason::WrongSecret.refusing(&hello, local));
     }
     outgoing.write(&Frame::Welcome.bytes()).await?;
     Ok(hello.from)
 }
 
 /// What a browser or a client is told that meets the peer port.
-const NOT_HERE: &[u8] = b"HTTP/1.1 421 Misdirected Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
+const MISDIRECTED_RESPONSE: &[u8] =
+    b"HTTP/1.1 421 Misdirected Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     This port is for other nodes of the cluster. Give clients the HTTP address instead.\n";
 
 async fn finished<T>(
-    us: &Identity,
-    result: Result<T, Ending>,
+    local: &Credentials,
+    result: Result<T, DisconnectReason>,
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
-) -> Result<T, Ending> {
-    if let Err(ending) = &result {
-        if matches!(ending, Ending::Refused(..) | Ending::Refusing(..)) {
+) -> Result<T, DisconnectReason> {
+    if let Err(disconnect) = &result {
+        if matches!(disconnect, DisconnectReason::Refused(..) | DisconnectReason::Refusing(..)) {
             sometimes("a handshake between nodes was refused");
         }
-        if let Some(refusal) = ending.farewell(us) {
-            outgoing.farewell(incoming, &Frame::Refusal(refusal).bytes()).await;
-        } else if matches!(ending, Ending::Foreign(_)) {
-            outgoing.farewell(incoming, NOT_HERE).await;
+        if let Some(refusal) = disconnect.goodbye(local) {
+            outgoing.goodbye(incoming, &Frame::Refusal(refusal).bytes()).await;
+        } else if matches!(disconnect, DisconnectReason::ForeignProtocol(_)) {
+            outgoing.goodbye(incoming, MISDIRECTED_RESPONSE).await;
         }
     }
     result
@@ -258,16 +277,16 @@ mod tests {
 
     use super::*;
 
-    fn identity(node: u64, secret: u8) -> Identity {
+    fn identity(node: u64, secret: u8) -> Credentials {
         let runtime = Runtime::seeded(node);
-        Identity {
+        Credentials {
             cluster: Uuid::from_u128(7),
             node,
             epoch: Epoch(1_795_000_000_000_000),
             secret: Secret([secret; 32]),
             tls: None,
             runtime,
-            echo: Echo::default(),
+            loopback: LoopbackDetector::default(),
         }
     }
 
@@ -276,32 +295,34 @@ mod tests {
         let (one, two) = (identity(1, 9), identity(2, 9));
         let hello = one.hello(2);
         let challenge = two.challenge(&hello).unwrap();
-        let proof = one.answer(&hello, &challenge).unwrap();
-        assert!(two.proves(Role::Dials, &hello, &challenge, &proof));
+        let proof = one.respond(&hello, &challenge).unwrap();
+        assert!(two.verify(Side::Dialer, &hello, &challenge, &proof));
         // It serves once: not in the other role, not under another nonce, not for another hello.
-        assert!(!two.proves(Role::Dialled, &hello, &challenge, &proof));
-        assert!(!two.proves(Role::Dials, &hello, &two.challenge(&hello).unwrap(), &proof));
-        assert!(!two.proves(Role::Dials, &one.hello(2), &challenge, &proof));
-        assert!(!two.proves(Role::Dials, &Hello { protocol_max: 2, ..hello }, &challenge, &proof));
+        assert!(!two.verify(Side::Acceptor, &hello, &challenge, &proof));
+        assert!(!two.verify(Side::Dialer, &hello, &two.challenge(&hello).unwrap(), &proof));
+        assert!(!two.verify(Side::Dialer, &one.hello(2), &challenge, &proof));
+        assert!(!two.verify(Side::Dialer, &Hello { protocol_max: 2, ..hello }, &challenge, &proof));
     }
 
     #[test]
     fn another_secret_is_found_by_who_dials_first() {
         let hello = identity(1, 9).hello(2);
         let challenge = identity(2, 8).challenge(&hello).unwrap();
-        let ending = identity(1, 9).answer(&hello, &challenge).unwrap_err();
-        assert!(matches!(&ending, Ending::Refusing(refusal, _) if refusal.reason == Reason::WrongSecret));
-        assert!(ending.to_string().starts_with("node 2 does not know this node's secret"), "{ending}");
+        let disconnect = identity(1, 9).respond(&hello, &challenge).unwrap_err();
+        assert!(matches!(&disconnect, DisconnectReason::Refusing(refusal, _) if refusal.reason == Reason::WrongSecret));
+        assert!(disconnect.to_string().starts_with("node 2 does not know this node's secret"), "{disconnect}");
     }
 
     #[test]
     fn a_hello_is_refused_with_what_to_do() {
-        let us = identity(2, 9);
+        let local = identity(2, 9);
         let hello = identity(1, 9).hello(2);
         let refused = |hello: Hello| {
-            let Err(Ending::Refusing(refusal, text)) = us.challenge(&hello) else { panic!("{hello:?} is taken") };
-            let there = Identity { cluster: hello.cluster, epoch: hello.epoch, ..identity(1, 9) };
-            let Ending::Refused(_, there) = refusal.refused(&there, hello.to) else { panic!() };
+            let Err(DisconnectReason::Refusing(refusal, text)) = local.challenge(&hello) else {
+                panic!("{hello:?} is taken")
+            };
+            let there = Credentials { cluster: hello.cluster, epoch: hello.epoch, ..identity(1, 9) };
+            let DisconnectReason::Refused(_, there) = refusal.refused(&there, hello.to) else { panic!() };
             (text, there)
         };
         let (here, there) = refused(Hello { cluster: Uuid::from_u128(8), ..hello.clone() });
@@ -321,11 +342,11 @@ mod tests {
         assert_eq!(here, format!("node 1 {before}: delete the data folder of node 1 {anew}"));
         assert_eq!(there, format!("this node {before}: delete its data folder {anew}"));
         let before = before.replace(":40Z", ":41Z");
-        let (here, there) = refused(Hello { epoch: Epoch(us.epoch.0 + 1_000_000), ..hello.clone() });
+        let (here, there) = refused(Hello { epoch: Epoch(local.epoch.0 + 1_000_000), ..hello.clone() });
         let after = "node 1 to the one after it";
         assert_eq!(here, format!("this node {before}, {after}: delete this node's data folder {anew}"));
         assert_eq!(there, format!("node 2 {before}: delete the data folder of node 2 {anew}"));
-        assert_eq!(us.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 1);
-        assert_eq!(us.challenge(&Hello { to: 0, from: 0, epoch: Epoch(0), ..hello }).unwrap().node, 2);
+        assert_eq!(local.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 1);
+        assert_eq!(local.challenge(&Hello { to: 0, from: 0, epoch: Epoch(0), ..hello }).unwrap().node, 2);
     }
 }

@@ -4,30 +4,25 @@
 //! Both sides prove that they know the cluster's secret before anything else is said. See `docs/wire.md`.
 
 mod accept;
+mod connection;
 mod dial;
-mod ending;
+mod disconnect;
 mod frame;
 mod handshake;
-mod outbox;
 mod peers;
-mod queue;
-#[cfg(test)]
-#[cfg(not(madsim))]
-pub(crate) mod switchboard;
+mod send_queue;
 #[cfg(test)]
 mod tests;
 #[cfg_attr(madsim, path = "tls_simulated.rs")]
 mod tls;
-mod wire;
 
-pub(crate) use handshake::Found;
-pub(crate) use outbox::Outbox;
+pub(crate) use handshake::Endpoint;
 
 use crate::{Error, Result};
-use accept::Accepted;
+use accept::InboundConnections;
 use dial::Peer;
-use ending::Said;
-use handshake::{Echo, Identity};
+use disconnect::LogThrottle;
+use handshake::{Credentials, LoopbackDetector};
 use peers::Peers;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -45,7 +40,7 @@ use vivarium_storage::runtime::{
 use vivarium_storage::wal::GroupId;
 
 /// Between two looks whether a request is still worth waiting for: a part of an election's time.
-const ASK_PATIENCE_EVERY: Duration = Duration::from_millis(50);
+const WAIT_POLICY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The 32 secret bytes of a cluster. Never printed.
 #[derive(Clone)]
@@ -94,15 +89,15 @@ pub(crate) struct TransportOptions {
 }
 
 /// The answer to a request, on its way.
-pub(crate) type Answering = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
+pub(crate) type ResponseFuture = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
 
 /// Who takes what peers send.
-pub(crate) trait Receiver: Send + Sync + 'static {
+pub(crate) trait InboundHandler: Send + Sync + 'static {
     /// Raft messages of one peer, in the order in which it sent them on one connection. Must not block.
     fn messages(&self, from: u64, messages: Vec<(GroupId, Vec<u8>)>);
     /// Answers a request. `from` is 0 for one who is no member yet. The answer is dropped, wherever it is, when its
     /// connection ends.
-    fn request(&self, from: u64, body: Vec<u8>) -> Answering;
+    fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture;
     /// A peer says that this node was removed from the cluster, which is final. Must not block.
     fn removed(&self, by: u64);
 }
@@ -126,7 +121,7 @@ pub(crate) enum RequestError {
 
 /// How long a request is worth waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub(crate) enum WaitPolicy {
     /// Until its deadline.
     Wait,
     /// For an answer, when it was written; else it is taken back.
@@ -154,15 +149,15 @@ pub(crate) struct PeerStatus {
 /// The connections of one node. Clones share them; they end with `close`, or with the last clone.
 #[derive(Clone)]
 pub(crate) struct Transport {
-    inner: Arc<Inner>,
+    inner: Arc<TransportState>,
 }
 
-struct Inner {
+struct TransportState {
     address: String,
-    us: Arc<Identity>,
-    said: Arc<Said>,
+    local: Arc<Credentials>,
+    throttle: Arc<LogThrottle>,
     peers: Arc<Peers>,
-    accepted: Arc<Accepted>,
+    inbound: Arc<InboundConnections>,
     listening: Mutex<Option<Task>>,
 }
 
@@ -172,21 +167,22 @@ impl Transport {
     ///
     /// # Errors
     /// `Listen` when the address cannot be bound.
-    pub async fn start(options: TransportOptions, receiver: Arc<dyn Receiver>) -> Result<Transport> {
+    pub async fn start(options: TransportOptions, receiver: Arc<dyn InboundHandler>) -> Result<Transport> {
         let TransportOptions { cluster, node, epoch, secret, listen, tls, runtime } = options;
         assert!(node != 0, "a node that listens has a number");
-        let tls = certified(&listen, tls.as_ref())?;
+        let tls = load_tls(&listen, tls.as_ref())?;
         let failed = |error: std::io::Error| Error::Listen { address: listen.clone(), reason: error.to_string() };
         let threads = runtime.priority_threads();
         let listener = bind(&threads, &listen).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?.to_string();
-        let us = Arc::new(Identity { cluster, node, epoch, secret, tls, runtime, echo: Echo::default() });
-        let said = Arc::new(Said::default());
+        let local =
+            Arc::new(Credentials { cluster, node, epoch, secret, tls, runtime, loopback: LoopbackDetector::default() });
+        let throttle = Arc::new(LogThrottle::default());
         let peers = Arc::new(Peers::new(threads.clone()));
-        let accepted = Arc::new(Accepted::new(us.clone(), receiver, peers.clone(), said.clone()));
-        let listening = threads.spawn("peer listener", accept::listen(accepted.clone(), listener));
+        let inbound = Arc::new(InboundConnections::new(local.clone(), receiver, peers.clone(), throttle.clone()));
+        let listening = threads.spawn("peer listener", accept::listen(inbound.clone(), listener));
         let listening = Mutex::new(Some(listening));
-        Ok(Transport { inner: Arc::new(Inner { address, us, said, peers, accepted, listening }) })
+        Ok(Transport { inner: Arc::new(TransportState { address, local, throttle, peers, inbound, listening }) })
     }
 
     /// Where it listens, with the port that was chosen.
@@ -197,12 +193,12 @@ impl Transport {
     /// The whole address book; this node's own entry is left out. Connections to others, and to addresses that
     /// changed, end.
     pub fn set_peers(&self, peers: BTreeMap<u64, String>) {
-        self.inner.peers.set(peers, &self.inner.us, &self.inner.said);
+        self.inner.peers.set(peers, &self.inner.local, &self.inner.throttle);
     }
 
     /// Takes a node that was removed out of the address book, and tells it so if there is a connection to it.
-    pub fn dismiss(&self, node: u64) {
-        self.inner.peers.dismiss(node);
+    pub fn notify_removed(&self, node: u64) {
+        self.inner.peers.notify_removed(node);
     }
 
     /// Sends a Raft message, or drops it: when the peer is unknown, or too much waits for it. Never blocks.
@@ -211,7 +207,7 @@ impl Transport {
             Ok(peer) => peer,
             Err(error) => return tracing::debug!(to, group = group.0, %error, "a message is dropped"),
         };
-        match message_fault(self.inner.us.node, to) {
+        match message_fault(self.inner.local.node, to) {
             MessageFault::Deliver => peer.queue.push(group, message),
             MessageFault::Drop => {}
             MessageFault::Duplicate => {
@@ -237,10 +233,10 @@ impl Transport {
         body: Vec<u8>,
         deadline: Instant,
     ) -> std::result::Result<Vec<u8>, RequestError> {
-        self.request_while(to, body, deadline, || Patience::Wait).await
+        self.request_while(to, body, deadline, || WaitPolicy::Wait).await
     }
 
-    /// As [`Transport::request`], for as long as `patience` says: it is asked again and again.
+    /// As [`Transport::request`], for as long as `wait_policy` says: it is asked again and again.
     ///
     /// # Errors
     /// As [`Transport::request`].
@@ -249,25 +245,25 @@ impl Transport {
         to: u64,
         body: Vec<u8>,
         deadline: Instant,
-        mut patience: impl FnMut() -> Patience,
+        mut wait_policy: impl FnMut() -> WaitPolicy,
     ) -> std::result::Result<Vec<u8>, RequestError> {
         let peer = self.inner.peers.get(to)?;
         if deadline <= now() {
             return Err(RequestError::NotSent("its deadline has passed".to_owned()));
         }
-        let mut pending = peer.queue.ask(body)?;
+        let mut pending = peer.queue.push_request(body)?;
         loop {
             let left = deadline.saturating_duration_since(now());
-            match timeout(left.min(ASK_PATIENCE_EVERY), &mut pending.answer).await {
-                Ok(Ok(answer)) => return answer,
+            match timeout(left.min(WAIT_POLICY_INTERVAL), &mut pending.response).await {
+                Ok(Ok(response)) => return response,
                 Ok(Err(_)) => return Err(RequestError::Unknown),
                 Err(_) => {}
             }
-            let patience = if deadline <= now() { Patience::GiveUp } else { patience() };
-            if patience != Patience::Wait && pending.withdraw() {
+            let wait_policy = if deadline <= now() { WaitPolicy::GiveUp } else { wait_policy() };
+            if wait_policy != WaitPolicy::Wait && pending.withdraw() {
                 return Err(peer.not_sent());
             }
-            if patience == Patience::GiveUp {
+            if wait_policy == WaitPolicy::GiveUp {
                 return Err(RequestError::Unknown);
             }
         }
@@ -277,8 +273,13 @@ impl Transport {
     ///
     /// # Errors
     /// Why none answers there.
-    pub async fn find(&self, address: &str) -> std::result::Result<Found, String> {
-        dial::find(&self.inner.us, address).await.map_err(|ending| ending.to_string())
+    pub async fn find(&self, address: &str) -> std::result::Result<Endpoint, String> {
+        dial::find(&self.inner.local, address).await.map_err(|disconnect| disconnect.to_string())
+    }
+
+    /// True if there is a connection to `node`.
+    pub fn is_connected(&self, node: u64) -> bool {
+        self.peers().iter().any(|peer| peer.connected && peer.node == node)
     }
 
     /// How it stands with every peer, in the order of their numbers.
@@ -294,10 +295,10 @@ impl Transport {
         if let Some(listening) = listening {
             listening.end().await;
         }
-        for task in self.inner.accepted.take_all() {
+        for task in self.inner.inbound.take_all() {
             task.end().await;
         }
-        self.inner.accepted.idle().await;
+        self.inner.inbound.idle().await;
         peers.end().await;
     }
 }
@@ -315,21 +316,21 @@ async fn bind(_threads: &Threads, address: &str) -> std::io::Result<TcpListener>
     TcpListener::bind(address).await
 }
 
-impl Drop for Inner {
+impl Drop for TransportState {
     fn drop(&mut self) {
         // The connections hold what holds them.
-        drop(self.accepted.take_all());
+        drop(self.inbound.take_all());
     }
 }
 
 /// Reads what TLS needs.
-fn certified(address: &str, tls: Option<&PeerTls>) -> Result<Option<Tls>> {
+fn load_tls(address: &str, tls: Option<&PeerTls>) -> Result<Option<Tls>> {
     let unusable = |reason| Error::Listen { address: address.to_owned(), reason: format!("TLS, {reason}") };
     tls.map(Tls::new).transpose().map_err(unusable)
 }
 
 /// Somebody who is no member yet, and where it asks.
-pub(crate) struct Stranger<'a> {
+pub(crate) struct JoiningPeer<'a> {
     pub cluster: Uuid,
     pub secret: &'a Secret,
     pub tls: Option<&'a PeerTls>,
@@ -340,13 +341,26 @@ pub(crate) struct Stranger<'a> {
 ///
 /// # Errors
 /// `Peer` when it surely did not arrive, `UnknownOutcome` when it may have, `Listen` when TLS cannot be used.
-pub(crate) async fn ask(stranger: Stranger<'_>, address: &str, body: Vec<u8>, deadline: Instant) -> Result<Vec<u8>> {
-    let Stranger { cluster, secret, tls, runtime } = stranger;
-    let tls = certified(address, tls)?;
+pub(crate) async fn request_once(
+    outsider: JoiningPeer<'_>,
+    address: &str,
+    body: Vec<u8>,
+    deadline: Instant,
+) -> Result<Vec<u8>> {
+    let JoiningPeer { cluster, secret, tls, runtime } = outsider;
+    let tls = load_tls(address, tls)?;
     let (secret, runtime) = (secret.clone(), runtime.clone());
-    let us = Identity { cluster, node: 0, epoch: Epoch::default(), secret, tls, runtime, echo: Echo::default() };
-    let peer = Peer::new(0, address.to_owned(), &us);
-    dial::ask(&us, &peer, body, deadline).await.map_err(|error| match error {
+    let local = Credentials {
+        cluster,
+        node: 0,
+        epoch: Epoch::default(),
+        secret,
+        tls,
+        runtime,
+        loopback: LoopbackDetector::default(),
+    };
+    let peer = Peer::new(0, address.to_owned(), &local);
+    dial::request_once(&local, &peer, body, deadline).await.map_err(|error| match error {
         RequestError::Unknown => Error::UnknownOutcome,
         RequestError::NotSent(reason) => Error::Peer { address: address.to_owned(), reason },
         error => Error::Peer { address: address.to_owned(), reason: error.to_string() },

@@ -1,8 +1,8 @@
 //! The address book as connections: one to each peer, dialled by us.
 
 use super::dial::{self, Peer};
-use super::ending::Said;
-use super::handshake::Identity;
+use super::disconnect::LogThrottle;
+use super::handshake::Credentials;
 use super::{PeerStatus, RequestError};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use vivarium_storage::runtime::{Task, Threads, sometimes, timeout};
 
 /// The longest that closing waits for somebody to hear that it was dismissed.
-const DISMISSING_MAX: Duration = Duration::from_secs(1);
+const REMOVAL_NOTICE_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Whom we dial.
 pub(super) struct Peers {
@@ -23,7 +23,7 @@ pub(super) struct Peers {
 struct State {
     dialled: BTreeMap<u64, (Arc<Peer>, Task)>,
     /// Connections to those that were dismissed: they end by themselves.
-    dismissed: Vec<Task>,
+    removed: Vec<Task>,
     closed: bool,
 }
 
@@ -39,37 +39,37 @@ impl Peers {
     }
 
     /// The whole address book; our own entry is left out. Connections to others, and to addresses that changed, end.
-    pub fn set(&self, book: BTreeMap<u64, String>, us: &Arc<Identity>, said: &Arc<Said>) {
+    pub fn set(&self, address_book: BTreeMap<u64, String>, local: &Arc<Credentials>, throttle: &Arc<LogThrottle>) {
         let mut state = self.state();
         if state.closed {
             return;
         }
         state.dialled.retain(|node, (peer, _)| {
-            let stays = book.contains_key(node);
+            let stays = address_book.contains_key(node);
             if !stays {
                 peer.queue.close(not_known(*node));
             }
             stays
         });
-        for (node, address) in book.into_iter().filter(|(node, _)| *node != us.node) {
+        for (node, address) in address_book.into_iter().filter(|(node, _)| *node != local.node) {
             if let Some((peer, _)) = state.dialled.get(&node) {
                 peer.set_address(&address);
                 continue;
             }
-            let peer = Arc::new(Peer::new(node, address, us));
-            let keeping = dial::keep(us.clone(), peer.clone(), said.clone());
-            state.dialled.insert(node, (peer, self.threads.spawn("peer", keeping)));
+            let peer = Arc::new(Peer::new(node, address, local));
+            let task = dial::maintain_connection(local.clone(), peer.clone(), throttle.clone());
+            state.dialled.insert(node, (peer, self.threads.spawn("peer", task)));
         }
     }
 
     /// Takes a node out of the address book for good, and tells it so if we are connected to it.
-    pub fn dismiss(&self, node: u64) {
+    pub fn notify_removed(&self, node: u64) {
         let mut state = self.state();
         let Some((peer, task)) = state.dialled.remove(&node) else { return };
         peer.queue.close(not_known(node));
-        if peer.dismiss() {
-            state.dismissed.retain(|task| !task.is_finished());
-            state.dismissed.push(task);
+        if peer.notify_removed() {
+            state.removed.retain(|task| !task.is_finished());
+            state.removed.push(task);
         }
     }
 
@@ -87,9 +87,9 @@ impl Peers {
     }
 
     /// A node dialled us: the way between us is open again, and we need not wait before we dial it.
-    pub fn hear_of(&self, node: u64) {
+    pub fn on_inbound_connection(&self, node: u64) {
         if let Some((peer, _)) = self.state().dialled.get(&node)
-            && peer.call_back()
+            && peer.reconnect_now()
         {
             sometimes("a peer that called is called back at once");
         }
@@ -104,14 +104,14 @@ impl Peers {
     pub fn close(&self) -> Closing {
         let mut state = self.state();
         state.closed = true;
-        Closing { dialled: std::mem::take(&mut state.dialled), dismissed: std::mem::take(&mut state.dismissed) }
+        Closing { dialled: std::mem::take(&mut state.dialled), removed: std::mem::take(&mut state.removed) }
     }
 }
 
 /// What is left of the connections to peers.
 pub(super) struct Closing {
     dialled: BTreeMap<u64, (Arc<Peer>, Task)>,
-    dismissed: Vec<Task>,
+    removed: Vec<Task>,
 }
 
 impl Closing {
@@ -121,9 +121,9 @@ impl Closing {
             task.end().await;
             peer.queue.close(RequestError::Stopped);
         }
-        for task in self.dismissed {
+        for task in self.removed {
             // Told or not, it is over.
-            let _ = timeout(DISMISSING_MAX, task.finish()).await;
+            let _ = timeout(REMOVAL_NOTICE_TIME_MAX, task.finish()).await;
         }
     }
 }

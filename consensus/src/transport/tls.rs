@@ -2,9 +2,10 @@
 //!
 //! It hides what is said. Who may speak is still proved by the secret, inside of it.
 
-use super::ending::Ending;
+use super::PeerTls;
+use super::connection::Duplex;
+use super::disconnect::DisconnectReason;
 use super::handshake::HANDSHAKE_MAX;
-use super::wire::Duplex;
 use std::io::Error as IoError;
 use std::sync::Arc;
 use tokio::net::TcpStream;
@@ -16,8 +17,6 @@ use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{AlertDescription, ClientConfig, Error as TlsError, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use vivarium_storage::runtime::timeout;
-
-use super::PeerTls;
 
 /// Both directions, ready for use.
 pub(super) struct Tls {
@@ -56,37 +55,37 @@ impl Tls {
     }
 
     /// Who is at the address shows a certificate for its host.
-    pub async fn dial(&self, address: &str, stream: TcpStream) -> Result<Box<dyn Duplex>, Ending> {
+    pub async fn dial(&self, address: &str, stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-        let name = ServerName::try_from(host).map_err(|error| Ending::Tls(error.to_string()))?;
+        let name = ServerName::try_from(host).map_err(|error| DisconnectReason::Tls(error.to_string()))?;
         let stream = finished(timeout(HANDSHAKE_MAX, self.connector.connect(name, stream)).await)?;
         Ok(Box::new(stream))
     }
 
     /// Who dialled shows a certificate of the authority.
-    pub async fn accept(&self, stream: TcpStream) -> Result<Box<dyn Duplex>, Ending> {
+    pub async fn accept(&self, stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
         let stream = finished(timeout(HANDSHAKE_MAX, self.acceptor.accept(stream)).await)?;
         Ok(Box::new(stream))
     }
 }
 
 /// Classifies a failed read. In TLS 1.3 a client learns only at its first read that its certificate was rejected.
-pub(super) fn read_failure(error: &IoError) -> Ending {
+pub(super) fn read_failure(error: &IoError) -> DisconnectReason {
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-        Some(TlsError::AlertReceived(AlertDescription::UnsupportedCertificate)) => Ending::Tls(format!(
+        Some(TlsError::AlertReceived(AlertDescription::UnsupportedCertificate)) => DisconnectReason::Tls(format!(
             "{error}: the other node does not accept this node's certificate as a client certificate. Its extended key \
              usage must include clientAuth as well as serverAuth: issue a new one and restart this node"
         )),
-        _ => Ending::Broken(error.to_string()),
+        _ => DisconnectReason::Broken(error.to_string()),
     }
 }
 
-fn finished<T, E>(shaken: Result<Result<T, IoError>, E>) -> Result<T, Ending> {
-    match shaken {
+fn finished<T, E>(handshake: Result<Result<T, IoError>, E>) -> Result<T, DisconnectReason> {
+    match handshake {
         Ok(Ok(stream)) => Ok(stream),
-        Ok(Err(error)) => Err(Ending::Tls(error.to_string())),
-        Err(_) => Err(Ending::Late("TLS handshake", HANDSHAKE_MAX)),
+        Ok(Err(error)) => Err(DisconnectReason::Tls(error.to_string())),
+        Err(_) => Err(DisconnectReason::TimedOut("TLS handshake", HANDSHAKE_MAX)),
     }
 }
 

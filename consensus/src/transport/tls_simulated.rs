@@ -1,8 +1,8 @@
 //! The simulator has no TLS: there the network is as private as the plan says.
 
 use super::PeerTls;
-use super::ending::Ending;
-use super::wire::Duplex;
+use super::connection::Duplex;
+use super::disconnect::DisconnectReason;
 use tokio::net::TcpStream;
 
 /// There is none.
@@ -15,16 +15,16 @@ impl Tls {
         Err("the simulator has none".to_owned())
     }
 
-    pub async fn dial(&self, _address: &str, _stream: TcpStream) -> Result<Box<dyn Duplex>, Ending> {
+    pub async fn dial(&self, _address: &str, _stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
         match *self {}
     }
 
-    pub async fn accept(&self, _stream: TcpStream) -> Result<Box<dyn Duplex>, Ending> {
+    pub async fn accept(&self, _stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
         match *self {}
     }
 }
 
 /// Classifies a failed read.
-pub(super) fn read_failure(error: &std::io::Error) -> Ending {
-    Ending::Broken(error.to_string())
+pub(super) fn read_failure(error: &std::io::Error) -> DisconnectReason {
+    DisconnectReason::Broken(error.to_string())
 }

@@ -95,7 +95,7 @@ impl Cluster {
     }
 
     /// From now on a node that is closed listens elsewhere.
-    pub fn move_house(&mut self, number: u64) {
+    pub fn change_address(&mut self, number: u64) {
         self.addresses.insert(number, free_address());
     }
 

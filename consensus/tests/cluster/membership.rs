@@ -164,7 +164,7 @@ async fn nodes_that_come_back_at_other_addresses_find_each_other() {
     let (follower, leader) = (cluster.follower().await, cluster.leader(None).await);
     for moved in [follower, leader] {
         cluster.close(moved).await;
-        cluster.move_house(moved);
+        cluster.change_address(moved);
         let node = cluster.open(moved).await;
         until("it is found", || async { write(&node, "a", "1").await.is_ok() }).await;
     }
@@ -175,7 +175,7 @@ async fn nodes_that_all_have_new_addresses_meet_at_one_that_they_are_told() {
     let mut cluster = Cluster::of(3).await;
     for number in [1, 2, 3] {
         cluster.close(number).await;
-        cluster.move_house(number);
+        cluster.change_address(number);
     }
     let meeting = cluster.options(1).cluster.unwrap().listen;
     for number in [1, 2, 3] {

@@ -3,7 +3,7 @@
 //! Invariant: entry `first.index + 1 + n` is `slots[n]`; `last` is the last slot, or `first` when there is none.
 
 use super::Recovered;
-use super::record::{Item, Kind, Place};
+use super::record::{FlatRecord, Kind, Location};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub(super) struct Slot {
     pub term: u64,
-    pub place: Option<Place>,
+    pub location: Option<Location>,
     pub payload: Option<Arc<Vec<u8>>>,
 }
 
@@ -22,17 +22,17 @@ pub(super) struct GroupLog {
     pub hard_state: Option<Arc<Vec<u8>>>,
     pub checkpoint: Option<(u64, u64, Arc<Vec<u8>>)>,
     /// While recovering a log whose oldest segments were deleted: what was purged since may be missing.
-    headless: bool,
+    prefix_deleted: bool,
     /// `first` was guessed from the entry after it, and a later purge must confirm it.
-    guessed: bool,
+    first_inferred: bool,
     /// The last marker that was met, which may lie before a guessed `first`.
     marked: (u64, u64),
 }
 
 impl GroupLog {
     /// A group of a log whose oldest segments were deleted.
-    pub fn headless() -> GroupLog {
-        GroupLog { headless: true, guessed: true, ..GroupLog::default() }
+    pub fn prefix_deleted() -> GroupLog {
+        GroupLog { prefix_deleted: true, first_inferred: true, ..GroupLog::default() }
     }
     pub fn last_index(&self) -> u64 {
         self.first.0 + self.slots.len() as u64
@@ -42,7 +42,7 @@ impl GroupLog {
     }
     /// The last entry in a segment up to this one, or `first`.
     pub fn last_within(&self, segment: u32) -> u64 {
-        let within = |slot: &Slot| slot.place.is_some_and(|place| place.segment <= segment);
+        let within = |slot: &Slot| slot.location.is_some_and(|location| location.segment <= segment);
         self.first.0 + self.slots.partition_point(within) as u64
     }
     pub fn slot(&self, index: u64) -> Option<&Slot> {
@@ -55,23 +55,23 @@ impl GroupLog {
     }
     pub fn term(&self, index: u64) -> Option<u64> {
         if index == self.first.0 {
-            return (!self.guessed).then_some(self.first.1);
+            return (!self.first_inferred).then_some(self.first.1);
         }
         self.slot(index).map(|slot| slot.term)
     }
-    /// Takes a record into account. `place` is known when it comes from disk.
+    /// Takes a record into account. `location` is known when it comes from disk.
     ///
     /// # Errors
     /// What is wrong when the record cannot follow those before it.
-    pub fn take(&mut self, item: &Item, place: Option<Place>) -> Result<(), String> {
+    pub fn apply(&mut self, item: &FlatRecord, location: Option<Location>) -> Result<(), String> {
         match item.kind {
-            Kind::Entry => return self.take_entry(item, place),
+            Kind::Entry => return self.apply_entry(item, location),
             Kind::HardState => self.hard_state = Some(item.payload.clone()),
             Kind::TruncateSuffix => return self.truncate(item.index),
             Kind::PurgePrefix => self.purge(item.index, item.term),
             Kind::Checkpoint => {
                 self.checkpoint = Some((item.index, item.term, item.payload.clone()));
-                let within = if self.guessed { item.index <= self.first.0 } else { item.index < self.first.0 };
+                let within = if self.first_inferred { item.index <= self.first.0 } else { item.index < self.first.0 };
                 if within || self.term(item.index) == Some(item.term) {
                     self.purge(item.index, item.term);
                 } else {
@@ -81,34 +81,34 @@ impl GroupLog {
         }
         Ok(())
     }
-    fn take_entry(&mut self, item: &Item, place: Option<Place>) -> Result<(), String> {
+    fn apply_entry(&mut self, item: &FlatRecord, location: Option<Location>) -> Result<(), String> {
         if item.index <= self.last_index() {
             self.truncate(item.index)?;
         }
-        if self.headless && item.index > self.last_index() + 1 {
+        if self.prefix_deleted && item.index > self.last_index() + 1 {
             // The entries between lay in a deleted segment: so these, those before, and all up to some later
             // purge, are not needed.
             self.slots.clear();
             self.first = (item.index - 1, 0);
-            self.guessed = true;
+            self.first_inferred = true;
         }
         if item.index != self.last_index() + 1 {
             return Err(format!("entry {} follows entry {}", item.index, self.last_index()));
         }
-        let payload = place.is_none().then(|| item.payload.clone());
-        self.slots.push_back(Slot { term: item.term, place, payload });
+        let payload = location.is_none().then(|| item.payload.clone());
+        self.slots.push_back(Slot { term: item.term, location, payload });
         Ok(())
     }
     fn truncate(&mut self, index: u64) -> Result<(), String> {
         if index <= self.first.0 {
-            if !self.guessed || index <= self.marked.0 {
+            if !self.first_inferred || index <= self.marked.0 {
                 return Err(format!("entry {index} is voided, but the log is purged up to {}", self.marked.0));
             }
             self.first = (index - 1, 0);
             self.slots.clear();
             if self.first.0 == self.marked.0 {
                 self.first = self.marked;
-                self.guessed = false;
+                self.first_inferred = false;
             }
         } else {
             self.slots.truncate((index - self.first.0 - 1) as usize);
@@ -125,27 +125,27 @@ impl GroupLog {
         }
         self.slots.drain(..(index - self.first.0) as usize);
         self.first = (index, term);
-        self.guessed = false;
+        self.first_inferred = false;
     }
     fn restart(&mut self, index: u64, term: u64) {
         self.marked = (index, term);
         self.slots.clear();
         self.first = (index, term);
-        self.guessed = false;
+        self.first_inferred = false;
     }
     /// Ends recovery.
     ///
     /// # Errors
     /// What is missing when entries begin later than the prefix that was purged ends.
-    pub fn settle(&mut self) -> Result<(), String> {
-        if self.guessed && self.first.0 > 0 {
+    pub fn finish_recovery(&mut self) -> Result<(), String> {
+        if self.first_inferred && self.first.0 > 0 {
             return Err(format!(
                 "entries before {} are missing, and nothing says that they were purged",
                 self.first.0 + 1
             ));
         }
-        self.headless = false;
-        self.guessed = false;
+        self.prefix_deleted = false;
+        self.first_inferred = false;
         Ok(())
     }
     pub fn recovered(&self) -> Recovered {
@@ -160,25 +160,25 @@ impl GroupLog {
 
 /// What of a group is on disk, and in which segments: what a deletion of segments must not lose.
 #[derive(Debug, Default)]
-pub(super) struct Durable {
-    markers: [Option<(u32, Item)>; 3],
+pub(super) struct SegmentUsage {
+    markers: [Option<(u32, FlatRecord)>; 3],
     /// Runs of live entries as (first index, segment), ascending in both.
     runs: VecDeque<(u64, u32)>,
     last: u64,
 }
 
-impl Durable {
+impl SegmentUsage {
     /// Takes a record that was written to `segment`.
-    pub fn note(&mut self, item: &Item, segment: u32) {
+    pub fn note(&mut self, item: &FlatRecord, segment: u32) {
         match item.kind {
             Kind::Entry => {
-                self.void(item.index);
+                self.truncate(item.index);
                 if self.runs.back().is_none_or(|run| run.1 != segment) {
                     self.runs.push_back((item.index, segment));
                 }
                 self.last = item.index;
             }
-            Kind::TruncateSuffix => self.void(item.index),
+            Kind::TruncateSuffix => self.truncate(item.index),
             Kind::PurgePrefix => self.purge(item.index),
             // Entries after it that another term wrote are voided by those that follow.
             Kind::Checkpoint => self.purge(item.index),
@@ -193,7 +193,7 @@ impl Durable {
         };
         self.markers[nth] = Some((segment, item.clone()));
     }
-    fn void(&mut self, index: u64) {
+    fn truncate(&mut self, index: u64) {
         while self.runs.back().is_some_and(|run| run.0 >= index) {
             self.runs.pop_back();
         }
@@ -212,7 +212,7 @@ impl Durable {
         self.runs.front().map(|run| run.1)
     }
     /// The latest markers that lie in segments before `segment`.
-    pub fn markers_before(&self, segment: u32) -> impl Iterator<Item = &Item> {
+    pub fn markers_before(&self, segment: u32) -> impl Iterator<Item = &FlatRecord> {
         self.markers.iter().flatten().filter(move |(at, _)| *at < segment).map(|(_, item)| item)
     }
 }

@@ -17,7 +17,7 @@ pub use salvage::Salvage;
 
 use crate::Result;
 use crate::runtime::{self, Runtime, buggify};
-use record::Item;
+use record::FlatRecord;
 use shared::Shared;
 use std::ops::Range;
 use std::path::Path;
@@ -27,6 +27,9 @@ use writer::Writer;
 /// A Raft group on this node. At stage 1 there is one, number 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
+
+/// The Raft group that orders all commits of a cluster.
+pub const GROUP: GroupId = GroupId(1);
 
 /// What a record says. Tags are for ever: docs/format.md.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,14 +131,14 @@ pub struct Wal {
 
 struct Inner {
     shared: Arc<Shared>,
-    writing: Mutex<Option<Writing>>,
+    writing: Mutex<Option<WriterHandle>>,
 }
 
 /// What runs the writer.
 #[cfg(not(madsim))]
-type Writing = std::thread::JoinHandle<()>;
+type WriterHandle = std::thread::JoinHandle<()>;
 #[cfg(madsim)]
-type Writing = (runtime::Task, Arc<Mutex<Writer>>);
+type WriterHandle = (runtime::Task, Arc<Mutex<Writer>>);
 
 impl Wal {
     /// Opens or creates the log in `dir`, cuts a torn tail, and rebuilds the positions of all entries.
@@ -146,11 +149,11 @@ impl Wal {
         assert!(options.queue_bytes_max < 1 << 31, "a batch is below 4 GiB");
         let mut opened = recovery::open(dir, &options, runtime)?;
         let groups = std::mem::take(&mut opened.groups);
-        let unproven = opened.unproven.take();
+        let unsynced_tail = opened.unsynced_tail.take();
         let shared = Arc::new(Shared::new(dir.into(), &options, groups, opened.segments.clone()));
         let mut writer = Writer::new(dir.into(), options.segment_bytes, opened, shared.clone());
-        if let Some(unproven) = unproven {
-            writer.repeat(&unproven)?;
+        if let Some(unsynced_tail) = unsynced_tail {
+            writer.repeat(&unsynced_tail)?;
         }
         let writing = write(writer, shared.clone(), runtime);
         Ok(Wal { inner: Arc::new(Inner { shared, writing: Mutex::new(Some(writing)) }) })
@@ -188,7 +191,7 @@ impl Wal {
     /// # Panics
     /// When an entry leaves a gap, or lies in the part that is purged.
     pub fn append(&self, group: GroupId, records: Vec<Record>, done: Completion) {
-        let items = records.into_iter().map(|record| Item::new(group, record)).collect();
+        let items = records.into_iter().map(|record| FlatRecord::new(group, record)).collect();
         if let Err((done, error)) = self.inner.shared.queue(items, done) {
             done(Err(error));
         }
@@ -234,19 +237,19 @@ impl Wal {
 }
 
 #[cfg(not(madsim))]
-fn write(mut writer: Writer, shared: Arc<Shared>, _runtime: &Runtime) -> Writing {
+fn write(mut writer: Writer, shared: Arc<Shared>, _runtime: &Runtime) -> WriterHandle {
     runtime::thread("log", move || {
         while shared.wait() {
-            writer.turn();
+            writer.write_next_batch();
         }
         writer.seal();
     })
 }
 
 #[cfg(madsim)]
-fn write(writer: Writer, shared: Arc<Shared>, runtime: &Runtime) -> Writing {
+fn write(writer: Writer, shared: Arc<Shared>, runtime: &Runtime) -> WriterHandle {
     let writer = Arc::new(Mutex::new(writer));
-    let (runtime, turning) = (runtime.clone(), writer.clone());
+    let (runtime, task_writer) = (runtime.clone(), writer.clone());
     let task = runtime::spawn("log", async move {
         while shared.wait().await {
             // What a write and an fsync take on a disk; the calls themselves take no virtual time.
@@ -254,7 +257,7 @@ fn write(writer: Writer, shared: Arc<Shared>, runtime: &Runtime) -> Writing {
             let micros = 100 + runtime.random() % if is_slow { 400_000 } else { 1_900 };
             runtime::sleep(std::time::Duration::from_micros(micros)).await;
             runtime::disk_latency(runtime::DiskWriter::Log).await;
-            turning.lock().expect("the writer does not panic").turn();
+            task_writer.lock().expect("the writer does not panic").write_next_batch();
         }
     });
     (task, writer)
@@ -272,8 +275,8 @@ impl Inner {
         #[cfg(madsim)]
         {
             let mut writer = writing.1.lock().expect("the writer does not panic");
-            while self.shared.waits() {
-                writer.turn();
+            while self.shared.has_queued() {
+                writer.write_next_batch();
             }
             writer.seal();
         }

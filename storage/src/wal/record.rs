@@ -40,7 +40,7 @@ impl Kind {
 
 /// A record on its way to the disk, its payload shared with the cache.
 #[derive(Clone, Debug)]
-pub(super) struct Item {
+pub(super) struct FlatRecord {
     pub group: GroupId,
     pub kind: Kind,
     pub term: u64,
@@ -48,8 +48,8 @@ pub(super) struct Item {
     pub payload: Arc<Vec<u8>>,
 }
 
-impl Item {
-    pub fn new(group: GroupId, record: Record) -> Item {
+impl FlatRecord {
+    pub fn new(group: GroupId, record: Record) -> FlatRecord {
         let (kind, term, index, payload) = match record {
             Record::Entry { term, index, payload } => (Kind::Entry, term, index, payload),
             Record::HardState { payload } => (Kind::HardState, 0, 0, payload),
@@ -57,7 +57,7 @@ impl Item {
             Record::PurgePrefix { index, term } => (Kind::PurgePrefix, term, index, Vec::new()),
             Record::Checkpoint { index, term, payload } => (Kind::Checkpoint, term, index, payload),
         };
-        Item { group, kind, term, index, payload: Arc::new(payload) }
+        FlatRecord { group, kind, term, index, payload: Arc::new(payload) }
     }
     /// True when segments may be deleted for it.
     pub fn purges(&self) -> bool {
@@ -71,7 +71,7 @@ impl Item {
 
 /// Where a record lies, and what its checksum is chained to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub segment: u32,
     pub offset: u32,
     pub bytes: u32,
@@ -84,7 +84,7 @@ pub(super) struct BatchHeader {
     /// One more than that of the batch before.
     pub sequence: u64,
     /// Smaller than `sequence` when this batch repeats an earlier one, whose first writing it then replaces.
-    pub stands_for: u64,
+    pub logical_sequence: u64,
     /// The checksum chain before the first record.
     pub previous: u32,
     pub count: u32,
@@ -96,7 +96,7 @@ impl BatchHeader {
     pub fn write(&self, log: u64, out: &mut [u8]) {
         out[0..4].copy_from_slice(&BATCH_MAGIC);
         out[8..16].copy_from_slice(&self.sequence.to_le_bytes());
-        out[16..24].copy_from_slice(&self.stands_for.to_le_bytes());
+        out[16..24].copy_from_slice(&self.logical_sequence.to_le_bytes());
         out[24..28].copy_from_slice(&self.previous.to_le_bytes());
         out[28..32].copy_from_slice(&self.count.to_le_bytes());
         out[32..36].copy_from_slice(&self.bytes.to_le_bytes());
@@ -112,7 +112,7 @@ impl BatchHeader {
         }
         Some(BatchHeader {
             sequence: u64_at(bytes, 8),
-            stands_for: u64_at(bytes, 16),
+            logical_sequence: u64_at(bytes, 16),
             previous: u32_at(bytes, 24),
             count: u32_at(bytes, 28),
             bytes: u32_at(bytes, 32),
@@ -149,7 +149,7 @@ impl BatchWriter {
         self.chain = chain;
     }
     /// Appends a record and returns its place within the batch: (offset, bytes, chain before it).
-    pub fn push(&mut self, item: &Item) -> (usize, usize, u32) {
+    pub fn push(&mut self, item: &FlatRecord) -> (usize, usize, u32) {
         let start = self.buffer.len();
         let previous = self.chain;
         let payload_bytes = u32::try_from(item.payload.len()).expect("the queue's bound is below 4 GiB");
@@ -170,10 +170,10 @@ impl BatchWriter {
         self.buffer.len().next_multiple_of(BLOCK)
     }
     /// Completes the batch and returns its bytes and the chain after it.
-    pub fn finish(&mut self, log: u64, sequence: u64, stands_for: u64) -> (&[u8], u32) {
+    pub fn finish(&mut self, log: u64, sequence: u64, logical_sequence: u64) -> (&[u8], u32) {
         let header = BatchHeader {
             sequence,
-            stands_for,
+            logical_sequence,
             previous: self.previous,
             count: self.count,
             bytes: u32::try_from(self.buffer.len() - BATCH_HEADER).expect("the queue's bound is below 4 GiB"),
@@ -191,7 +191,7 @@ fn record_crc(previous: u32, record: &[u8]) -> u32 {
 
 /// A record as it was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct DecodedRecord {
     pub group: GroupId,
     pub kind: Kind,
     pub term: u64,
@@ -201,9 +201,9 @@ pub(super) struct Found {
     pub previous: u32,
 }
 
-impl Found {
+impl DecodedRecord {
     /// Reads the record that begins at `start` and is chained to `previous`.
-    pub fn read(bytes: &[u8], start: usize, previous: u32) -> Option<(Found, u32)> {
+    pub fn read(bytes: &[u8], start: usize, previous: u32) -> Option<(DecodedRecord, u32)> {
         let header = bytes.get(start..start.checked_add(RECORD_HEADER)?)?;
         let end = (start + RECORD_HEADER).checked_add(u32_at(header, 0) as usize)?;
         let record = bytes.get(start..end)?;
@@ -211,7 +211,7 @@ impl Found {
         if chain != u32_at(header, 4) && !mutant("disk-02") {
             return None;
         }
-        let found = Found {
+        let found = DecodedRecord {
             group: GroupId(u32_at(header, 8)),
             kind: Kind::from_tag(header[12])?,
             term: u64_at(header, 13),
@@ -227,7 +227,7 @@ impl Found {
 }
 
 /// Reads all records of the batch at `start`; `None` when a byte of it is not as it was written.
-pub(super) fn read_batch(bytes: &[u8], start: usize, header: &BatchHeader) -> Option<(Vec<Found>, u32)> {
+pub(super) fn read_batch(bytes: &[u8], start: usize, header: &BatchHeader) -> Option<(Vec<DecodedRecord>, u32)> {
     let records_end = start.checked_add(BATCH_HEADER)?.checked_add(header.bytes as usize)?;
     let whole = bytes.get(..records_end)?;
     let padding = bytes.get(records_end..start.checked_add(header.span())?)?;
@@ -237,7 +237,7 @@ pub(super) fn read_batch(bytes: &[u8], start: usize, header: &BatchHeader) -> Op
     let mut found = Vec::new();
     let (mut at, mut chain) = (start + BATCH_HEADER, header.previous);
     while at < records_end {
-        let (record, next) = Found::read(whole, at, chain)?;
+        let (record, next) = DecodedRecord::read(whole, at, chain)?;
         at = record.span.end;
         chain = next;
         found.push(record);

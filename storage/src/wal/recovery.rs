@@ -3,8 +3,8 @@
 //! A batch is written only after the one before it was synced. So a bad batch with a later one after it was
 //! acknowledged once, and is corruption; a bad batch with nothing after it is the write that a crash tore.
 
-use super::group::{Durable, GroupLog};
-use super::record::{BLOCK, BatchHeader, Found, Item, Place, RECORD_HEADER, read_batch};
+use super::group::{GroupLog, SegmentUsage};
+use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Location, RECORD_HEADER, read_batch};
 use super::segment::{self, SegmentHeader};
 use super::{GroupId, WalOptions};
 use crate::disk::{io, sync_folder, sync_parent};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// A log as it was found, ready to be written on.
 pub(super) struct Opened {
     pub groups: BTreeMap<GroupId, GroupLog>,
-    pub durable: BTreeMap<GroupId, Durable>,
+    pub durable: BTreeMap<GroupId, SegmentUsage>,
     /// All segments and their bytes, ascending. The last one is written to.
     pub segments: BTreeMap<u32, (Arc<File>, u64)>,
     pub log: u64,
@@ -26,16 +26,16 @@ pub(super) struct Opened {
     pub offset: u64,
     /// The number of the next batch, what it stands for, and what it is chained to.
     pub sequence: u64,
-    pub stands_for: u64,
+    pub logical_sequence: u64,
     pub chain: u32,
     /// The last batch, when it has records and nothing proves that it was ever synced.
-    pub unproven: Option<UnsyncedTail>,
+    pub unsynced_tail: Option<UnsyncedTail>,
 }
 
 /// The records of the last batch and how they are chained.
 pub(super) struct UnsyncedTail {
-    pub items: Vec<Item>,
-    pub stands_for: u64,
+    pub items: Vec<FlatRecord>,
+    pub logical_sequence: u64,
     pub previous: u32,
 }
 
@@ -69,18 +69,18 @@ fn create(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<Opened>
         log: header.log,
         offset: BLOCK as u64,
         sequence: 1,
-        stands_for: 1,
+        logical_sequence: 1,
         chain: 0,
-        unproven: None,
+        unsynced_tail: None,
     })
 }
 
 /// What is known after the batches read so far.
 struct Reader<'a> {
     dir: &'a Path,
-    headless: bool,
+    prefix_deleted: bool,
     groups: BTreeMap<GroupId, GroupLog>,
-    durable: BTreeMap<GroupId, Durable>,
+    durable: BTreeMap<GroupId, SegmentUsage>,
     segments: BTreeMap<u32, (Arc<File>, u64)>,
     log: Option<u64>,
     next: u64,
@@ -92,9 +92,9 @@ struct Reader<'a> {
 }
 
 /// A batch that is good.
-struct Good {
+struct ValidBatch {
     header: BatchHeader,
-    records: Vec<Found>,
+    records: Vec<DecodedRecord>,
     chain: u32,
 }
 
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
     fn new(dir: &'a Path, first_segment: u32) -> Reader<'a> {
         Reader {
             dir,
-            headless: first_segment > 1,
+            prefix_deleted: first_segment > 1,
             groups: BTreeMap::new(),
             durable: BTreeMap::new(),
             segments: BTreeMap::new(),
@@ -125,12 +125,12 @@ impl<'a> Reader<'a> {
         self.segments.insert(number, (Arc::new(file), bytes.len() as u64));
         self.offset = BLOCK;
         loop {
-            while let Some(good) = self.good_batch(&bytes, self.offset) {
-                self.take_batch(&path, number, &bytes, self.offset, good)?;
+            while let Some(good) = self.valid_batch(&bytes, self.offset) {
+                self.apply_batch(&path, number, &bytes, self.offset, good)?;
             }
             // A later batch: either it repeats the bad one, or it proves that the bad one was acknowledged.
             let Some((at, good)) = self.later_batch(&path, &bytes)? else { break };
-            self.take_batch(&path, number, &bytes, at, good)?;
+            self.apply_batch(&path, number, &bytes, at, good)?;
         }
         if following.is_none() {
             self.cut(&path, number, &bytes)?;
@@ -154,7 +154,7 @@ impl<'a> Reader<'a> {
             self.repeating = self
                 .last
                 .as_ref()
-                .is_some_and(|last| header.sequence == last.stands_for && header.previous == last.previous);
+                .is_some_and(|last| header.sequence == last.logical_sequence && header.previous == last.previous);
             if !follows && !self.repeating {
                 let before = segment::path(self.dir, *before);
                 let detail = format!(
@@ -173,65 +173,65 @@ impl<'a> Reader<'a> {
         Ok(())
     }
     /// The batch at an offset, if all of it is as it was written and it follows what was read so far.
-    fn good_batch(&self, bytes: &[u8], at: usize) -> Option<Good> {
+    fn valid_batch(&self, bytes: &[u8], at: usize) -> Option<ValidBatch> {
         let header = BatchHeader::read(self.log?, bytes.get(at..)?)?;
-        let expected = if header.stands_for == self.next {
+        let expected = if header.logical_sequence == self.next {
             // Either the next batch itself or, when that one is damaged, its repetition.
             self.chain
         } else {
-            self.last.as_ref().filter(|last| last.stands_for == header.stands_for)?.previous
+            self.last.as_ref().filter(|last| last.logical_sequence == header.logical_sequence)?.previous
         };
         if header.previous != expected || header.sequence < self.next || (header.span() > BLOCK && mutant("disk-01")) {
             return None;
         }
         let (records, chain) = read_batch(bytes, at, &header)?;
-        Some(Good { header, records, chain })
+        Some(ValidBatch { header, records, chain })
     }
     /// A good repetition of the batch that is damaged at the current offset, if there is one.
     ///
     /// # Errors
     /// [`Error::Corrupt`] when a later batch shows that the damaged one had been synced.
-    fn later_batch(&self, path: &Path, bytes: &[u8]) -> Result<Option<(usize, Good)>> {
+    fn later_batch(&self, path: &Path, bytes: &[u8]) -> Result<Option<(usize, ValidBatch)>> {
         for at in (self.offset..bytes.len()).step_by(BLOCK) {
             let Some(header) = self.log.and_then(|log| BatchHeader::read(log, &bytes[at..])) else { continue };
             // A repetition is written because the batch may not have been synced, so it proves nothing by itself.
-            if header.stands_for > self.next {
+            if header.logical_sequence > self.next {
                 let detail = format!(
                     "batch {} at offset {} is damaged, but batch {} at offset {at} was written after it was synced",
                     self.next, self.offset, header.sequence
                 );
                 return Err(self.corrupt(path, detail));
             }
-            if let Some(good) = self.good_batch(bytes, at) {
+            if let Some(good) = self.valid_batch(bytes, at) {
                 return Ok(Some((at, good)));
             }
         }
         Ok(None)
     }
-    fn take_batch(&mut self, path: &Path, number: u32, bytes: &[u8], at: usize, good: Good) -> Result<()> {
+    fn apply_batch(&mut self, path: &Path, number: u32, bytes: &[u8], at: usize, good: ValidBatch) -> Result<()> {
         let mut items = Vec::with_capacity(good.records.len());
         for found in &good.records {
-            let item = Item {
+            let item = FlatRecord {
                 group: found.group,
                 kind: found.kind,
                 term: found.term,
                 index: found.index,
                 payload: Arc::new(found.payload(bytes).to_vec()),
             };
-            let place = Place {
+            let location = Location {
                 segment: number,
                 offset: u32::try_from(found.span.start).expect("a segment is below 4 GiB"),
                 bytes: found.span.len() as u32,
                 previous: found.previous,
             };
             debug_assert!(found.span.len() >= RECORD_HEADER, "a record has a header");
-            let headless = self.headless;
-            let group = self.groups.entry(found.group).or_insert_with(if headless {
-                GroupLog::headless
+            let prefix_deleted = self.prefix_deleted;
+            let group = self.groups.entry(found.group).or_insert_with(if prefix_deleted {
+                GroupLog::prefix_deleted
             } else {
                 GroupLog::default
             });
-            if let Err(detail) = group.take(&item, Some(place)) {
+            if let Err(detail) = group.apply(&item, Some(location)) {
                 let detail = format!("group {} at offset {}: {detail}", found.group.0, found.span.start);
                 return Err(self.corrupt(path, detail));
             }
@@ -241,7 +241,11 @@ impl<'a> Reader<'a> {
         self.offset = at + good.header.span();
         self.next = good.header.sequence + 1;
         self.chain = good.chain;
-        self.last = Some(UnsyncedTail { items, stands_for: good.header.stands_for, previous: good.header.previous });
+        self.last = Some(UnsyncedTail {
+            items,
+            logical_sequence: good.header.logical_sequence,
+            previous: good.header.previous,
+        });
         Ok(())
     }
     /// Lays zeros over what follows the last good batch, so that the next one is not chained onto garbage.
@@ -257,7 +261,7 @@ impl<'a> Reader<'a> {
     }
     fn finish(mut self) -> Result<Opened> {
         for (id, group) in &mut self.groups {
-            group.settle().map_err(|detail| Error::Corrupt {
+            group.finish_recovery().map_err(|detail| Error::Corrupt {
                 what: "log",
                 path: PathBuf::from(self.dir),
                 detail: format!("group {}: {detail}", id.0),
@@ -268,8 +272,8 @@ impl<'a> Reader<'a> {
         let last = self.last.take().filter(|_| !proven);
         // A seal that was read back may never have reached the disk either. It has no records to write again: whatever
         // comes next stands for it.
-        let (stands_for, chain) = match &last {
-            Some(seal) if seal.items.is_empty() => (seal.stands_for, seal.previous),
+        let (logical_sequence, chain) = match &last {
+            Some(seal) if seal.items.is_empty() => (seal.logical_sequence, seal.previous),
             _ => (self.next, self.chain),
         };
         Ok(Opened {
@@ -279,9 +283,9 @@ impl<'a> Reader<'a> {
             log: self.log.expect("there is a segment"),
             offset: self.offset as u64,
             sequence: self.next,
-            stands_for,
+            logical_sequence,
             chain,
-            unproven: last.filter(|last| !last.items.is_empty()),
+            unsynced_tail: last.filter(|last| !last.items.is_empty()),
         })
     }
 }

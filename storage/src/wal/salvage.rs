@@ -3,7 +3,7 @@
 //! Each batch names the checksum that it is chained to, so one behind a damaged batch can be checked all the same.
 
 use super::group::GroupLog;
-use super::record::{BLOCK, BatchHeader, Found, Item, Kind, Place, read_batch};
+use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Kind, Location, read_batch};
 use super::segment::{self, SegmentHeader};
 use super::shared::Shared;
 use super::{GroupId, Recovered, WalOptions};
@@ -30,10 +30,10 @@ impl Salvage {
     /// # Errors
     /// [`Error::Newer`], [`Error::Foreign`], [`Error::Io`]; never that the log is damaged.
     pub(super) fn read(dir: &Path, group: GroupId) -> Result<Salvage> {
-        let numbers = segment::look(dir)?;
+        let numbers = segment::list_read_only(dir)?;
         let mut reader = Reader::new(dir, group);
         for number in &numbers {
-            reader.name_log(*number)?;
+            reader.read_header(*number)?;
         }
         for number in numbers {
             reader.read_segment(number)?;
@@ -91,7 +91,7 @@ impl Salvage {
 }
 
 /// A batch that cannot be read, as far as nothing behind it has told what it was.
-struct Unread {
+struct UnreadableBatch {
     path: PathBuf,
     at: usize,
     header: Option<BatchHeader>,
@@ -110,7 +110,7 @@ struct Reader<'a> {
     log: Option<u64>,
     /// The number of the next batch; `None` before the first.
     next: Option<u64>,
-    unread: Vec<Unread>,
+    unreadable: Vec<UnreadableBatch>,
 }
 
 impl<'a> Reader<'a> {
@@ -119,18 +119,18 @@ impl<'a> Reader<'a> {
             dir,
             group,
             runs: Vec::new(),
-            entries: GroupLog::headless(),
+            entries: GroupLog::prefix_deleted(),
             segments: BTreeMap::new(),
             damage: Vec::new(),
             last_max: None,
             log: None,
             next: None,
-            unread: Vec::new(),
+            unreadable: Vec::new(),
         }
     }
 
     /// Opens a segment, and learns from its header which log it is of.
-    fn name_log(&mut self, number: u32) -> Result<()> {
+    fn read_header(&mut self, number: u32) -> Result<()> {
         let path = segment::path(self.dir, number);
         let bytes = path.metadata().map_err(io("read", &path))?.len();
         let file = File::open(&path).map_err(io("open", &path))?;
@@ -167,7 +167,7 @@ impl<'a> Reader<'a> {
             let whole = header.as_ref().and_then(|header| read_batch(&bytes, at, header));
             match (header, whole) {
                 (Some(header), Some((records, _))) => {
-                    self.account(&header);
+                    self.classify_unreadable(&header);
                     for found in &records {
                         self.take(number, &bytes, found);
                     }
@@ -176,13 +176,13 @@ impl<'a> Reader<'a> {
                 }
                 (Some(header), None) => {
                     let span = header.span();
-                    self.unread.push(Unread { path: path.clone(), at, header: Some(header) });
+                    self.unreadable.push(UnreadableBatch { path: path.clone(), at, header: Some(header) });
                     at += span;
                 }
                 (None, _) => {
                     // Zeros are space that is not used yet, or what a torn write left.
                     if bytes[at..bytes.len().min(at + BLOCK)].iter().any(|byte| *byte != 0) {
-                        self.unread.push(Unread { path: path.clone(), at, header: None });
+                        self.unreadable.push(UnreadableBatch { path: path.clone(), at, header: None });
                     }
                     at += BLOCK;
                 }
@@ -192,44 +192,45 @@ impl<'a> Reader<'a> {
     }
 
     /// Tells from a good batch what those before it were that cannot be read: a torn write that this one repeats, or damage.
-    fn account(&mut self, good: &BatchHeader) {
-        let unread = std::mem::take(&mut self.unread);
-        let Some(next) = self.next.filter(|next| good.stands_for > *next) else { return };
-        let lost: Vec<(&Unread, &BatchHeader)> = unread
+    fn classify_unreadable(&mut self, good: &BatchHeader) {
+        let unreadable = std::mem::take(&mut self.unreadable);
+        let Some(next) = self.next.filter(|next| good.logical_sequence > *next) else { return };
+        let lost: Vec<(&UnreadableBatch, &BatchHeader)> = unreadable
             .iter()
-            .filter_map(|unread| Some((unread, unread.header.as_ref()?)))
-            .filter(|(_, header)| header.stands_for < good.stands_for)
+            .filter_map(|unreadable| Some((unreadable, unreadable.header.as_ref()?)))
+            .filter(|(_, header)| header.logical_sequence < good.logical_sequence)
             .collect();
-        for (unread, header) in &lost {
-            let detail = format!("batch {} at offset {} is damaged", header.sequence, unread.at);
-            self.damage.push(format!("corrupt log record in {}: {detail}", unread.path.display()));
+        for (unreadable, header) in &lost {
+            let detail = format!("batch {} at offset {} is damaged", header.sequence, unreadable.at);
+            self.damage.push(format!("corrupt log record in {}: {detail}", unreadable.path.display()));
         }
         let named: Vec<u64> = lost.iter().map(|(_, header)| header.sequence).collect();
-        if (next..good.stands_for).all(|sequence| named.contains(&sequence)) {
+        if (next..good.logical_sequence).all(|sequence| named.contains(&sequence)) {
             // Each record may have been an entry.
             let records: u64 = lost.iter().map(|(_, header)| u64::from(header.count)).sum();
             self.last_max = self.last_max.map(|last| last + records);
             return;
         }
         self.last_max = None;
-        let place = unread
-            .first()
-            .map_or(String::new(), |unread| format!(" in {} from offset {} on", unread.path.display(), unread.at));
-        self.damage.push(format!("corrupt log record{place}: batches {next} to {} are damaged", good.stands_for - 1));
+        let location = unreadable.first().map_or(String::new(), |unreadable| {
+            format!(" in {} from offset {} on", unreadable.path.display(), unreadable.at)
+        });
+        self.damage
+            .push(format!("corrupt log record{location}: batches {next} to {} are damaged", good.logical_sequence - 1));
     }
 
-    fn take(&mut self, number: u32, bytes: &[u8], found: &Found) {
+    fn take(&mut self, number: u32, bytes: &[u8], found: &DecodedRecord) {
         if found.group != self.group {
             return;
         }
-        let item = Item {
+        let item = FlatRecord {
             group: found.group,
             kind: found.kind,
             term: found.term,
             index: found.index,
             payload: Arc::new(found.payload(bytes).to_vec()),
         };
-        let place = Place {
+        let location = Location {
             segment: number,
             offset: u32::try_from(found.span.start).expect("a segment is below 4 GiB"),
             bytes: u32::try_from(found.span.len()).expect("a record is below 4 GiB"),
@@ -238,7 +239,7 @@ impl<'a> Reader<'a> {
         if found.kind == Kind::Entry && found.index > self.entries.last_index() + 1 {
             self.begin_run();
         }
-        if let Err(detail) = self.entries.take(&item, Some(place)) {
+        if let Err(detail) = self.entries.apply(&item, Some(location)) {
             // What it voids lay in what is lost.
             self.damage.push(format!("log entry {}: {detail}", item.index));
             return;
@@ -255,7 +256,7 @@ impl<'a> Reader<'a> {
 
     /// Entries are missing before the next one.
     fn begin_run(&mut self) {
-        let mut entries = GroupLog::headless();
+        let mut entries = GroupLog::prefix_deleted();
         entries.hard_state.clone_from(&self.entries.hard_state);
         entries.checkpoint.clone_from(&self.entries.checkpoint);
         self.runs.push(std::mem::replace(&mut self.entries, entries));

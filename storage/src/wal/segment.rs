@@ -77,7 +77,7 @@ pub(super) fn list(dir: &Path) -> Result<Vec<u32>> {
 }
 
 /// The numbers of all segments, ascending, of a log that another may be writing.
-pub(super) fn look(dir: &Path) -> Result<Vec<u32>> {
+pub(super) fn list_read_only(dir: &Path) -> Result<Vec<u32>> {
     list_and(dir, |_| Ok(()))
 }
 

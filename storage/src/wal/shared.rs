@@ -3,7 +3,7 @@
 //! Invariant: what is queued is already part of the groups, in memory until the writer has placed it.
 
 use super::group::GroupLog;
-use super::record::{Found, Item, Kind, Place, RECORD_HEADER};
+use super::record::{DecodedRecord, FlatRecord, Kind, Location, RECORD_HEADER};
 use super::{Completion, GroupId, Recovered, segment};
 use crate::disk::io;
 use crate::runtime::buggify;
@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// One append that waits.
-pub(super) struct Job {
-    pub items: Vec<Item>,
+pub(super) struct QueuedAppend {
+    pub items: Vec<FlatRecord>,
     pub done: Completion,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Shared {
 struct State {
     groups: BTreeMap<GroupId, GroupLog>,
     segments: BTreeMap<u32, (Arc<File>, u64)>,
-    queue: VecDeque<Job>,
+    queue: VecDeque<QueuedAppend>,
     queue_bytes: usize,
     /// Entries that are on disk and in memory, oldest first.
     cached: VecDeque<(GroupId, u64, usize)>,
@@ -54,7 +54,7 @@ struct Wake {
 /// What an entry is read from.
 enum Source {
     Memory(Arc<Vec<u8>>),
-    Disk(Arc<File>, Place),
+    Disk(Arc<File>, Location),
 }
 
 impl Shared {
@@ -89,8 +89,8 @@ impl Shared {
         self.state.lock().expect("no holder of the log's lock panics")
     }
     /// Queues records. Gives the completion back when they are refused.
-    pub fn queue(&self, items: Vec<Item>, done: Completion) -> std::result::Result<(), (Completion, Error)> {
-        let bytes: usize = items.iter().map(Item::bytes).sum();
+    pub fn queue(&self, items: Vec<FlatRecord>, done: Completion) -> std::result::Result<(), (Completion, Error)> {
+        let bytes: usize = items.iter().map(FlatRecord::bytes).sum();
         let mut state = self.state();
         if let Some(reason) = &state.stopped {
             let error = Error::Stopped(reason.clone());
@@ -100,11 +100,11 @@ impl Shared {
             return Err((done, Error::Stopped("the log is closed".into())));
         }
         for item in &items {
-            let taken = state.groups.entry(item.group).or_default().take(item, None);
+            let taken = state.groups.entry(item.group).or_default().apply(item, None);
             assert!(taken.is_ok(), "group {} of the log: {taken:?}", item.group.0);
         }
         state.queue_bytes += bytes;
-        state.queue.push_back(Job { items, done });
+        state.queue.push_back(QueuedAppend { items, done });
         drop(state);
         self.notify();
         Ok(())
@@ -113,13 +113,13 @@ impl Shared {
         super::Backlog { bytes: self.state().queue_bytes, bytes_max: self.queue_bytes_max }
     }
     /// Takes appends off the queue, at least one if there is any, until they exceed `bytes_max`.
-    pub fn drain(&self, bytes_max: usize) -> Vec<Job> {
+    pub fn drain(&self, bytes_max: usize) -> Vec<QueuedAppend> {
         let mut state = self.state();
         let (mut jobs, mut taken) = (Vec::new(), 0);
         while taken < bytes_max
             && let Some(job) = state.queue.pop_front()
         {
-            let bytes: usize = job.items.iter().map(Item::bytes).sum();
+            let bytes: usize = job.items.iter().map(FlatRecord::bytes).sum();
             state.queue_bytes -= bytes;
             taken += bytes;
             jobs.push(job);
@@ -127,10 +127,10 @@ impl Shared {
         jobs
     }
     /// Records where entries lie, and lets go of the oldest payloads.
-    pub fn place(&self, items: &[Item], places: &[Place]) {
+    pub fn set_locations(&self, items: &[FlatRecord], locations: &[Location]) {
         let mut state = self.state();
         let state = &mut *state;
-        for (item, place) in items.iter().zip(places).filter(|(item, _)| item.kind == Kind::Entry) {
+        for (item, location) in items.iter().zip(locations).filter(|(item, _)| item.kind == Kind::Entry) {
             let slot = state.groups.get_mut(&item.group).and_then(|group| group.slot_mut(item.index));
             let Some(slot) = slot else { continue };
             match &slot.payload {
@@ -142,7 +142,7 @@ impl Shared {
                 }
                 None => {}
             }
-            slot.place = Some(*place);
+            slot.location = Some(*location);
         }
         let evicts = buggify("buggify: the log's cache is evicted");
         while (state.cached_bytes > self.cache_bytes_max || evicts)
@@ -150,7 +150,7 @@ impl Shared {
         {
             state.cached_bytes -= bytes;
             let slot = state.groups.get_mut(&group).and_then(|group| group.slot_mut(index));
-            if let Some(slot) = slot.filter(|slot| slot.place.is_some()) {
+            if let Some(slot) = slot.filter(|slot| slot.location.is_some()) {
                 slot.payload = None;
             }
         }
@@ -160,7 +160,7 @@ impl Shared {
         let read = |(index, term, source)| {
             let payload = match source {
                 Source::Memory(payload) => payload.to_vec(),
-                Source::Disk(file, place) => self.read(&file, place, group, index)?,
+                Source::Disk(file, location) => self.read(&file, location, group, index)?,
             };
             Ok((index, term, payload))
         };
@@ -172,11 +172,11 @@ impl Shared {
         let (mut sources, mut bytes) = (Vec::new(), 0);
         for index in range {
             let Some(slot) = log.slot(index) else { break };
-            let (source, payload_bytes) = match (&slot.payload, slot.place) {
+            let (source, payload_bytes) = match (&slot.payload, slot.location) {
                 (Some(payload), _) => (Source::Memory(payload.clone()), payload.len()),
-                (None, Some(place)) => {
-                    let (file, _) = state.segments.get(&place.segment).expect("a segment with a live entry is kept");
-                    (Source::Disk(file.clone(), place), place.bytes as usize - RECORD_HEADER)
+                (None, Some(location)) => {
+                    let (file, _) = state.segments.get(&location.segment).expect("a segment with a live entry is kept");
+                    (Source::Disk(file.clone(), location), location.bytes as usize - RECORD_HEADER)
                 }
                 (None, None) => unreachable!("an entry is on disk or in memory"),
             };
@@ -188,18 +188,18 @@ impl Shared {
         }
         sources
     }
-    fn read(&self, file: &File, place: Place, group: GroupId, index: u64) -> Result<Vec<u8>> {
-        let path = segment::path(&self.dir, place.segment);
-        let mut bytes = vec![0; place.bytes as usize];
-        file.read_exact_at(&mut bytes, u64::from(place.offset)).map_err(io("read", &path))?;
-        match Found::read(&bytes, 0, place.previous) {
+    fn read(&self, file: &File, location: Location, group: GroupId, index: u64) -> Result<Vec<u8>> {
+        let path = segment::path(&self.dir, location.segment);
+        let mut bytes = vec![0; location.bytes as usize];
+        file.read_exact_at(&mut bytes, u64::from(location.offset)).map_err(io("read", &path))?;
+        match DecodedRecord::read(&bytes, 0, location.previous) {
             Some((found, _)) if found.group == group && found.index == index => {
                 bytes.drain(..RECORD_HEADER);
                 Ok(bytes)
             }
             _ => {
                 let detail =
-                    format!("entry {index} of group {} at offset {} fails its checksum", group.0, place.offset);
+                    format!("entry {index} of group {} at offset {} fails its checksum", group.0, location.offset);
                 Err(Error::Corrupt { what: "log record", path, detail })
             }
         }
@@ -250,7 +250,7 @@ impl Shared {
     }
     /// True while something is queued.
     #[cfg(madsim)]
-    pub fn waits(&self) -> bool {
+    pub fn has_queued(&self) -> bool {
         !self.state().queue.is_empty()
     }
     #[cfg(not(madsim))]

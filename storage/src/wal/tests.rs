@@ -8,8 +8,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::mpsc;
 
-const GROUP: GroupId = GroupId(1);
-
 fn options(segment_bytes: u64) -> WalOptions {
     WalOptions { segment_bytes, segments_kept: 0, cache_bytes: 4096, queue_bytes_max: 1 << 20 }
 }
@@ -561,14 +559,14 @@ fn an_entry_that_is_replaced_while_it_is_written_keeps_its_own_payload() {
     let options = WalOptions { cache_bytes: 0, ..options(1 << 20) };
     let shared = Shared::new(PathBuf::new(), &options, BTreeMap::new(), BTreeMap::new());
     let queue = |term| {
-        let items = vec![Item::new(GROUP, Record::Entry { term, index: 1, payload: vec![term as u8] })];
+        let items = vec![FlatRecord::new(GROUP, Record::Entry { term, index: 1, payload: vec![term as u8] })];
         assert!(shared.queue(items, Box::new(|_| ())).is_ok());
     };
     queue(1);
     let written = shared.drain(usize::MAX);
     queue(2);
-    let place = record::Place { segment: 1, offset: 4096, bytes: 30, previous: 0 };
-    shared.place(&written[0].items, &[place]);
+    let location = record::Location { segment: 1, offset: 4096, bytes: 30, previous: 0 };
+    shared.set_locations(&written[0].items, &[location]);
     assert_eq!(shared.entries(GROUP, 1..2, 1).unwrap(), vec![(1, 2, vec![2])]);
 }
 
@@ -600,7 +598,7 @@ fn a_full_queue_says_so_and_refuses_nothing() {
     let queue_bytes_max = options(1 << 20).queue_bytes_max;
     assert!(wal.backlog().takes(2 * queue_bytes_max), "nothing waits, so that anything may");
     // The writer waits in the first completion until the queue was looked at.
-    let (look, looked) = mpsc::channel::<()>();
+    let (list_read_only, looked) = mpsc::channel::<()>();
     let (began, begun) = mpsc::channel();
     let first = Box::new(move |written: Result<()>| {
         began.send(written.is_ok()).expect("the test waits");
@@ -615,7 +613,7 @@ fn a_full_queue_says_so_and_refuses_nothing() {
         wal.append(GROUP, vec![record], Box::new(move |written| sender.send(written.is_ok()).expect("the test waits")));
     }
     assert!(!wal.backlog().takes(1));
-    look.send(()).unwrap();
+    list_read_only.send(()).unwrap();
     wal.close();
     assert_eq!(receiver.try_iter().collect::<Vec<_>>(), [true; 3]);
     assert!(wal.backlog().takes(2 * queue_bytes_max));
@@ -709,20 +707,20 @@ fn what_is_left_of_a_damaged_log_is_read_and_what_may_be_missing_is_counted() {
         // What nothing follows is a write that a crash tore.
         (&[11 * 4096 + in_header], (0, 9, Some(9))),
     ];
-    for (places, (first, last, last_max)) in cases {
+    for (locations, (first, last, last_max)) in cases {
         let image = copy(dir.path());
         let path = segment(image.path(), 1);
         let mut bytes = std::fs::read(&path).unwrap();
-        places.iter().for_each(|place| bytes[*place] ^= 1);
+        locations.iter().for_each(|location| bytes[*location] ^= 1);
         std::fs::write(&path, &bytes).unwrap();
         let left = Wal::salvage(image.path(), GROUP).unwrap();
         let recovered = left.recovered();
-        assert_eq!((recovered.first.0, recovered.last.0, left.last_max()), (first, last, last_max), "{places:?}");
+        assert_eq!((recovered.first.0, recovered.last.0, left.last_max()), (first, last, last_max), "{locations:?}");
         let entries = left.entries(first + 1..last + 1, u64::MAX).unwrap();
         let expected: Vec<_> = (first + 1..=last).map(|index| (index, 1, payload(index))).collect();
-        assert_eq!(entries, expected, "{places:?}");
+        assert_eq!(entries, expected, "{locations:?}");
         assert_eq!(std::fs::read(&path).unwrap(), bytes, "nothing is changed");
         let is_corrupt = matches!(open(image.path(), 1 << 20), Err(Error::Corrupt { .. }));
-        assert_eq!(is_corrupt, !left.damage().is_empty(), "{places:?}: {:?}", left.damage());
+        assert_eq!(is_corrupt, !left.damage().is_empty(), "{locations:?}: {:?}", left.damage());
     }
 }

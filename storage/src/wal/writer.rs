@@ -3,11 +3,11 @@
 //! A failed write or fsync is final: the state of the page cache is unknown, so nothing is ever tried twice.
 
 use super::GroupId;
-use super::group::Durable;
-use super::record::{BATCH_HEADER, BLOCK, BatchWriter, Item, Place};
+use super::group::SegmentUsage;
+use super::record::{BATCH_HEADER, BLOCK, BatchWriter, FlatRecord, Location};
 use super::recovery::{Opened, UnsyncedTail};
 use super::segment::{self, SegmentHeader};
-use super::shared::{Job, Shared};
+use super::shared::{QueuedAppend, Shared};
 use crate::disk::{io, sync_folder};
 use crate::runtime::{mutant, sometimes};
 use crate::{Error, Result};
@@ -22,14 +22,14 @@ const BATCH_BYTES_MAX: usize = 4 << 20;
 
 /// Segments from this size on are filled with zeros ahead of time, on a thread of their own: 20 ms and more.
 #[cfg(not(madsim))]
-const AHEAD_BYTES_MIN: u64 = 1 << 20;
+const PREALLOCATE_BYTES_MIN: u64 = 1 << 20;
 
 pub(super) struct Writer {
     shared: Arc<Shared>,
     dir: PathBuf,
     log: u64,
     segment_bytes: u64,
-    durable: BTreeMap<GroupId, Durable>,
+    durable: BTreeMap<GroupId, SegmentUsage>,
     batch: BatchWriter,
     file: Arc<File>,
     number: u32,
@@ -37,19 +37,19 @@ pub(super) struct Writer {
     offset: u64,
     /// The number of the next batch, what it stands for, and what it is chained to.
     sequence: u64,
-    stands_for: u64,
+    logical_sequence: u64,
     chain: u32,
     /// The last batch has records, and nothing behind it shows that it was synced.
-    unproven: bool,
+    unsynced_tail: bool,
     /// The next segment, in the making.
     #[cfg(not(madsim))]
     ahead: Option<std::sync::mpsc::Receiver<Result<File>>>,
 }
 
 /// What a batch holds and where in the sequence it stands.
-struct Draft<'a> {
-    items: &'a [Item],
-    stands_for: u64,
+struct PendingBatch<'a> {
+    items: &'a [FlatRecord],
+    logical_sequence: u64,
     previous: u32,
 }
 
@@ -68,9 +68,9 @@ impl Writer {
             bytes: *bytes,
             offset: opened.offset,
             sequence: opened.sequence,
-            stands_for: opened.stands_for,
+            logical_sequence: opened.logical_sequence,
             chain: opened.chain,
-            unproven: false,
+            unsynced_tail: false,
             #[cfg(not(madsim))]
             ahead: None,
         }
@@ -78,25 +78,29 @@ impl Writer {
 
     /// Writes the last batch once more. It was read back, but that its sync succeeded nobody knows, and after a
     /// failed fsync the page cache shows what the disk never got.
-    pub fn repeat(&mut self, unproven: &UnsyncedTail) -> Result<()> {
+    pub fn repeat(&mut self, unsynced_tail: &UnsyncedTail) -> Result<()> {
         sometimes("the last batch is written again");
-        let draft = Draft { items: &unproven.items, stands_for: unproven.stands_for, previous: unproven.previous };
-        let places = self.write(&draft)?;
-        self.shared.place(&unproven.items, &places);
+        let pending = PendingBatch {
+            items: &unsynced_tail.items,
+            logical_sequence: unsynced_tail.logical_sequence,
+            previous: unsynced_tail.previous,
+        };
+        let locations = self.write(&pending)?;
+        self.shared.set_locations(&unsynced_tail.items, &locations);
         Ok(())
     }
 
     /// Takes a batch off the queue, makes it durable and completes it, in order. Whoever purges is told after the
     /// segments are gone: when that fails the log has stopped, and nobody else may write for a long time.
-    pub fn turn(&mut self) {
+    pub fn write_next_batch(&mut self) {
         let jobs = self.shared.drain(BATCH_BYTES_MAX);
         if jobs.is_empty() {
             return;
         }
         let mut items = Vec::new();
         let mut completions = Vec::with_capacity(jobs.len());
-        for Job { items: mut some, done } in jobs {
-            completions.push((some.iter().any(Item::purges), done));
+        for QueuedAppend { items: mut some, done } in jobs {
+            completions.push((some.iter().any(FlatRecord::purges), done));
             items.append(&mut some);
         }
         let mut outcome = match self.shared.stopped() {
@@ -110,13 +114,13 @@ impl Writer {
             done(outcome.clone().map_err(Error::Stopped));
         }
         #[cfg(not(madsim))]
-        self.look_ahead();
+        self.preallocate();
     }
 
     /// Begins to make the next segment once the current one is half full.
     #[cfg(not(madsim))]
-    fn look_ahead(&mut self) {
-        let due = self.segment_bytes >= AHEAD_BYTES_MIN && self.offset > self.bytes / 2;
+    fn preallocate(&mut self) {
+        let due = self.segment_bytes >= PREALLOCATE_BYTES_MIN && self.offset > self.bytes / 2;
         if due && self.ahead.is_none() && self.shared.stopped().is_none() {
             let (dir, number, bytes) = (self.dir.clone(), self.number + 1, self.segment_bytes);
             let (made, ahead) = std::sync::mpsc::channel();
@@ -128,74 +132,75 @@ impl Writer {
 
     /// The file that was made for the next segment.
     #[cfg(not(madsim))]
-    fn take_ahead(&mut self) -> Option<File> {
+    fn take_preallocated(&mut self) -> Option<File> {
         // When it failed, making the segment here and now says why.
         self.ahead.take()?.recv().ok()?.ok()
     }
 
     /// In simulation nothing happens beside the writer.
     #[cfg(madsim)]
-    fn take_ahead(&mut self) -> Option<File> {
+    fn take_preallocated(&mut self) -> Option<File> {
         None
     }
 
     /// Ends the log: an empty batch proves that the one before it was synced. A full segment is left as it is.
     pub fn seal(&mut self) {
         let fits = self.offset + BLOCK as u64 <= self.bytes;
-        if self.unproven && fits && self.shared.stopped().is_none() {
-            let draft = Draft { items: &[], stands_for: self.stands_for, previous: self.chain };
-            if let Err(error) = self.write(&draft) {
+        if self.unsynced_tail && fits && self.shared.stopped().is_none() {
+            let pending = PendingBatch { items: &[], logical_sequence: self.logical_sequence, previous: self.chain };
+            if let Err(error) = self.write(&pending) {
                 self.shared.stop(&error);
             }
         }
-        drop(self.take_ahead());
+        drop(self.take_preallocated());
     }
 
-    fn commit(&mut self, items: &[Item]) -> Result<()> {
-        let draft = Draft { items, stands_for: self.stands_for, previous: self.chain };
-        let places = self.write(&draft)?;
-        self.shared.place(items, &places);
+    fn commit(&mut self, items: &[FlatRecord]) -> Result<()> {
+        let pending = PendingBatch { items, logical_sequence: self.logical_sequence, previous: self.chain };
+        let locations = self.write(&pending)?;
+        self.shared.set_locations(items, &locations);
         Ok(())
     }
 
-    fn write(&mut self, draft: &Draft<'_>) -> Result<Vec<Place>> {
-        self.batch.begin(draft.previous);
-        let spots: Vec<_> = draft.items.iter().map(|item| self.batch.push(item)).collect();
+    fn write(&mut self, pending: &PendingBatch<'_>) -> Result<Vec<Location>> {
+        self.batch.begin(pending.previous);
+        let spots: Vec<_> = pending.items.iter().map(|item| self.batch.push(item)).collect();
         let span = self.batch.span() as u64;
         if self.offset + span > self.bytes {
-            self.roll(draft, span)?;
+            self.roll(pending, span)?;
         }
-        let (bytes, chain) = self.batch.finish(self.log, self.sequence, draft.stands_for);
+        let (bytes, chain) = self.batch.finish(self.log, self.sequence, pending.logical_sequence);
         let path = segment::path(&self.dir, self.number);
         self.file.write_all_at(bytes, self.offset).map_err(io("write", &path))?;
         let synced = self.file.sync_data().map_err(io("fsync", &path));
         if !mutant("disk-03") {
             synced?;
         }
-        let place = |(offset, bytes, previous): (usize, usize, u32)| Place {
+        let location = |(offset, bytes, previous): (usize, usize, u32)| Location {
             segment: self.number,
             offset: u32::try_from(self.offset + offset as u64).expect("a segment is below 4 GiB"),
             bytes: bytes as u32,
             previous,
         };
-        let places = spots.into_iter().map(place).collect();
+        let locations = spots.into_iter().map(location).collect();
         self.offset += span;
         self.sequence += 1;
-        self.stands_for = self.sequence;
+        self.logical_sequence = self.sequence;
         self.chain = chain;
-        self.unproven = !draft.items.is_empty();
-        for item in draft.items {
+        self.unsynced_tail = !pending.items.is_empty();
+        for item in pending.items {
             self.durable.entry(item.group).or_default().note(item, self.number);
         }
-        Ok(places)
+        Ok(locations)
     }
 
     /// Goes on in a new segment, large enough for a batch of `span` bytes.
-    fn roll(&mut self, draft: &Draft<'_>, span: u64) -> Result<()> {
+    fn roll(&mut self, pending: &PendingBatch<'_>, span: u64) -> Result<()> {
         let number = self.number.checked_add(1).expect("4 billion segments are 256 PiB");
-        let header = SegmentHeader { log: self.log, number, sequence: draft.stands_for, previous: draft.previous };
+        let header =
+            SegmentHeader { log: self.log, number, sequence: pending.logical_sequence, previous: pending.previous };
         let bytes = self.segment_bytes.max(BLOCK as u64 + span);
-        let ahead = self.take_ahead().filter(|_| bytes == self.segment_bytes);
+        let ahead = self.take_preallocated().filter(|_| bytes == self.segment_bytes);
         let file = match ahead {
             Some(file) => segment::finish(&self.dir, &header, &file).map(|()| file)?,
             None => segment::create(&self.dir, &header, bytes)?,
@@ -211,12 +216,12 @@ impl Writer {
 
     /// Deletes segments that no group needs, after writing again the markers that lie in them.
     fn purge(&mut self) -> Result<()> {
-        let needed = self.durable.values().filter_map(Durable::first_segment).min().unwrap_or(self.number);
+        let needed = self.durable.values().filter_map(SegmentUsage::first_segment).min().unwrap_or(self.number);
         let first = self.shared.first_segment();
         if first >= needed {
             return Ok(());
         }
-        let carried: Vec<Item> =
+        let carried: Vec<FlatRecord> =
             self.durable.values().flat_map(|group| group.markers_before(needed)).cloned().collect();
         if !carried.is_empty() {
             self.commit(&carried)?;

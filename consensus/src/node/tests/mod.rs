@@ -1,15 +1,16 @@
 //! Three whole nodes in one process: the way of a commit when others vote, and what a change of leaders leaves.
 
-mod checkpoints;
+mod state_transfer;
+mod test_network;
 
 use super::*;
-use crate::checkpoint::Ask;
+use crate::state_transfer::SnapshotClient;
 use crate::transport::RequestError;
-use crate::transport::switchboard::Switchboard;
 use crate::{CommitOptions, Role};
 use std::collections::BTreeMap;
 use tempfile::TempDir;
-use vivarium_storage::{Key, Space};
+use test_network::TestNetwork;
+use vivarium_storage::{Key, Space, StoreOptions, Version, WalOptions};
 
 /// What brings a request to a peer and its answer back.
 type Deliver<'a> = &'a dyn Fn() -> Answer;
@@ -17,7 +18,7 @@ type Answer = std::result::Result<Vec<u8>, RequestError>;
 
 struct Cluster {
     dirs: Vec<TempDir>,
-    switchboard: Switchboard,
+    network: TestNetwork,
     segment_bytes: u64,
     nodes: BTreeMap<u64, Node>,
 }
@@ -38,10 +39,10 @@ impl Cluster {
     /// Three nodes with segments of so many bytes, and what becomes of each request for a part of a checkpoint.
     async fn with(
         segment_bytes: u64,
-        message_fault: impl Fn(&Switchboard, Deliver) -> Answer + Clone + Send + Sync + 'static,
+        message_fault: impl Fn(&TestNetwork, Deliver) -> Answer + Clone + Send + Sync + 'static,
     ) -> Cluster {
-        let switchboard = Switchboard::default();
-        let mut cluster = Cluster { dirs: Vec::new(), switchboard, segment_bytes, nodes: BTreeMap::new() };
+        let network = TestNetwork::default();
+        let mut cluster = Cluster { dirs: Vec::new(), network, segment_bytes, nodes: BTreeMap::new() };
         for id in 1..=3 {
             cluster.dirs.push(TempDir::new().unwrap());
             let node = cluster.open(id, message_fault.clone()).await;
@@ -63,28 +64,28 @@ impl Cluster {
     async fn open(
         &self,
         id: u64,
-        message_fault: impl Fn(&Switchboard, Deliver) -> Answer + Send + Sync + 'static,
+        message_fault: impl Fn(&TestNetwork, Deliver) -> Answer + Send + Sync + 'static,
     ) -> Node {
-        let outbox = Outbox::Switchboard(self.switchboard.clone(), id);
-        let switchboard = self.switchboard.clone();
-        let ask = Ask::new(move |peer, body, _| {
-            let deliver = || match switchboard.shell(id, peer).map(|shell| shell.inner()) {
-                Some(Ok(inner)) => Ok(inner.checkpoints.answer(&body)),
+        let sink = self.network.sink(id);
+        let network = self.network.clone();
+        let client = SnapshotClient::new(move |peer, body, _| {
+            let deliver = || match network.lifecycle(id, peer).map(|lifecycle| lifecycle.running()) {
+                Some(Ok(running)) => Ok(running.snapshot_sender.answer(&body)),
                 _ => Err(RequestError::NotSent("cut off".to_owned())),
             };
-            let answer = message_fault(&switchboard, &deliver);
+            let answer = message_fault(&network, &deliver);
             Box::pin(async move { answer })
         });
-        let book = Arc::new(Book::alone());
-        let neighbours = Neighbours { founders: vec![1, 2, 3], outbox, book, ask: Some(ask) };
+        let address_book = Arc::new(AddressBook::alone());
+        let access = ClusterAccess { initial_voters: vec![1, 2, 3], sink, address_book, client: Some(client) };
         let options = self.options(id);
         let folder = Arc::new(DataFolder::open(&options.dir).unwrap());
         let identity =
             Identity { cluster: uuid::Uuid::from_u128(7), node: id, epoch: vivarium_storage::Epoch::default() };
         folder.card(|| [0; 16]).unwrap();
         folder.set_identity(&identity).unwrap();
-        let node = Node::open_among(folder, identity, options, neighbours).await.unwrap();
-        self.switchboard.connect(id, Arc::downgrade(&node.handle.shell));
+        let node = Node::open_with(folder, identity, options, access).await.unwrap();
+        self.network.connect(id, Arc::downgrade(&node.handle.lifecycle));
         node
     }
 
@@ -131,7 +132,7 @@ async fn a_commit_of_the_leader_is_read_strongly_everywhere() {
         write(&cluster.nodes[&leader], "a", &value).await.unwrap();
         for node in cluster.nodes.values() {
             assert_eq!(read(node, "a").await.as_deref(), Some(value.as_bytes()));
-            assert!(!node.inner().unwrap().progress.leads_alone(), "a strong read must ask the others");
+            assert!(!node.running().unwrap().progress.is_sole_leader(), "a strong read must ask the others");
         }
     }
     let refused = write(cluster.follower(leader), "a", "x").await;
@@ -152,7 +153,7 @@ async fn a_new_leader_keeps_what_was_acknowledged_and_refuses_what_was_read_befo
 
     // The old leader takes a commit that it cannot bring to a majority.
     let mut doomed = cluster.nodes[&old].begin(Consistency::Strong, soon()).await.unwrap();
-    cluster.switchboard.cut_off(old);
+    cluster.network.cut_off(old);
     doomed.put(Space::Index, key("doomed"), b"1".to_vec());
     let doomed = tokio::task::JoinSet::from_iter([doomed.commit(CommitOptions::default(), soon())]);
     let impatient = {
@@ -174,7 +175,7 @@ async fn a_new_leader_keeps_what_was_acknowledged_and_refuses_what_was_read_befo
         "{refused:?}"
     );
 
-    cluster.switchboard.heal();
+    cluster.network.heal();
     let outcome = doomed.join_all().await.remove(0);
     assert!(matches!(outcome, Err(Error::Unavailable { .. })), "its entry was overwritten: {outcome:?}");
     let deadline = soon();
@@ -192,7 +193,7 @@ async fn a_leader_without_its_majority_serves_no_strong_read_and_still_closes() 
     let cluster = Cluster::new().await;
     let leader = cluster.leader(None).await;
     write(&cluster.nodes[&leader], "a", "1").await.unwrap();
-    cluster.switchboard.cut_off(leader);
+    cluster.network.cut_off(leader);
     let node = &cluster.nodes[&leader];
     let read = node.begin(Consistency::Strong, runtime::now() + Duration::from_millis(500)).await;
     assert!(matches!(read, Err(Error::DeadlineExceeded | Error::Unavailable { .. })));
@@ -200,13 +201,13 @@ async fn a_leader_without_its_majority_serves_no_strong_read_and_still_closes() 
 }
 
 async fn reopen(node: &Node) {
-    let inner = node.inner().unwrap();
-    inner.progress.begin_reopening();
-    inner.tell(Letter::Applied);
-    let closed = inner.store.closed();
-    drop(inner);
+    let running = node.running().unwrap();
+    running.progress.begin_reopening();
+    running.notify(DriverMessage::Applied);
+    let closed = running.store.closed();
+    drop(running);
     closed.await;
-    node.handle.shell.settled().await.unwrap();
+    node.handle.lifecycle.wait_running().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -224,15 +225,15 @@ async fn a_node_that_is_opened_again_serves_on_and_what_ran_before_learns_it() {
         let written = write(&node, "a", &nth.to_string()).await.unwrap();
         let mut reader = node.begin(Consistency::Stale, soon()).await.unwrap();
         let mut writer = node.begin(Consistency::Stale, soon()).await.unwrap();
-        let old = Arc::downgrade(&node.inner().unwrap());
+        let old = Arc::downgrade(&node.running().unwrap());
         let stopped = tokio::task::JoinSet::from_iter([{
             let node = node.clone();
             async move { runtime::timeout(Duration::from_millis(300), node.stopped()).await }
         }]);
         {
-            let inner = node.inner().unwrap();
-            inner.progress.begin_reopening();
-            inner.tell(Letter::Applied);
+            let running = node.running().unwrap();
+            running.progress.begin_reopening();
+            running.notify(DriverMessage::Applied);
         }
         for consistency in [Consistency::Strong, Consistency::At(written)] {
             let begun = node.begin(consistency, runtime::now() + Duration::from_millis(50)).await;
@@ -278,10 +279,10 @@ async fn a_node_may_be_closed_at_any_moment_while_it_is_opened_again() {
     for micros in [0, 0, 50, 200, 1_000, 5_000, 20_000] {
         let node = Node::open(options.clone()).await.unwrap();
         write(&node, "a", &micros.to_string()).await.unwrap();
-        let inner = node.inner().unwrap();
-        inner.progress.begin_reopening();
-        inner.tell(Letter::Applied);
-        drop(inner);
+        let running = node.running().unwrap();
+        running.progress.begin_reopening();
+        running.notify(DriverMessage::Applied);
+        drop(running);
         runtime::sleep(Duration::from_micros(micros)).await;
         node.close().await.unwrap();
         assert!(matches!(node.begin(Consistency::Stale, soon()).await, Err(Error::Stopped(_))));
@@ -299,11 +300,11 @@ async fn what_cannot_be_opened_again_stops_the_node_and_says_why() {
         cluster: None,
     };
     let node = Node::open(options.clone()).await.unwrap();
-    let inner = node.inner().unwrap();
+    let running = node.running().unwrap();
     std::fs::remove_file(options.dir.join("log/00000001.log")).unwrap();
-    inner.progress.begin_reopening();
-    inner.tell(Letter::Applied);
-    drop(inner);
+    running.progress.begin_reopening();
+    running.notify(DriverMessage::Applied);
+    drop(running);
     let reason = node.stopped().await;
     assert!(reason.starts_with("it could not be opened again"), "{reason}");
     assert_eq!(node.status().stopped.as_deref(), Some(&*reason));
@@ -315,13 +316,13 @@ async fn what_cannot_be_opened_again_stops_the_node_and_says_why() {
 #[tokio::test]
 async fn a_checkpoint_that_comes_while_a_node_opens_does_not_keep_it_from_opening() {
     let cluster = Cluster::new().await;
-    let shell = &cluster.nodes[&1].handle.shell;
-    let inner = shell.inner().unwrap();
-    inner.progress.begin_reopening();
-    inner.tell(Letter::Applied);
-    drop(inner);
+    let lifecycle = &cluster.nodes[&1].handle.lifecycle;
+    let running = lifecycle.running().unwrap();
+    running.progress.begin_reopening();
+    running.notify(DriverMessage::Applied);
+    drop(running);
     // One thread: whoever waits here must let the others have theirs.
     let node = &cluster.nodes[&1];
     node.caught_up(soon()).await.unwrap();
-    assert!(!node.inner().unwrap().progress.reopens());
+    assert!(!node.running().unwrap().progress.is_reopening());
 }

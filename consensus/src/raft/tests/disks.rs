@@ -21,7 +21,7 @@ impl Cluster {
     }
 
     /// The disks go on, and so does whoever waited for them.
-    fn go_on(&mut self, stalls: Vec<Stall>) {
+    fn resume(&mut self, stalls: Vec<Stall>) {
         drop(stalls);
         self.stalled.clear();
         for node in self.nodes.values_mut() {
@@ -49,7 +49,7 @@ fn a_follower_takes_what_its_log_has_room_for_and_the_rest_later() {
     let backlog = cluster.node(followers[0]).wal.backlog();
     assert!(backlog.bytes > backlog.bytes_max / 2, "it takes what it can: {backlog:?}");
     assert!(backlog.bytes <= backlog.bytes_max + backlog.bytes_max / 8, "{backlog:?}");
-    cluster.go_on(vec![stall]);
+    cluster.resume(vec![stall]);
     for _ in 0..100 {
         cluster.tick();
     }
@@ -68,7 +68,7 @@ fn a_leader_proposes_no_more_than_its_log_has_room_for() {
     let proposed =
         (0..40).filter(|nth| node.group.propose([&[1, *nth][..], &[7; 100_000]].concat()).unwrap().is_some());
     assert!((5..=10).contains(&proposed.count()));
-    cluster.go_on(vec![stall]);
+    cluster.resume(vec![stall]);
     cluster.settle();
     assert!(cluster.node(leader).group.propose(vec![1, 77]).unwrap().is_some());
 }
@@ -87,7 +87,7 @@ fn a_leader_goes_on_while_the_disks_of_all_others_stand_still() {
     assert_eq!((node.group.role(), node.group.term()), (Role::Leader, term));
     assert!(node.commands().is_empty(), "nothing counts that is on one disk only");
     assert!(node.group.followers().iter().all(|follower| follower.active));
-    cluster.go_on(stalls);
+    cluster.resume(stalls);
     cluster.tick();
     assert!(cluster.nodes.values().all(|node| node.commands() == [&[1, 10]]));
 }
@@ -106,7 +106,7 @@ fn an_election_waits_until_what_is_committed_is_applied() {
         cluster.tick();
     }
     assert!(followers.iter().all(|id| cluster.nodes[id].group.role() == Role::Follower));
-    cluster.node(followers[0]).group.step(Event::Applied(last)).unwrap();
+    cluster.node(followers[0]).group.step(Input::Applied(last)).unwrap();
     cluster.tick();
     assert_eq!(cluster.elect(), followers[0], "it need not wait once more, and the other one votes for it");
 }
@@ -120,7 +120,7 @@ fn who_is_asked_to_lead_does_so_whatever_it_has_yet_to_apply() {
         cluster.node(leader).group.propose([&[1, nth][..], &[7; 100_000]].concat()).unwrap().unwrap();
         cluster.tick();
     }
-    cluster.node(leader).group.step(Event::Transfer(followers[0])).unwrap();
+    cluster.node(leader).group.step(Input::Transfer(followers[0])).unwrap();
     cluster.settle();
     assert_eq!(cluster.elect(), followers[0]);
 }
@@ -129,7 +129,7 @@ fn who_is_asked_to_lead_does_so_whatever_it_has_yet_to_apply() {
 fn a_follower_that_has_enough_to_apply_answers_and_takes_entries_all_the_same() {
     let mut cluster = Cluster::new(3);
     let (leader, followers) = cluster.others();
-    cluster.node(followers[0]).group.hold_back(true);
+    cluster.node(followers[0]).group.pause_apply(true);
     cluster.cut_off.insert(followers[1]);
     for nth in 0..40 {
         cluster.node(leader).group.propose(vec![1, nth]).unwrap().unwrap();
@@ -138,7 +138,7 @@ fn a_follower_that_has_enough_to_apply_answers_and_takes_entries_all_the_same() 
     assert_eq!(cluster.node(leader).commands().len(), 40, "the two of them are a majority");
     let node = cluster.node(followers[0]);
     assert!(node.commands().is_empty());
-    node.group.hold_back(false);
+    node.group.pause_apply(false);
     cluster.settle();
     assert_eq!(cluster.node(followers[0]).commands().len(), 40);
 }

@@ -2,9 +2,9 @@
 
 mod disks;
 
+use super::snapshot::SnapshotMeta;
 use super::*;
 use crate::Role;
-use crate::checkpoint::Origin;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::mpsc;
 use tempfile::TempDir;
@@ -48,7 +48,7 @@ fn open(dir: &TempDir, node: u64, voters: &[u64]) -> Node {
         seed: 7,
         incarnation: 7,
         uncommitted_bytes_max: 1 << 20,
-        founders: voters.to_vec(),
+        initial_voters: voters.to_vec(),
         configuration: None,
     };
     let store = Store::open(&dir.path().join(format!("store-{node}")), StoreOptions::default()).unwrap();
@@ -69,15 +69,15 @@ impl Node {
     /// Performs one set of effects, without waiting for the disk. Returns what may be sent, and the number of
     /// what was written.
     fn perform(&mut self) -> Option<(Vec<Message>, Option<u64>)> {
-        let effects = self.group.ready().unwrap()?;
-        let is_idle = effects.is_idle();
-        let written = (!effects.records.is_empty()).then_some(effects.number);
+        let ready = self.group.ready().unwrap()?;
+        let is_idle = ready.is_idle();
+        let written = (!ready.records.is_empty()).then_some(ready.number);
         if let Some(number) = written {
             self.unsynced += 1;
             let persisted = self.persisted.0.clone();
             self.wal.append(
                 GROUP,
-                effects.records,
+                ready.records,
                 Box::new(move |written| {
                     written.unwrap();
                     persisted.send(number).unwrap();
@@ -85,26 +85,26 @@ impl Node {
             );
         }
         self.group.advance().unwrap();
-        if let Some(last) = effects.committed.last().filter(|_| !self.lags) {
+        if let Some(last) = ready.committed.last().filter(|_| !self.lags) {
             let index = last.index;
             let position = Position { index, term: last.term, version: Version(index) };
             self.store.apply(&[Apply { position, mutations: &[] }]).unwrap();
-            self.committed.extend(effects.committed);
-            self.group.step(Event::Applied(index)).unwrap();
+            self.committed.extend(ready.committed);
+            self.group.step(Input::Applied(index)).unwrap();
         }
-        self.reads.extend(effects.reads);
-        (!is_idle).then_some((effects.messages, written))
+        self.reads.extend(ready.reads);
+        (!is_idle).then_some((ready.messages, written))
     }
 
     /// Waits for everything that was written, and returns what may be said then.
     fn sync(&mut self) -> Vec<Message> {
-        let mut promises = Vec::new();
+        let mut requires_sync = Vec::new();
         while self.unsynced > 0 {
             let number = self.persisted.1.recv().unwrap();
             self.unsynced -= 1;
-            promises.extend(self.group.step(Event::Persisted(number)).unwrap());
+            requires_sync.extend(self.group.step(Input::Persisted(number)).unwrap());
         }
-        promises
+        requires_sync
     }
 
     fn commands(&self) -> Vec<&[u8]> {
@@ -158,7 +158,7 @@ impl Cluster {
                     continue;
                 }
                 match self.node(to).group.divergence(&message) {
-                    None => drop(self.node(to).group.step(Event::Message(message)).unwrap()),
+                    None => drop(self.node(to).group.step(Input::Message(message)).unwrap()),
                     Some(divergence) => {
                         self.divergences.push((to, divergence));
                         self.cut_off.insert(to);
@@ -187,7 +187,7 @@ impl Cluster {
 
     fn tick(&mut self) {
         for node in self.nodes.values_mut() {
-            node.group.step(Event::Tick).unwrap();
+            node.group.step(Input::Tick).unwrap();
         }
         self.settle();
     }
@@ -250,7 +250,7 @@ fn a_minority_commits_nothing_and_cannot_serve_an_index() {
     cluster.cut_off.extend((1..=3).filter(|id| *id != leader));
     let node = cluster.node(leader);
     node.group.propose(vec![1, 10]).unwrap().unwrap();
-    node.group.step(Event::ReadIndex(1)).unwrap();
+    node.group.step(Input::ReadIndex(1)).unwrap();
     cluster.settle();
     assert!(cluster.node(leader).commands().is_empty());
     assert!(cluster.node(leader).reads.is_empty());
@@ -264,7 +264,7 @@ fn leader_and_follower_learn_an_index_that_covers_every_commit() {
     cluster.settle();
     for id in 1..=3 {
         assert!(cluster.node(id).group.can_read_index());
-        cluster.node(id).group.step(Event::ReadIndex(40 + id)).unwrap();
+        cluster.node(id).group.step(Input::ReadIndex(40 + id)).unwrap();
         cluster.settle();
         assert_eq!(cluster.node(id).reads, [(40 + id, place.index)]);
     }
@@ -279,20 +279,20 @@ fn no_promise_leaves_before_what_it_promises_is_durable() {
     let (appends, _) = cluster.node(leader).perform().unwrap();
     let append = appends.into_iter().find(|message| message.to() == follower).unwrap();
     let node = cluster.node(follower);
-    node.group.step(Event::Message(append)).unwrap();
+    node.group.step(Input::Message(append)).unwrap();
     let (at_once, written) = node.perform().unwrap();
     assert!(at_once.is_empty(), "{at_once:?}");
     let number = node.persisted.1.recv().unwrap();
     assert_eq!(written, Some(number));
-    let promises = node.group.step(Event::Persisted(number)).unwrap();
-    assert_eq!(promises.len(), 1);
+    let requires_sync = node.group.step(Input::Persisted(number)).unwrap();
+    assert_eq!(requires_sync.len(), 1);
 }
 
 #[test]
 fn a_group_goes_on_where_its_log_ends() {
     let dir = TempDir::new().unwrap();
     let mut node = open(&dir, 1, &[1]);
-    node.group.step(Event::Campaign).unwrap();
+    node.group.step(Input::Campaign).unwrap();
     node.group.propose(vec![1, 10]).unwrap().unwrap();
     node.perform().unwrap();
     node.persisted.1.recv().unwrap();
@@ -302,12 +302,12 @@ fn a_group_goes_on_where_its_log_ends() {
     let mut node = open(&dir, 1, &[1]);
     assert_eq!((node.group.term(), node.group.last_index()), (term, last));
     assert_eq!(node.group.role(), Role::Follower);
-    node.group.step(Event::Campaign).unwrap();
+    node.group.step(Input::Campaign).unwrap();
     assert_eq!((node.group.role(), node.group.term()), (Role::Leader, term + 1));
     while let Some((_, written)) = node.perform() {
         if written.is_some() {
             let number = node.persisted.1.recv().unwrap();
-            node.group.step(Event::Persisted(number)).unwrap();
+            node.group.step(Input::Persisted(number)).unwrap();
         }
     }
     assert_eq!(node.commands(), [&[1, 10]]);
@@ -318,9 +318,9 @@ fn a_group_goes_on_where_its_log_ends() {
 fn a_broken_invariant_breaks_the_group_and_not_the_process() {
     let mut cluster = Cluster::new(1);
     let group = &mut cluster.node(1).group;
-    let broken = group.step(Event::Applied(99)).unwrap_err();
-    assert!(broken.to_string().contains("applied(99) is out of range"), "{broken}");
-    assert_eq!(group.step(Event::Tick).unwrap_err().to_string(), broken.to_string());
+    let failure = group.step(Input::Applied(99)).unwrap_err();
+    assert!(failure.to_string().contains("applied(99) is out of range"), "{failure}");
+    assert_eq!(group.step(Input::Tick).unwrap_err().to_string(), failure.to_string());
 }
 
 /// Three nodes with a common past, a copy of node 3 as it was then, and an entry that only nodes 1 and 3 have. Node 1 leads.
@@ -328,7 +328,7 @@ fn with_an_old_copy() -> (Cluster, Node, TempDir) {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect();
     if leader != 1 {
-        cluster.node(leader).group.step(Event::Transfer(1)).unwrap();
+        cluster.node(leader).group.step(Input::Transfer(1)).unwrap();
         cluster.settle();
     }
     assert_eq!(cluster.elect(), 1);
@@ -358,7 +358,7 @@ fn a_node_learns_of_its_leader_that_it_has_forgotten_what_it_acknowledged() {
     for _ in 0..5 {
         cluster.tick();
     }
-    assert_eq!(cluster.divergences, [(3, Divergence::Forgotten { last, acknowledged })]);
+    assert_eq!(cluster.divergences, [(3, Divergence::LostEntries { last, acknowledged })]);
 }
 
 #[test]
@@ -374,7 +374,7 @@ fn what_only_one_node_remembers_is_not_given_up_for_a_leader_that_never_had_it()
     for _ in 0..40 {
         cluster.tick();
     }
-    assert_eq!(cluster.divergences, [(1, Divergence::Overruled { leader, index: lost })]);
+    assert_eq!(cluster.divergences, [(1, Divergence::ConflictingEntry { leader, index: lost })]);
     assert_eq!(cluster.node(1).commands(), [&[1, 10], &[1, 11]]);
 }
 
@@ -394,38 +394,38 @@ fn a_follower_that_needs_a_checkpoint_is_told_until_it_has_one() {
     // A word may be lost, and what follows it: it comes again.
     for _ in 0..3 {
         let mut ticks = 0;
-        let need = loop {
+        let required = loop {
             cluster.tick();
-            if let Some(need) = cluster.node(follower).group.take_need() {
-                break need;
+            if let Some(required) = cluster.node(follower).group.take_snapshot_required() {
+                break required;
             }
             ticks += 1;
             assert!(ticks < 200, "nobody says that a checkpoint is needed");
         };
-        assert_eq!((need.from, need.at_least), (leader, applied.index));
-        assert_eq!(need.term, cluster.node(leader).group.term());
+        assert_eq!((required.from, required.at_least), (leader, applied.index));
+        assert_eq!(required.term, cluster.node(leader).group.term());
     }
-    let founders = cluster.node(leader).group.founders();
-    let origin = Origin::of(&cluster.node(leader).store.snapshot(), &founders).unwrap();
+    let initial_voters = cluster.node(leader).group.initial_voters();
+    let meta = SnapshotMeta { position: cluster.node(leader).store.position(), configuration: initial_voters.clone() };
     cluster.tick();
-    let need = crate::checkpoint::Need { from: leader, term: cluster.node(leader).group.term(), at_least: 1 };
-    let stale = crate::checkpoint::Need { term: need.term - 1, ..need };
+    let required = crate::raft::SnapshotRequired { from: leader, term: cluster.node(leader).group.term(), at_least: 1 };
+    let stale = crate::raft::SnapshotRequired { term: required.term - 1, ..required };
     let node = cluster.node(follower);
-    assert!(!node.group.offer(stale, &origin).unwrap());
-    assert!(node.group.offer(need, &origin).unwrap());
-    let effects = node.group.ready().unwrap().unwrap();
-    assert!(effects.checkpoint && effects.messages.is_empty() && effects.committed.is_empty());
-    let decision = Record::Checkpoint { index: applied.index, term: applied.term, payload: founders };
-    assert!(effects.records.contains(&decision), "{:?}", effects.records);
+    assert!(!node.group.offer_snapshot(stale, &meta).unwrap());
+    assert!(node.group.offer_snapshot(required, &meta).unwrap());
+    let ready = node.group.ready().unwrap().unwrap();
+    assert!(ready.checkpoint && ready.messages.is_empty() && ready.committed.is_empty());
+    let decision = Record::Checkpoint { index: applied.index, term: applied.term, payload: initial_voters };
+    assert!(ready.records.contains(&decision), "{:?}", ready.records);
     let (done, durable) = mpsc::channel();
-    node.wal.append(GROUP, effects.records, Box::new(move |written| done.send(written).unwrap()));
+    node.wal.append(GROUP, ready.records, Box::new(move |written| done.send(written).unwrap()));
     node.group.advance().unwrap();
     durable.recv().unwrap().unwrap();
-    let promises = node.group.step(Event::Persisted(effects.number)).unwrap();
+    let requires_sync = node.group.step(Input::Persisted(ready.number)).unwrap();
     assert_eq!((node.group.first_index(), node.group.committed_index()), (applied.index, applied.index));
-    assert!(!node.group.offer(need, &origin).unwrap(), "it has it already");
+    assert!(!node.group.offer_snapshot(required, &meta).unwrap(), "it has it already");
     // From its answer on the leader sends what comes after.
-    cluster.messages.extend(promises);
+    cluster.messages.extend(requires_sync);
     cluster.node(leader).group.propose(vec![1, 77]).unwrap().unwrap();
     cluster.settle();
     assert_eq!(cluster.node(follower).commands(), [&[1, 77]]);

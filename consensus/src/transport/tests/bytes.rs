@@ -35,7 +35,7 @@ fn samples() -> Vec<Frame> {
         }),
         Frame::Messages(vec![(GroupId(1), b"one".to_vec()), (GroupId(2), Vec::new())]),
         Frame::Request { number: 7, body: b"body".to_vec() },
-        Frame::Answer { number: 7, body: b"body".to_vec() },
+        Frame::Response { number: 7, body: b"body".to_vec() },
         Frame::Ping,
         Frame::Pong,
     ]
@@ -107,7 +107,7 @@ fn frames() -> impl Strategy<Value = Frame> {
         }),
         prop::collection::vec((any::<u32>().prop_map(GroupId), bytes()), 0..10).prop_map(Frame::Messages),
         (any::<u64>(), bytes()).prop_map(|(number, body)| Frame::Request { number, body }),
-        (any::<u64>(), bytes()).prop_map(|(number, body)| Frame::Answer { number, body }),
+        (any::<u64>(), bytes()).prop_map(|(number, body)| Frame::Response { number, body }),
         Just(Frame::Welcome),
         Just(Frame::Ping),
         Just(Frame::Pong),

@@ -6,7 +6,7 @@ use super::*;
 #[ignore = "a measurement"]
 async fn a_round_trip_costs() {
     let ((one, _), (two, _)) = (start(1).await, start(2).await);
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     one.request(2, b"warm".to_vec(), soon()).await.unwrap();
     for (in_flight, each) in [(1u32, 20_000u32), (64, 4_000)] {
         let began = now();

@@ -22,7 +22,7 @@ struct Recorder {
     wake: Notify,
 }
 
-impl Receiver for Recorder {
+impl InboundHandler for Recorder {
     fn messages(&self, from: u64, messages: Vec<(GroupId, Vec<u8>)>) {
         let heard = messages.into_iter().map(|(group, message)| (from, group, message));
         self.heard.lock().unwrap().extend(heard);
@@ -34,7 +34,7 @@ impl Receiver for Recorder {
         self.wake.notify_one();
     }
 
-    fn request(&self, from: u64, body: Vec<u8>) -> Answering {
+    fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture {
         self.asked.lock().unwrap().push((from, body.clone()));
         self.wake.notify_one();
         Box::pin(async move {
@@ -85,7 +85,7 @@ async fn start(node: u64) -> (Transport, Arc<Recorder>) {
     started(options(node, "127.0.0.1:0")).await
 }
 
-fn book<const N: usize>(entries: [(u64, &str); N]) -> BTreeMap<u64, String> {
+fn address_book<const N: usize>(entries: [(u64, &str); N]) -> BTreeMap<u64, String> {
     entries.into_iter().map(|(node, address)| (node, address.to_owned())).collect()
 }
 
@@ -94,8 +94,8 @@ fn soon() -> Instant {
 }
 
 /// What the status of the only peer says, once an attempt has failed.
-async fn trouble(transport: &Transport) -> String {
-    let said = async {
+async fn last_error(transport: &Transport) -> String {
+    let reported = async {
         loop {
             if let Some(error) = &transport.peers()[0].last_error {
                 return error.clone();
@@ -103,14 +103,14 @@ async fn trouble(transport: &Transport) -> String {
             sleep(Duration::from_millis(5)).await;
         }
     };
-    timeout(Duration::from_secs(20), said).await.unwrap()
+    timeout(Duration::from_secs(20), reported).await.unwrap()
 }
 
 #[tokio::test]
 async fn messages_keep_their_order_and_requests_are_answered() {
     let ((one, heard_one), (two, heard_two)) = (start(1).await, start(2).await);
-    one.set_peers(book([(1, one.address()), (2, two.address())]));
-    two.set_peers(book([(1, one.address()), (2, two.address())]));
+    one.set_peers(address_book([(1, one.address()), (2, two.address())]));
+    two.set_peers(address_book([(1, one.address()), (2, two.address())]));
     for nth in 0..1000u32 {
         one.send(2, GroupId(nth % 3), nth.to_le_bytes().to_vec());
     }
@@ -132,11 +132,11 @@ async fn messages_keep_their_order_and_requests_are_answered() {
 #[tokio::test]
 async fn who_is_dismissed_hears_it_also_from_one_that_closes_at_once() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
-    let both = book([(1, one.address()), (2, two.address())]);
+    let both = address_book([(1, one.address()), (2, two.address())]);
     one.set_peers(both.clone());
     two.set_peers(both);
     assert_eq!(one.request(2, b"a".to_vec(), soon()).await.unwrap(), b"answer to a");
-    one.dismiss(2);
+    one.notify_removed(2);
     assert!(one.peers().is_empty());
     assert!(matches!(one.request(2, Vec::new(), soon()).await, Err(RequestError::NotSent(_))));
     one.close().await;
@@ -146,7 +146,7 @@ async fn who_is_dismissed_hears_it_also_from_one_that_closes_at_once() {
 #[tokio::test]
 async fn large_bodies_pass_and_larger_ones_are_refused() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     assert_eq!(one.request(2, b"l".to_vec(), soon()).await.unwrap().len(), frame::BODY_BYTES_MAX);
     let body = vec![b'l'; frame::BODY_BYTES_MAX];
     assert_eq!(one.request(2, body, soon()).await.unwrap().len(), frame::BODY_BYTES_MAX);
@@ -167,21 +167,21 @@ async fn what_was_not_written_waits_for_its_deadline() {
     let (two, _) = start(2).await;
     let address = two.address().to_owned();
     two.close().await;
-    one.set_peers(book([(2, &address)]));
+    one.set_peers(address_book([(2, &address)]));
     let reason = not_sent(one.request(2, Vec::new(), now() + Duration::from_millis(300)).await);
     assert!(reason.starts_with(&format!("node 2 at {address}: cannot connect: ")), "{reason}");
 
     // It waits until the node is there, and is gone with the node's entry.
     let waiting = one.request(2, b"x".to_vec(), soon());
-    let (answer, _two) = both(waiting, async { started(options(2, &address)).await }).await;
-    assert_eq!(answer.unwrap(), b"answer to x");
-    one.set_peers(book([(3, &address)]));
+    let (response, _two) = both(waiting, async { started(options(2, &address)).await }).await;
+    assert_eq!(response.unwrap(), b"answer to x");
+    one.set_peers(address_book([(3, &address)]));
     let removing = async {
         sleep(Duration::from_millis(50)).await;
-        one.set_peers(book([]));
+        one.set_peers(address_book([]));
     };
-    let (answer, ()) = both(one.request(3, b"x".to_vec(), soon()), removing).await;
-    assert_eq!(not_sent(answer), "node 3 is not in the address book");
+    let (response, ()) = both(one.request(3, b"x".to_vec(), soon()), removing).await;
+    assert_eq!(not_sent(response), "node 3 is not in the address book");
 }
 
 /// Both, at the same time.
@@ -193,12 +193,12 @@ async fn both<A, B>(one: impl Future<Output = A>, other: impl Future<Output = B>
 async fn a_request_that_nobody_waits_for_any_more_ends_before_its_deadline() {
     let (one, _) = start(1).await;
     let (two, recorder) = start(2).await;
-    one.set_peers(book([(2, two.address()), (3, "127.0.0.1:1")]));
-    let unsent = one.request_while(3, b"x".to_vec(), soon(), || Patience::OnlyWhenSent).await;
+    one.set_peers(address_book([(2, two.address()), (3, "127.0.0.1:1")]));
+    let unsent = one.request_while(3, b"x".to_vec(), soon(), || WaitPolicy::OnlyWhenSent).await;
     assert!(matches!(unsent, Err(RequestError::NotSent(_))), "{unsent:?}");
     let arrived = || !recorder.asked.lock().unwrap().is_empty();
-    let patience = || if arrived() { Patience::GiveUp } else { Patience::Wait };
-    let unanswered = one.request_while(2, b"never".to_vec(), soon(), patience).await;
+    let wait_policy = || if arrived() { WaitPolicy::GiveUp } else { WaitPolicy::Wait };
+    let unanswered = one.request_while(2, b"never".to_vec(), soon(), wait_policy).await;
     assert_eq!(unanswered, Err(RequestError::Unknown));
     one.close().await;
     two.close().await;
@@ -208,13 +208,13 @@ async fn a_request_that_nobody_waits_for_any_more_ends_before_its_deadline() {
 async fn a_request_under_a_lost_connection_is_unknown() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
     let address = two.address().to_owned();
-    one.set_peers(book([(2, &address)]));
+    one.set_peers(address_book([(2, &address)]));
     let closing = async {
         heard_two.until(|recorder| !recorder.asked.lock().unwrap().is_empty()).await;
         two.close().await;
     };
-    let (answer, ()) = both(one.request(2, b"never".to_vec(), soon()), closing).await;
-    assert_eq!(answer, Err(RequestError::Unknown));
+    let (response, ()) = both(one.request(2, b"never".to_vec(), soon()), closing).await;
+    assert_eq!(response, Err(RequestError::Unknown));
 
     // The address is free again, and the connection comes back by itself.
     let (_two, _) = started(options(2, &address)).await;
@@ -231,7 +231,7 @@ async fn a_request_under_a_lost_connection_is_unknown() {
 #[tokio::test]
 async fn a_handler_that_panics_ends_its_connection_only() {
     let ((one, _), (two, _)) = (start(1).await, start(2).await);
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     assert_eq!(one.request(2, b"panic".to_vec(), soon()).await, Err(RequestError::Unknown));
     assert_eq!(one.request(2, b"again".to_vec(), soon()).await.unwrap(), b"answer to again");
 }
@@ -239,9 +239,9 @@ async fn a_handler_that_panics_ends_its_connection_only() {
 #[tokio::test]
 async fn more_than_the_peer_takes_at_once_waits_its_turn() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     let deadline = now() + Duration::from_millis(1_500);
-    let held: Vec<Task> = (0..queue::WRITTEN_MAX)
+    let held: Vec<Task> = (0..send_queue::IN_FLIGHT_MAX)
         .map(|_| {
             let one = one.clone();
             spawn("held", async move {
@@ -249,7 +249,7 @@ async fn more_than_the_peer_takes_at_once_waits_its_turn() {
             })
         })
         .collect();
-    heard_two.until(|recorder| recorder.asked.lock().unwrap().len() == queue::WRITTEN_MAX).await;
+    heard_two.until(|recorder| recorder.asked.lock().unwrap().len() == send_queue::IN_FLIGHT_MAX).await;
     let Err(RequestError::NotSent(reason)) = one.request(2, b"x".to_vec(), now() + Duration::from_millis(200)).await
     else {
         panic!("it was sent")
@@ -261,7 +261,7 @@ async fn more_than_the_peer_takes_at_once_waits_its_turn() {
 #[tokio::test]
 async fn a_full_queue_drops_messages_and_counts_them() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     // Nothing is written before this task lets others run.
     for _ in 0..5000 {
         one.send(2, GroupId(1), vec![1]);
@@ -274,9 +274,9 @@ async fn a_full_queue_drops_messages_and_counts_them() {
 #[tokio::test]
 async fn a_peer_that_moved_is_found_at_its_new_address() {
     let ((one, _), (two, _), (other, _)) = (start(1).await, start(2).await, start(2).await);
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     assert_eq!(one.request(2, b"x".to_vec(), soon()).await.unwrap(), b"answer to x");
-    one.set_peers(book([(2, other.address())]));
+    one.set_peers(address_book([(2, other.address())]));
     two.close().await;
     assert_eq!(one.request(2, b"x".to_vec(), soon()).await.unwrap(), b"answer to x");
     assert_eq!(one.peers()[0].address, other.address());
@@ -286,18 +286,18 @@ async fn a_peer_that_moved_is_found_at_its_new_address() {
 async fn a_stranger_with_the_secret_may_ask_once() {
     let (one, heard) = start(1).await;
     let (secret, other, runtime) = (Secret([9; 32]), Secret([8; 32]), Runtime::seeded(3));
-    let stranger = |secret| Stranger { cluster: CLUSTER, secret, tls: None, runtime: &runtime };
-    let asked = ask(stranger(&secret), one.address(), b"join".to_vec(), soon()).await;
+    let outsider = |secret| JoiningPeer { cluster: CLUSTER, secret, tls: None, runtime: &runtime };
+    let asked = request_once(outsider(&secret), one.address(), b"join".to_vec(), soon()).await;
     assert_eq!(asked.unwrap(), b"answer to join");
     assert_eq!(*heard.asked.lock().unwrap(), [(0, b"join".to_vec())]);
     let late = now() + Duration::from_millis(200);
-    let asked = ask(stranger(&secret), one.address(), b"never".to_vec(), late).await;
+    let asked = request_once(outsider(&secret), one.address(), b"never".to_vec(), late).await;
     assert!(matches!(asked, Err(Error::UnknownOutcome)), "{asked:?}");
-    let asked = ask(stranger(&other), one.address(), b"join".to_vec(), soon()).await;
+    let asked = request_once(outsider(&other), one.address(), b"join".to_vec(), soon()).await;
     assert!(matches!(asked, Err(Error::Peer { .. })), "{asked:?}");
     let address = one.address().to_owned();
     one.close().await;
-    let asked = ask(stranger(&secret), &address, b"join".to_vec(), soon()).await.unwrap_err();
+    let asked = request_once(outsider(&secret), &address, b"join".to_vec(), soon()).await.unwrap_err();
     assert!(asked.to_string().starts_with(&format!("the node at {address} cannot be reached: ")), "{asked}");
 }
 
@@ -305,10 +305,10 @@ async fn a_stranger_with_the_secret_may_ask_once() {
 async fn closing_waits_until_nothing_is_answered_any_more() {
     /// Holds something while it answers.
     struct Slow(Arc<Notify>);
-    impl Receiver for Slow {
+    impl InboundHandler for Slow {
         fn messages(&self, _from: u64, _messages: Vec<(GroupId, Vec<u8>)>) {}
         fn removed(&self, _by: u64) {}
-        fn request(&self, _from: u64, _body: Vec<u8>) -> Answering {
+        fn request(&self, _from: u64, _body: Vec<u8>) -> ResponseFuture {
             let held = self.0.clone();
             self.0.notify_one();
             Box::pin(async move {
@@ -320,13 +320,13 @@ async fn closing_waits_until_nothing_is_answered_any_more() {
     let asked = Arc::new(Notify::new());
     let two = Transport::start(options(2, "127.0.0.1:0"), Arc::new(Slow(asked.clone()))).await.unwrap();
     let (one, _) = start(1).await;
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     let closing = async {
         asked.notified().await;
         two.close().await;
         // The receiver's and ours: the answer under way has let go of its own.
         assert_eq!(Arc::strong_count(&asked), 2);
     };
-    let (answer, ()) = both(one.request(2, b"x".to_vec(), soon()), closing).await;
-    assert_eq!(answer, Err(RequestError::Unknown));
+    let (response, ()) = both(one.request(2, b"x".to_vec(), soon()), closing).await;
+    assert_eq!(response, Err(RequestError::Unknown));
 }

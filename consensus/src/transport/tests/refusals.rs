@@ -1,19 +1,19 @@
 //! Who is refused, what both sides say about it, and that nothing of a garbled connection is delivered.
 
 use super::*;
+use crate::transport::connection::{Duplex, Incoming, Outgoing, halves};
 use crate::transport::frame::{FRAME_BYTES_MAX, Frame, Reason};
 use crate::transport::handshake::open;
-use crate::transport::wire::{Duplex, Incoming, Outgoing, halves};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 async fn refused(options: TransportOptions, to: u64) -> String {
     let ((one, _), (two, _)) = (started(options).await, start(2).await);
-    one.set_peers(book([(to, two.address())]));
-    let trouble = trouble(&one).await;
+    one.set_peers(address_book([(to, two.address())]));
+    let last_error = last_error(&one).await;
     let not_sent = one.request(to, Vec::new(), now() + Duration::from_millis(50)).await.unwrap_err().to_string();
-    assert_eq!(not_sent, format!("not sent: node {to} at {}: {trouble}", two.address()));
-    trouble
+    assert_eq!(not_sent, format!("not sent: node {to} at {}: {last_error}", two.address()));
+    last_error
 }
 
 #[tokio::test]
@@ -35,12 +35,12 @@ async fn nodes_that_do_not_belong_together_are_told_why() {
 #[tokio::test]
 async fn a_node_finds_out_which_one_is_at_an_address() {
     let ((one, _), (two, _), (twin, _)) = (start(1).await, start(2).await, start(1).await);
-    assert_eq!(one.find(two.address()).await, Ok(Found::Node(2)));
-    assert_eq!(one.find(one.address()).await, Ok(Found::Itself));
-    assert_eq!(one.find(twin.address()).await, Ok(Found::Node(1)), "another process with the same number");
-    let stranger = TransportOptions { cluster: Uuid::from_u128(1), ..options(3, "127.0.0.1:0") };
-    let (stranger, _) = started(stranger).await;
-    assert!(one.find(stranger.address()).await.is_err());
+    assert_eq!(one.find(two.address()).await, Ok(Endpoint::Node(2)));
+    assert_eq!(one.find(one.address()).await, Ok(Endpoint::Itself));
+    assert_eq!(one.find(twin.address()).await, Ok(Endpoint::Node(1)), "another process with the same number");
+    let outsider = TransportOptions { cluster: Uuid::from_u128(1), ..options(3, "127.0.0.1:0") };
+    let (outsider, _) = started(outsider).await;
+    assert!(one.find(outsider.address()).await.is_err());
 }
 
 #[tokio::test]
@@ -57,11 +57,11 @@ async fn a_browser_at_the_peer_port_is_sent_away() {
     let mut browser = TcpStream::connect(one.address()).await.unwrap();
     browser.write_all(b"GET /graphql HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
     browser.flush().await.unwrap();
-    let mut said = Vec::new();
-    browser.read_to_end(&mut said).await.unwrap();
-    let said = String::from_utf8(said).unwrap();
-    assert!(said.starts_with("HTTP/1.1 421 Misdirected Request\r\n"), "{said}");
-    assert!(said.ends_with("Give clients the HTTP address instead.\n"), "{said}");
+    let mut reported = Vec::new();
+    browser.read_to_end(&mut reported).await.unwrap();
+    let reported = String::from_utf8(reported).unwrap();
+    assert!(reported.starts_with("HTTP/1.1 421 Misdirected Request\r\n"), "{reported}");
+    assert!(reported.ends_with("Give clients the HTTP address instead.\n"), "{reported}");
 }
 
 #[tokio::test]
@@ -73,14 +73,14 @@ async fn something_else_at_the_address_is_named() {
             let (mut stream, _) = server.accept().await.unwrap();
             stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.unwrap();
             stream.flush().await.unwrap();
-            let mut said = [0; 64];
-            let _ = stream.read(&mut said).await;
+            let mut reported = [0; 64];
+            let _ = stream.read(&mut reported).await;
         }
     });
     let (one, _) = start(1).await;
-    one.set_peers(book([(2, &address)]));
+    one.set_peers(address_book([(2, &address)]));
     assert_eq!(
-        trouble(&one).await,
+        last_error(&one).await,
         "the other side does not speak Vivarium's peer protocol, it began with \"HTTP/1.1 400 Bad\": give the peer \
          address of a node"
     );
@@ -90,16 +90,16 @@ async fn something_else_at_the_address_is_named() {
 async fn connected(two: &Transport) -> (Incoming, Outgoing) {
     let stream: Box<dyn Duplex> = Box::new(TcpStream::connect(two.address()).await.unwrap());
     let (mut incoming, mut outgoing) = halves(stream);
-    let us = Identity {
+    let local = Credentials {
         cluster: CLUSTER,
         node: 1,
         epoch: Epoch::default(),
         secret: Secret([9; 32]),
         tls: None,
         runtime: Runtime::seeded(1),
-        echo: Echo::default(),
+        loopback: LoopbackDetector::default(),
     };
-    open(&us, 2, &mut incoming, &mut outgoing).await.unwrap();
+    open(&local, 2, &mut incoming, &mut outgoing).await.unwrap();
     (incoming, outgoing)
 }
 
@@ -122,7 +122,7 @@ async fn a_garbled_frame_ends_the_connection_and_nothing_of_it_is_delivered() {
     for bad in [bad, u32::MAX.to_le_bytes().to_vec(), Frame::Welcome.bytes(), Frame::Pong.bytes()] {
         let (mut incoming, mut outgoing) = connected(&two).await;
         outgoing.write(&[&good[..], &bad, &good].concat()).await.unwrap();
-        assert_eq!(told(&mut incoming).await, Reason::Garbled);
+        assert_eq!(told(&mut incoming).await, Reason::MalformedFrame);
     }
     assert_eq!(*heard.heard.lock().unwrap(), vec![(1, GroupId(1), b"good".to_vec()); 4]);
 }
@@ -132,12 +132,12 @@ async fn a_peer_that_asks_too_much_at_once_is_cut_off() {
     let (two, heard) = start(2).await;
     let (mut incoming, mut outgoing) = connected(&two).await;
     let mut batch = Vec::new();
-    for number in 0..=queue::WRITTEN_MAX as u64 {
+    for number in 0..=send_queue::IN_FLIGHT_MAX as u64 {
         frame::put_request(&mut batch, number, b"never");
     }
     outgoing.write(&batch).await.unwrap();
-    assert_eq!(told(&mut incoming).await, Reason::Garbled);
-    assert_eq!(heard.asked.lock().unwrap().len(), queue::WRITTEN_MAX);
+    assert_eq!(told(&mut incoming).await, Reason::MalformedFrame);
+    assert_eq!(heard.asked.lock().unwrap().len(), send_queue::IN_FLIGHT_MAX);
 }
 
 #[tokio::test]
@@ -155,17 +155,17 @@ async fn a_stranger_sends_no_messages() {
     let (two, heard) = start(2).await;
     let stream: Box<dyn Duplex> = Box::new(TcpStream::connect(two.address()).await.unwrap());
     let (mut incoming, mut outgoing) = halves(stream);
-    let us = Identity {
+    let local = Credentials {
         cluster: CLUSTER,
         node: 0,
         epoch: Epoch::default(),
         secret: Secret([9; 32]),
         tls: None,
         runtime: Runtime::seeded(1),
-        echo: Echo::default(),
+        loopback: LoopbackDetector::default(),
     };
-    open(&us, 0, &mut incoming, &mut outgoing).await.unwrap();
+    open(&local, 0, &mut incoming, &mut outgoing).await.unwrap();
     outgoing.write(&Frame::Messages(vec![(GroupId(1), b"x".to_vec())]).bytes()).await.unwrap();
-    assert_eq!(told(&mut incoming).await, Reason::Garbled);
+    assert_eq!(told(&mut incoming).await, Reason::MalformedFrame);
     assert!(heard.heard.lock().unwrap().is_empty());
 }

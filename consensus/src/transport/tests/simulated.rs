@@ -104,8 +104,8 @@ fn a_cut_link_is_found_within_three_seconds_and_heals() {
                 cut.iter().for_each(|(from, to)| machines.cut(*from, *to));
                 now()
             };
-            let (answer, cut_at) = both(machines.request(1, 2, b"never", 60_000), cutting).await;
-            assert_eq!(answer, Err(RequestError::Unknown));
+            let (response, cut_at) = both(machines.request(1, 2, b"never", 60_000), cutting).await;
+            assert_eq!(response, Err(RequestError::Unknown));
             assert!(now() - cut_at < Duration::from_secs(3), "seed {seed}: found after {:?}", now() - cut_at);
             assert!(matches!(machines.request(1, 2, b"x", 1_000).await, Err(RequestError::NotSent(_))), "seed {seed}");
             sleep(Duration::from_secs(20)).await;
@@ -156,8 +156,8 @@ fn a_killed_node_is_missed_and_found_again() {
                 sleep(Duration::from_millis(100)).await;
                 machines.kill(2);
             };
-            let (answer, ()) = both(machines.request(1, 2, b"never", 60_000), killing).await;
-            assert_eq!(answer, Err(RequestError::Unknown));
+            let (response, ()) = both(machines.request(1, 2, b"never", 60_000), killing).await;
+            assert_eq!(response, Err(RequestError::Unknown));
             assert!(matches!(machines.request(1, 2, b"x", 1_000).await, Err(RequestError::NotSent(_))));
             assert_eq!(machines.request(1, 3, b"x", 1_000).await.unwrap(), ANSWERED);
             let waiting = machines.request(1, 2, b"x", 10_000);
@@ -213,12 +213,12 @@ fn messages_meet_their_fates() {
 }
 
 /// Asks and sends whatever comes, for half a minute of cuts and kills. Says what came of each request.
-async fn endure(machines: &Machines, chance: &Runtime) -> BTreeMap<u64, std::result::Result<Vec<u8>, RequestError>> {
+async fn endure(machines: &Machines, random: &Runtime) -> BTreeMap<u64, std::result::Result<Vec<u8>, RequestError>> {
     let outcomes = Arc::new(Mutex::new(BTreeMap::new()));
     let mut askers = Vec::new();
     let end = now() + Duration::from_secs(30);
     while now() < end {
-        let (number, draw) = (askers.len() as u64 + 1, chance.random());
+        let (number, draw) = (askers.len() as u64 + 1, random.random());
         let (node, other) = (1 + draw % 3, 1 + (draw + 1 + (draw >> 8) % 2) % 3);
         match (draw >> 16) % 100 {
             0..6 => machines.cut(node, other),
@@ -253,8 +253,8 @@ fn what_is_said_about_a_request_is_true() {
     let mut totals = [0; 3];
     for seed in 0..20 {
         simulate(seed, || async {
-            let (machines, chance) = (Machines::start(1..=3), Runtime::seeded(seed));
-            let outcomes = endure(&machines, &chance).await;
+            let (machines, random) = (Machines::start(1..=3), Runtime::seeded(seed));
+            let outcomes = endure(&machines, &random).await;
             (1..=3).for_each(|from| (1..=3).for_each(|to| machines.heal(from, to)));
             // What is still on its way arrives now, if it ever does.
             sleep(Duration::from_secs(30)).await;
@@ -291,7 +291,7 @@ fn story() -> String {
     simulate(7, || async {
         let machines = Machines::start(1..=3);
         let began = now();
-        let mut said = String::new();
+        let mut reported = String::new();
         for round in 0..60u64 {
             match round {
                 10 => machines.cut(1, 2),
@@ -303,29 +303,29 @@ fn story() -> String {
             for (from, to) in [(1, 2), (2, 3), (1, 3), (2, 1)] {
                 let (transport, _) = machines.of(from).await;
                 transport.send(to, GroupId(1), vec![round as u8]);
-                let answer = machines.request(from, to, b"x", 200).await;
-                writeln!(said, "{} {from}>{to} {answer:?}", (now() - began).as_micros()).unwrap();
+                let response = machines.request(from, to, b"x", 200).await;
+                writeln!(reported, "{} {from}>{to} {response:?}", (now() - began).as_micros()).unwrap();
             }
             sleep(Duration::from_millis(100)).await;
         }
         for node in [1, 2, 3] {
             let (transport, recorder) = machines.of(node).await;
-            writeln!(said, "{:?} {:?}", transport.peers(), recorder.heard.lock().unwrap()).unwrap();
+            writeln!(reported, "{:?} {:?}", transport.peers(), recorder.heard.lock().unwrap()).unwrap();
         }
-        said
+        reported
     })
 }
 
 #[test]
 #[ignore = "prints for the test below"]
-fn tell() {
+fn print_history() {
     println!("{}", story());
 }
 
 #[test]
 fn two_processes_tell_the_same_story() {
     let told = || {
-        let name = "transport::tests::simulated::tell";
+        let name = "transport::tests::simulated::print_history";
         let mut process = Command::new(std::env::current_exe().unwrap());
         let output = process.args(["--exact", name, "--ignored", "--nocapture"]).output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();

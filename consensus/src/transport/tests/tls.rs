@@ -42,21 +42,21 @@ async fn nodes_with_certificates_of_one_authority_meet() {
     let authority = Authority::new();
     let tls = authority.tls("127.0.0.1");
     let ((one, _), (two, _)) = (started(with(1, &tls)).await, started(with(2, &authority.tls("127.0.0.1"))).await);
-    one.set_peers(book([(2, two.address())]));
+    one.set_peers(address_book([(2, two.address())]));
     assert_eq!(one.request(2, b"l".to_vec(), soon()).await.unwrap().len(), frame::BODY_BYTES_MAX);
     let address = two.address().to_owned();
-    let (answer, ()) = both(one.request(2, b"never".to_vec(), soon()), async {
+    let (response, ()) = both(one.request(2, b"never".to_vec(), soon()), async {
         sleep(Duration::from_millis(100)).await;
         two.close().await;
     })
     .await;
-    assert_eq!(answer, Err(RequestError::Unknown));
+    assert_eq!(response, Err(RequestError::Unknown));
     let (_two, _) = started(TransportOptions { listen: address, ..with(2, &tls) }).await;
     assert_eq!(one.request(2, b"x".to_vec(), soon()).await.unwrap(), b"answer to x");
 
     let runtime = Runtime::seeded(3);
-    let stranger = Stranger { cluster: CLUSTER, secret: &Secret([9; 32]), tls: Some(&tls), runtime: &runtime };
-    assert_eq!(ask(stranger, one.address(), b"join".to_vec(), soon()).await.unwrap(), b"answer to join");
+    let outsider = JoiningPeer { cluster: CLUSTER, secret: &Secret([9; 32]), tls: Some(&tls), runtime: &runtime };
+    assert_eq!(request_once(outsider, one.address(), b"join".to_vec(), soon()).await.unwrap(), b"answer to join");
 }
 
 #[tokio::test]
@@ -65,8 +65,8 @@ async fn what_does_not_fit_is_told() {
     let tls = authority.tls("127.0.0.1");
     let told = async |one, two| {
         let ((one, _), (two, _)) = (started(one).await, started(two).await);
-        one.set_peers(book([(2, two.address())]));
-        trouble(&one).await
+        one.set_peers(address_book([(2, two.address())]));
+        last_error(&one).await
     };
     let elsewhere = told(with(1, &tls), with(2, &authority.tls("db-2.example"))).await;
     assert!(elsewhere.contains("TLS: invalid peer certificate: certificate not valid for name"), "{elsewhere}");
@@ -123,10 +123,10 @@ async fn nothing_is_readable_on_the_way() {
                 to_two.write_all(&buffer[..read]).await?;
             }
         };
-        let _ = wire::first(back, forth).await;
+        let _ = connection::first(back, forth).await;
     });
     let (one, _) = started(with(1, &tls)).await;
-    one.set_peers(book([(2, &address)]));
+    one.set_peers(address_book([(2, &address)]));
     let asked = b"xa word that nobody else may read";
     one.request(2, asked.to_vec(), soon()).await.unwrap();
     let seen = seen.lock().unwrap();

@@ -1,0 +1,13 @@
+//! Optimistic concurrency control: the leader checks the read set of each commit against a window of recent writes.
+//!
+//! A transaction commits only if nothing that it read was written after its snapshot, which makes commits serializable.
+
+mod read_set;
+mod retry_queue;
+mod window;
+mod write_set;
+
+pub(crate) use read_set::ReadSet;
+pub(crate) use retry_queue::{AccessMode, ContendedRange, Contender, RetryQueues};
+pub(crate) use window::{Conflict, ConflictWindow};
+pub(crate) use write_set::{UNCOMMITTED, WriteSet, uncommitted_cell};

@@ -1,0 +1,313 @@
+//! A queue for each conflicting key: operations whose commit was refused run again one after the other.
+//!
+//! Invariant: while an operation is at the front, no other operation of the queue writes its keys. An operation that does not end in time
+//! loses the front to the next one.
+
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use vivarium_storage::runtime::{Instant, now, sometimes, timeout};
+use vivarium_storage::{Key, KeyRange, Space};
+
+/// How long an operation of this node may take before the next one is let in. Its end is noticed; this is for those that are slow.
+const LOCAL_HOLD_TIME_MAX: Duration = Duration::from_secs(5);
+/// The same for an operation of another node, whose end is not noticed when it writes nothing or the node dies.
+const REMOTE_HOLD_TIME_MAX: Duration = Duration::from_millis(250);
+/// Between two looks whether the front has had its time.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Queues at once. Beyond them operations are run again without order.
+const QUEUES_MAX: usize = 1_000;
+
+/// An operation in a queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Contender {
+    /// An operation of this node.
+    Local(u64),
+    /// The operation at the front of another node's own queue.
+    Remote(u64),
+}
+
+/// Keys that several operations write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ContendedRange {
+    pub space: Space,
+    pub range: KeyRange,
+}
+
+/// How an operation uses a place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum AccessMode {
+    /// It only reads there: operations that read do not conflict with each other.
+    Reads,
+    Writes,
+}
+
+/// The queues of one node.
+#[derive(Default)]
+pub(crate) struct RetryQueues {
+    /// In the order of their places. Each has a front.
+    queues: Mutex<Vec<Queue>>,
+    next_id: AtomicU64,
+}
+
+struct Queue {
+    contended: ContendedRange,
+    /// One that writes, or several that read.
+    holders: Vec<Contender>,
+    until: Instant,
+    waiting: VecDeque<Waiter>,
+}
+
+struct Waiter {
+    contender: Contender,
+    mode: AccessMode,
+    wake: oneshot::Sender<()>,
+}
+
+impl ContendedRange {
+    pub fn covers(&self, (space, key): &(Space, Key)) -> bool {
+        *space == self.space && self.range.covers(key)
+    }
+
+    fn overlaps(&self, other: &ContendedRange) -> bool {
+        self.space == other.space && self.range.start < other.range.end && other.range.start < self.range.end
+    }
+}
+
+impl RetryQueues {
+    /// An operation of this node that may have to wait.
+    pub fn contender(&self) -> Contender {
+        Contender::Local(self.next_id.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// A place among the keys to write that another operation is at the front of.
+    pub fn blocking_range(&self, contender: Contender, written: &[(Space, Key)]) -> Option<ContendedRange> {
+        let queues = self.queues();
+        let is_held = |queue: &&Queue| {
+            !queue.holders.contains(&contender) && written.iter().any(|key| queue.contended.covers(key))
+        };
+        queues.iter().find(is_held).map(|queue| queue.contended.clone())
+    }
+
+    /// True when the operation is at the front of a queue.
+    pub fn holds(&self, contender: Contender) -> bool {
+        self.queues().iter().any(|queue| queue.holders.contains(&contender))
+    }
+
+    /// Waits until it is the claimant's turn, or the deadline.
+    pub async fn wait(&self, contender: Contender, contended: ContendedRange, mode: AccessMode, deadline: Instant) {
+        let Some(mut woken) = self.enqueue(contender, contended, mode) else { return };
+        sometimes("an operation waits its turn to write what many write");
+        while now() < deadline {
+            let left = deadline.saturating_duration_since(now()).min(POLL_INTERVAL);
+            if timeout(left, &mut woken).await.is_ok() {
+                return;
+            }
+            self.expire_holders();
+        }
+    }
+
+    /// `None` when it is the claimant's turn at once.
+    fn enqueue(
+        &self,
+        contender: Contender,
+        contended: ContendedRange,
+        mode: AccessMode,
+    ) -> Option<oneshot::Receiver<()>> {
+        let mut queues = self.queues();
+        let at = queues.iter().position(|queue| queue.contended.overlaps(&contended));
+        let (order, held) = match at {
+            Some(at) => (
+                (queues[at].contended.space, queues[at].contended.range.start.clone()),
+                queues[at].holders.contains(&contender),
+            ),
+            None => ((contended.space, contended.range.start.clone()), false),
+        };
+        if held {
+            // A commit that does not queue was faster.
+            return None;
+        }
+        // An operation gives up the fronts that sort behind the queue it enters: two operations could wait for each other.
+        leave(&mut queues, contender, |contended| (contended.space, &contended.range.start) > (order.0, &order.1));
+        let Some(queue) = queues.iter_mut().find(|queue| queue.contended.overlaps(&contended)) else {
+            if queues.len() < QUEUES_MAX {
+                let at = queues.partition_point(|queue| {
+                    (queue.contended.space, &queue.contended.range.start) < (order.0, &order.1)
+                });
+                let until = now() + contender.hold_time();
+                queues.insert(at, Queue { contended, holders: vec![contender], until, waiting: VecDeque::new() });
+            }
+            return None;
+        };
+        let (wake, woken) = oneshot::channel();
+        queue.waiting.push_back(Waiter { contender, mode, wake });
+        Some(woken)
+    }
+
+    /// The claimant needs no turn any more.
+    pub fn leave(&self, contender: Contender) {
+        leave(&mut self.queues(), contender, |_| true);
+    }
+
+    /// Moves queues on whose front has had its time.
+    fn expire_holders(&self) {
+        let now = now();
+        self.queues().retain_mut(|queue| queue.until > now || queue.admit_next());
+    }
+
+    fn queues(&self) -> MutexGuard<'_, Vec<Queue>> {
+        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn leave(queues: &mut Vec<Queue>, contender: Contender, from: impl Fn(&ContendedRange) -> bool) {
+    queues.retain_mut(|queue| {
+        if !from(&queue.contended) {
+            return true;
+        }
+        queue.waiting.retain(|waiting| waiting.contender != contender);
+        let held = queue.holders.len();
+        queue.holders.retain(|holder| *holder != contender);
+        !queue.holders.is_empty() || held == 0 || queue.admit_next()
+    });
+}
+
+impl Queue {
+    /// Lets the next one in, or all next ones that only read. False when the queue is empty.
+    fn admit_next(&mut self) -> bool {
+        self.holders.clear();
+        let mut time = Duration::ZERO;
+        while let Some(next) = self.waiting.front() {
+            let alone = next.mode == AccessMode::Writes;
+            if alone && !self.holders.is_empty() {
+                break;
+            }
+            let next = self.waiting.pop_front().expect("it was looked at");
+            // An operation that gave up in between is passed over.
+            if next.wake.send(()).is_err() {
+                continue;
+            }
+            self.holders.push(next.contender);
+            time = time.max(next.contender.hold_time());
+            if alone {
+                break;
+            }
+        }
+        self.until = now() + time;
+        !self.holders.is_empty()
+    }
+}
+
+impl Contender {
+    fn hold_time(self) -> Duration {
+        match self {
+            Contender::Local(_) => LOCAL_HOLD_TIME_MAX,
+            Contender::Remote(_) => REMOTE_HOLD_TIME_MAX,
+        }
+    }
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+    use vivarium_storage::key::successor;
+
+    fn contended(key: u8) -> ContendedRange {
+        let key: Key = Box::new([key]);
+        ContendedRange { space: Space::Document, range: KeyRange { end: successor(&key), start: key } }
+    }
+
+    fn keys(key: u8) -> Vec<(Space, Key)> {
+        vec![(Space::Document, Box::new([key]))]
+    }
+
+    fn soon() -> Instant {
+        now() + Duration::from_secs(20)
+    }
+
+    #[tokio::test]
+    async fn those_that_wait_are_let_in_as_they_came() {
+        let retry_queues = Arc::new(RetryQueues::default());
+        let first = retry_queues.contender();
+        retry_queues.wait(first, contended(1), AccessMode::Writes, soon()).await;
+        assert_eq!(
+            (retry_queues.blocking_range(first, &keys(1)), retry_queues.blocking_range(first, &keys(2))),
+            (None, None)
+        );
+        let order = Arc::new(Mutex::new(Vec::new()));
+        let mut waiting = tokio::task::JoinSet::new();
+        for _ in 0..5 {
+            let (retry_queues, order, contender) = (retry_queues.clone(), order.clone(), retry_queues.contender());
+            assert_eq!(retry_queues.blocking_range(contender, &keys(1)), Some(contended(1)));
+            waiting.spawn(async move {
+                retry_queues.wait(contender, contended(1), AccessMode::Writes, soon()).await;
+                order.lock().unwrap().push(contender);
+                tokio::task::yield_now().await;
+                retry_queues.leave(contender);
+            });
+            tokio::task::yield_now().await;
+        }
+        assert!(order.lock().unwrap().is_empty(), "the first one still holds it");
+        retry_queues.leave(first);
+        waiting.join_all().await;
+        assert_eq!(*order.lock().unwrap(), (1..6).map(Contender::Local).collect::<Vec<_>>());
+        assert!(retry_queues.queues().is_empty());
+    }
+
+    #[tokio::test]
+    async fn those_that_only_read_are_let_in_together() {
+        let retry_queues = Arc::new(RetryQueues::default());
+        let writer = retry_queues.contender();
+        retry_queues.wait(writer, contended(1), AccessMode::Writes, soon()).await;
+        let all = Arc::new(tokio::sync::Barrier::new(3));
+        let mut waiting = tokio::task::JoinSet::new();
+        for _ in 0..3 {
+            let (retry_queues, all, contender) = (retry_queues.clone(), all.clone(), retry_queues.contender());
+            waiting.spawn(async move {
+                retry_queues.wait(contender, contended(1), AccessMode::Reads, soon()).await;
+                all.wait().await;
+                retry_queues.leave(contender);
+            });
+        }
+        tokio::task::yield_now().await;
+        retry_queues.leave(writer);
+        waiting.join_all().await;
+        assert!(retry_queues.queues().is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_holder_that_is_silent_is_passed_over_and_who_gave_up_too() {
+        let retry_queues = Arc::new(RetryQueues::default());
+        retry_queues.wait(Contender::Remote(2), contended(1), AccessMode::Writes, soon()).await;
+        let gives_up = retry_queues.contender();
+        retry_queues.wait(gives_up, contended(1), AccessMode::Writes, now() + Duration::from_millis(1)).await;
+        let patient = retry_queues.contender();
+        retry_queues.wait(patient, contended(1), AccessMode::Writes, soon()).await;
+        assert_eq!(retry_queues.blocking_range(patient, &keys(1)), None);
+        assert_eq!(retry_queues.blocking_range(gives_up, &keys(1)), Some(contended(1)));
+    }
+
+    #[tokio::test]
+    async fn two_that_need_two_queues_do_not_wait_for_each_other() {
+        let retry_queues = Arc::new(RetryQueues::default());
+        let (one, other) = (retry_queues.contender(), retry_queues.contender());
+        retry_queues.wait(one, contended(1), AccessMode::Writes, soon()).await;
+        retry_queues.wait(other, contended(2), AccessMode::Writes, soon()).await;
+        let began = now();
+        let waits = async {
+            retry_queues.wait(one, contended(2), AccessMode::Writes, soon()).await;
+            retry_queues.leave(one);
+        };
+        let lets_go = async {
+            retry_queues.wait(other, contended(1), AccessMode::Writes, soon()).await;
+            retry_queues.leave(other);
+        };
+        tokio::join!(waits, lets_go);
+        assert!(began.elapsed() < LOCAL_HOLD_TIME_MAX, "the second gave up the queue behind");
+    }
+}

@@ -1,0 +1,47 @@
+//! Nodes that are not where the directory has them: this one, which makes sure that no other process runs under its number before
+//! it says where it is, and all of them at once, which meet at addresses that the operator names.
+
+use crate::running_node::RunningNode;
+use crate::transport::Endpoint;
+use vivarium_storage::runtime::sometimes;
+
+/// Finds out whether another process runs under this node's number, where the directory has the node. `known` is the address that
+/// was asked last: an address is asked once.
+pub(crate) async fn find_duplicate(node: &RunningNode, address: &str, known: &mut Option<String>) -> Option<String> {
+    let registered = node.address_book.member_table().get(node.identity.node).map(|row| row.address.clone())?;
+    if registered == address || known.as_ref() == Some(&registered) {
+        return None;
+    }
+    let found = node.address_book.transport()?.find(&registered).await;
+    *known = Some(registered.clone());
+    (found == Ok(Endpoint::Node(node.identity.node))).then(|| duplicate(node.identity.node, &registered))
+}
+
+/// Looks for the others at addresses that the operator named, while no leader is known. Says so when one of them is a process under
+/// this node's number.
+pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> Option<String> {
+    let transport = node.address_book.transport()?;
+    for address in addresses {
+        if transport.peers().iter().any(|peer| peer.connected && peer.address == *address) {
+            continue;
+        }
+        match transport.find(address).await {
+            Ok(Endpoint::Node(number)) if number == node.identity.node => return Some(duplicate(number, address)),
+            Ok(Endpoint::Node(number)) => {
+                sometimes("a node is found at an address that the operator named");
+                node.address_book.learn(number, address);
+            }
+            Ok(Endpoint::Itself) => {}
+            Err(error) => tracing::debug!(address, error, "no node of the cluster is there"),
+        }
+    }
+    None
+}
+
+fn duplicate(number: u64, address: &str) -> String {
+    format!(
+        "node {number} runs at {address} already, so that this data folder is a copy of its folder. Two processes under one number \
+         could vote twice: keep one of them and delete the folder of the other. For one more node, run `vivarium cluster join` with a \
+         new, empty folder"
+    )
+}

@@ -1,0 +1,99 @@
+//! Finds the members that run an older release, so that data they would misread is not written.
+//!
+//! A reachable member is probed, which detects a downgrade. For an unreachable member, its recorded level applies.
+
+use super::members::{Member, members};
+use crate::Result;
+use crate::rpc::LeaderLocation;
+use crate::running_node::RunningNode;
+use crate::state_machine::FeatureLevel;
+use crate::transaction::{CommitOptions, Consistency, Transaction};
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_storage::Space;
+use vivarium_storage::runtime::now;
+
+/// How long a connected member may take to respond to a probe. All members are probed concurrently.
+const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
+/// How long recording a changed level may take. A failed attempt is repeated in the next round.
+const RECORD_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// See [`crate::Node::outdated_members`].
+///
+/// # Errors
+/// As [`crate::Node::outdated_members`].
+pub(crate) async fn outdated_members(node: &Arc<RunningNode>) -> Result<Vec<u64>> {
+    let members = members(node);
+    if is_alone(node, &members) {
+        return Ok(Vec::new());
+    }
+    let probed = join_all(members.iter().map(|member| probe(node, member))).await;
+    let (_, recorded) = read_levels(node, &members).await?;
+    let levels = probed.into_iter().zip(recorded).map(|(probed, recorded)| probed.unwrap_or(recorded));
+    let outdated = members.iter().zip(levels).filter(|(_, level)| *level < FeatureLevel::CURRENT);
+    Ok(outdated.map(|(member, _)| member.node).collect())
+}
+
+/// Keeps the recorded levels current. Runs on every node, because the leader may be of a release that records none.
+#[derive(Default)]
+pub(crate) struct LevelRecorder {
+    /// For each member: the start time of the connection on which it was last probed, and the result. A member changes
+    /// its release only by restarting, which replaces the connection.
+    probed: BTreeMap<u64, (Option<u64>, FeatureLevel)>,
+}
+
+impl LevelRecorder {
+    /// Probes the members that have reconnected or differ from their rows, and commits the levels that changed.
+    ///
+    /// # Errors
+    /// Transaction errors.
+    pub async fn refresh(&mut self, node: &Arc<RunningNode>) -> Result<()> {
+        let members = members(node);
+        if is_alone(node, &members) || node.leader.location() == LeaderLocation::Unknown {
+            return Ok(());
+        }
+        self.probed.retain(|id, _| members.iter().any(|member| member.node == *id));
+        // Read before probing: the commit then conflicts with a newer observation by another node.
+        let (mut transaction, recorded) = read_levels(node, &members).await?;
+        for (member, recorded) in members.iter().zip(recorded) {
+            let connected_since = member.connection.as_ref().map(|connection| connection.since_micros);
+            if self.probed.get(&member.node) == Some(&(connected_since, recorded)) {
+                continue;
+            }
+            let Some(level) = probe(node, member).await else { continue };
+            self.probed.insert(member.node, (connected_since, level));
+            if level != recorded {
+                transaction.put(Space::Meta, FeatureLevel::key(member.node), level.encode());
+            }
+        }
+        transaction.commit(CommitOptions::default(), now() + RECORD_TIME_MAX).await.map(drop)
+    }
+}
+
+fn is_alone(node: &RunningNode, members: &[Member]) -> bool {
+    members.iter().all(|member| member.node == node.identity.node)
+}
+
+/// The level that a member runs now; `None` if it is unreachable.
+async fn probe(node: &RunningNode, member: &Member) -> Option<FeatureLevel> {
+    if member.node == node.identity.node {
+        return Some(FeatureLevel::CURRENT);
+    }
+    member.connection.as_ref().filter(|connection| connection.connected)?;
+    node.leader.probe_feature_level(member.node, PROBE_TIME_MAX).await
+}
+
+/// The levels that the local store records for `members`, and the transaction that read them.
+async fn read_levels(node: &Arc<RunningNode>, members: &[Member]) -> Result<(Transaction, Vec<FeatureLevel>)> {
+    let mut transaction = Transaction::begin(node.clone(), Consistency::Stale, now()).await?;
+    let keys: Vec<_> = members.iter().map(|member| FeatureLevel::key(member.node)).collect();
+    let rows = transaction.get_many(Space::Meta, &keys).await?;
+    let levels: vivarium_storage::Result<_> = rows.iter().map(|row| FeatureLevel::decode(row.as_ref())).collect();
+    Ok((transaction, levels?))
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests;

@@ -1,0 +1,28 @@
+//! How nodes form a cluster: who belongs to it, how one joins, what they ask of each other.
+//!
+//! The directory in the store says who belongs to it and where; the leader makes Raft's configuration follow it.
+
+mod changes;
+mod discovery;
+mod feature_negotiation;
+#[cfg(all(test, not(madsim)))]
+mod fixture;
+mod forced_recovery;
+mod join;
+mod members;
+mod replace;
+mod restore;
+mod token;
+
+pub use changes::NODES_MAX;
+pub(crate) use changes::{REMOVED, admit_member, check_not_removed, replace_member, update_address};
+pub(crate) use discovery::{discover_peers, find_duplicate};
+pub(crate) use feature_negotiation::{LevelRecorder, outdated_members};
+pub use forced_recovery::{RecoveryReport, recover};
+pub(crate) use join::prepare;
+pub use join::{initialise, join, token};
+pub use members::{Connection, Member, MemberState};
+pub(crate) use members::{members, remove};
+pub(crate) use replace::{begin_replacement, replace};
+pub use restore::{Restored, restore};
+pub use token::Token;

@@ -1,0 +1,120 @@
+//! What a new cluster takes over of the one that was copied, and what it does not.
+
+use super::*;
+use crate::{CommitOptions, Consistency, Error, IdempotencyKey, Node, Role};
+use std::path::Path;
+use std::time::Duration;
+use tempfile::TempDir;
+use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::{Instant, Runtime, now};
+use vivarium_storage::{Error as StorageError, Key, KeyRange, Space, StoreOptions, WalOptions};
+
+fn options(dir: &Path) -> NodeOptions {
+    NodeOptions {
+        dir: dir.into(),
+        store: StoreOptions { workers: 0, ..StoreOptions::default() },
+        wal: WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() },
+        runtime: Runtime::seeded(7),
+        cluster: None,
+    }
+}
+
+fn soon() -> Instant {
+    now() + Duration::from_secs(20)
+}
+
+fn text(text: &str) -> Key {
+    text.as_bytes().into()
+}
+
+async fn put(node: &Node, key: &str, value: &str, idempotency: Option<&str>) -> Version {
+    let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+    transaction.put(Space::KeyValue, text(key), value.as_bytes().to_vec());
+    let idempotency = idempotency.map(|key| IdempotencyKey(key.as_bytes().to_vec()));
+    let options = CommitOptions { idempotency, answer: value.as_bytes().to_vec() };
+    transaction.commit(options, soon()).await.unwrap().version
+}
+
+async fn read(node: &Node, key: &str) -> Option<Vec<u8>> {
+    let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+    let cells = transaction.get_many(Space::KeyValue, &[text(key)]).await.unwrap();
+    cells.into_iter().flatten().next().map(|cell| cell.value.to_vec())
+}
+
+/// The chunks of a node that was one of a cluster, and the version that they are of.
+async fn copied(dir: &Path) -> (Vec<Vec<u8>>, Version) {
+    let node = Node::open(options(dir)).await.unwrap();
+    put(&node, "a", "old", None).await;
+    put(&node, "a", "1", Some("once")).await;
+    let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+    let row = [&[1, 0][..], &[9; 16], b"elsewhere:1"].concat();
+    transaction.put(
+        Space::Meta,
+        [&[crate::state_machine::MEMBER_PREFIX][..], &5u64.to_be_bytes()].concat().into(),
+        row,
+    );
+    let version = transaction.commit(CommitOptions::default(), soon()).await.unwrap().version;
+    let chunks = node.store().unwrap().snapshot().export_newest().collect::<StorageResult<_>>().unwrap();
+    node.close().await.unwrap();
+    (chunks, version)
+}
+
+#[tokio::test]
+async fn a_new_cluster_has_the_data_and_not_the_nodes() {
+    let dir = TempDir::new().unwrap();
+    let (chunks, version) = copied(&dir.path().join("old")).await;
+    let options = options(&dir.path().join("new"));
+    let restored = restore(&options, &mut chunks.iter().cloned().map(Ok)).await.unwrap();
+    assert!(restored.version > version);
+    // Twice: the second start reads what the first one wrote.
+    for start in 0..2 {
+        let node = Node::open(options.clone()).await.unwrap();
+        let status = node.status();
+        assert_eq!((status.cluster, status.node, status.role), (restored.cluster.clone(), 1, Role::Leader));
+        assert_eq!(status.voters, [1]);
+        assert_eq!(node.members().unwrap().len(), 1, "whoever was in the other cluster is unknown");
+        assert_eq!(read(&node, "a").await.unwrap(), b"1");
+        // What was answered before is answered again, and not done again.
+        let again = node.outcome(&IdempotencyKey(b"once".to_vec()), soon()).await.unwrap().unwrap();
+        assert!(again.answer == b"1" && again.version < version);
+        let before = node.begin(Consistency::At(version), soon()).await;
+        assert!(matches!(before, Err(Error::VersionGone { .. })));
+        assert!(put(&node, "b", &start.to_string(), None).await > restored.version);
+        node.close().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_log_that_is_lost_is_not_taken_for_a_new_one() {
+    let dir = TempDir::new().unwrap();
+    let (chunks, _) = copied(&dir.path().join("old")).await;
+    let options = options(&dir.path().join("new"));
+    restore(&options, &mut chunks.into_iter().map(Ok)).await.unwrap();
+    std::fs::remove_dir_all(options.dir.join("store")).unwrap();
+    let refused = Node::open(options).await.err().unwrap();
+    assert!(refused.to_string().contains("restore a backup"), "{refused}");
+}
+
+#[tokio::test]
+async fn what_fails_on_the_way_leaves_nothing() {
+    let dir = TempDir::new().unwrap();
+    let (chunks, _) = copied(&dir.path().join("old")).await;
+    let new = dir.path().join("new");
+    let options = options(&new);
+    for whole in 0..chunks.len() {
+        let broken = || StorageError::Corrupt { what: "backup", path: "here".into(), detail: "cut short".into() };
+        let mut ends = chunks[..whole].iter().cloned().map(Ok);
+        assert!(restore(&options, &mut ends).await.is_err());
+        assert!(!new.exists(), "after {whole} chunks");
+        let mut breaks = chunks[..whole].iter().cloned().map(Ok).chain([Err(broken())]);
+        let error = restore(&options, &mut breaks).await.unwrap_err();
+        assert!(error.to_string().contains("cut short"), "{error}");
+        assert!(!new.exists(), "after {whole} chunks and an error");
+    }
+    restore(&options, &mut chunks.into_iter().map(Ok)).await.unwrap();
+    let node = Node::open(options).await.unwrap();
+    let range = KeyRange { start: text("a"), end: text("z") };
+    let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+    let rows = transaction.scan_many(Space::KeyValue, &[Scan { range, reverse: false, limit: 9 }]).await.unwrap();
+    assert_eq!(rows[0].len(), 1);
+}

@@ -1,0 +1,79 @@
+//! The background task that keeps this node's address and its peers' feature levels recorded in the cluster.
+
+use super::lifecycle::NodeLifecycle;
+use crate::membership::{LevelRecorder, check_not_removed, discover_peers, find_duplicate, update_address};
+use crate::rpc::{LeaderLocation, Request};
+use crate::running_node::RunningNode;
+use crate::transport::Transport;
+use crate::{Error, Result};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use vivarium_storage::runtime::{self, now, sometimes};
+
+/// The longest try to tell the others where this node is, and the pause before the next.
+const ANNOUNCE_TIME_MAX: Duration = Duration::from_secs(5);
+const ANNOUNCE_EVERY: Duration = Duration::from_secs(1);
+
+/// Sees that the directory says where this node is, for as long as the node lives, and stops a node that was
+/// removed: nobody else tells it. While no leader is known it also looks for the others at `others`.
+pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others: Vec<String>) {
+    let mut asked = None;
+    let mut levels = LevelRecorder::default();
+    loop {
+        match lifecycle.upgrade().map(|lifecycle| lifecycle.running()) {
+            None | Some(Err(Error::Stopped(_))) => return,
+            // It is opened again.
+            Some(Err(_)) => {}
+            Some(Ok(node)) => {
+                if matches!(node.progress.check(), Err(Error::Stopped(_))) {
+                    return;
+                }
+                let mut duplicate = find_duplicate(&node, &address, &mut asked).await;
+                if duplicate.is_none() && node.leader.location() == LeaderLocation::Unknown {
+                    duplicate = discover_peers(&node, &others).await;
+                }
+                if let Some(reason) = duplicate {
+                    return node.progress.stop(reason);
+                }
+                match announce_once(&node, &address).await {
+                    Ok(()) => {}
+                    Err(Error::Refused(reason)) => {
+                        sometimes("a node is told that it was removed");
+                        node.progress.stop(reason);
+                    }
+                    Err(error) => tracing::debug!(%error, "the others do not know where this node is"),
+                }
+                if let Err(error) = levels.refresh(&node).await {
+                    tracing::debug!(%error, "feature levels could not be recorded");
+                }
+            }
+        }
+        runtime::sleep(ANNOUNCE_EVERY).await;
+    }
+}
+
+/// Followers of this node that it is connected to and hears nothing from: perhaps they do not know where it is.
+fn silent_followers(node: &RunningNode) -> Vec<u64> {
+    let raft_status = node.raft_status.load();
+    let peers = node.address_book.transport().map(Transport::peers).unwrap_or_default();
+    let silent = raft_status.followers.iter().filter(|follower| !follower.active).map(|follower| follower.node);
+    silent.filter(|number| peers.iter().any(|peer| peer.node == *number && peer.connected)).collect()
+}
+
+async fn announce_once(node: &Arc<RunningNode>, address: &str) -> Result<()> {
+    let number = node.identity.node;
+    let deadline = now() + ANNOUNCE_TIME_MAX;
+    check_not_removed(node, number)?;
+    let member_table = node.address_book.member_table();
+    node.leader.notify_peers(&silent_followers(node), &Request::Announce(address.to_owned())).await;
+    let is_known = member_table.get(number).is_some_and(|row| row.address == address);
+    match node.leader.location() {
+        // A leader that does not know this address cannot make itself known, nor does one that let this node go.
+        LeaderLocation::Unknown => {
+            let request = Request::Announce(address.to_owned());
+            node.leader.call_any_peer(&request, deadline).await.map(|_| ())
+        }
+        LeaderLocation::Local | LeaderLocation::Remote(_) if is_known => Ok(()),
+        LeaderLocation::Local | LeaderLocation::Remote(_) => update_address(node, number, address, deadline).await,
+    }
+}

@@ -1,0 +1,177 @@
+//! Where what other nodes say arrives: Raft messages go to the driver, questions are answered.
+
+use super::lifecycle::NodeLifecycle;
+use crate::conflict_check::Contender;
+use crate::membership::{REMOVED, admit_member, replace_member, update_address};
+use crate::progress::RETRY_WITHOUT_LEADER;
+use crate::raft::Message;
+use crate::raft_loop::DriverMessage;
+use crate::rpc::{CommitRequest, QueuePosition, Request, Response};
+use crate::running_node::RunningNode;
+use crate::state_machine::FeatureLevel;
+use crate::state_transfer::RateLimiter;
+use crate::transport::{InboundHandler, ResponseFuture};
+use crate::{Error, Result};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use vivarium_storage::runtime::{self, Instant, now, sometimes};
+use vivarium_storage::wal::GroupId;
+
+/// The longest that a question is worked on, however long its asker waits.
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(120);
+/// Between two looks whether a node has gone.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Where what other nodes say arrives. Until a node sits behind it, nothing is taken.
+pub(crate) struct RpcServer {
+    number: u64,
+    lifecycle: Mutex<Weak<NodeLifecycle>>,
+    /// How fast checkpoints go out.
+    limiter: Arc<RateLimiter>,
+}
+
+impl RpcServer {
+    /// The desk of node `number`, over which checkpoints go out at so many bytes a second.
+    pub fn new(number: u64, checkpoint_bytes_per_second_max: u64) -> RpcServer {
+        RpcServer {
+            number,
+            lifecycle: Mutex::default(),
+            limiter: Arc::new(RateLimiter::new(checkpoint_bytes_per_second_max)),
+        }
+    }
+
+    /// The node that answers from here on.
+    pub fn attach(&self, lifecycle: &Weak<NodeLifecycle>) {
+        *self.lifecycle.lock().unwrap_or_else(PoisonError::into_inner) = lifecycle.clone();
+    }
+
+    fn lifecycle(&self) -> Weak<NodeLifecycle> {
+        self.lifecycle.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn node(&self) -> Result<Arc<RunningNode>> {
+        running(&self.lifecycle())
+    }
+}
+
+/// The node that answers now.
+fn running(lifecycle: &Weak<NodeLifecycle>) -> Result<Arc<RunningNode>> {
+    lifecycle.upgrade().ok_or(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })?.running()
+}
+
+impl InboundHandler for RpcServer {
+    fn messages(&self, from: u64, messages: Vec<(GroupId, Vec<u8>)>) {
+        let Ok(node) = self.node() else { return };
+        for (group, bytes) in messages {
+            match Message::decode(&bytes, from, self.number) {
+                Ok(message) => node.notify(DriverMessage::Message(group, message)),
+                Err(error) => tracing::warn!(from, error, "a message of another node cannot be read"),
+            }
+        }
+    }
+
+    fn removed(&self, by: u64) {
+        // One that is just being opened again asks when it is there.
+        let Ok(node) = self.node() else { return };
+        sometimes("a node is told that it was removed as it happens");
+        tracing::warn!(by, "another node says that this one was removed");
+        node.progress.stop(REMOVED.into());
+    }
+
+    fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture {
+        let (node, lifecycle, limiter) = (self.node(), self.lifecycle(), self.limiter.clone());
+        Box::pin(async move {
+            let response = match (node, Request::decode(&body)) {
+                (Ok(node), Ok((Request::Snapshot(body), wait))) => {
+                    // Who waits for his turn keeps no store open.
+                    drop(node);
+                    serve_snapshot(&lifecycle, &limiter, &body, now() + wait.min(RESPONSE_TIME_MAX)).await
+                }
+                // The level is a property of the binary: it is reported even while the node opens.
+                (_, Ok((Request::FeatureLevel, _))) => Ok(Response::FeatureLevel(FeatureLevel::CURRENT.0)),
+                (_, Err(error)) => Err(Error::Refused(format!("the question cannot be read: {error}"))),
+                (Err(error), _) => Err(error),
+                (Ok(node), Ok((request, wait))) => {
+                    tracing::trace!(from, ?request, "asked");
+                    handle(&node, from, request, now() + wait.min(RESPONSE_TIME_MAX)).await
+                }
+            };
+            response.unwrap_or_else(|error| Response::Failed(error.into())).encode()
+        })
+    }
+}
+
+/// Answers who pulls a checkpoint, when it is his turn.
+async fn serve_snapshot(
+    lifecycle: &Weak<NodeLifecycle>,
+    limiter: &RateLimiter,
+    body: &[u8],
+    deadline: Instant,
+) -> Result<Response> {
+    let permit = limiter.acquire(deadline).await.ok_or(Error::DeadlineExceeded)?;
+    let part = running(lifecycle)?.snapshot_sender.answer(body);
+    permit.consume(part.len());
+    Ok(Response::Bytes(part))
+}
+
+async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: Instant) -> Result<Response> {
+    match request {
+        Request::Commit { snapshot, read_set, encoded, queue_position } => {
+            let written = encoded.written();
+            let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
+            let commit = CommitRequest { snapshot, read_set, written, encoded, keyed: false, contender };
+            node.leader.commit_forwarded(commit, queue_position, deadline).await
+        }
+        Request::Join { join_id, address, level } => {
+            wait_until_registered(node, deadline).await?;
+            let number = admit_member(node, join_id, &address, level, deadline).await?;
+            Ok(assignment(node, number))
+        }
+        Request::Replace { node: old, join_id, address, level } => {
+            wait_until_registered(node, deadline).await?;
+            node.leader.call_leader(&Request::Remove(old), deadline).await?;
+            let number = replace_member(node, old, join_id, &address, level, deadline).await?;
+            Ok(assignment(node, number))
+        }
+        Request::Snapshot(_) | Request::FeatureLevel => unreachable!("handled by the caller"),
+        Request::Announce(_) if from == 0 => Err(Error::Refused("who is no member has no address here".into())),
+        Request::Announce(address) => {
+            node.address_book.learn(from, &address);
+            update_address(node, from, &address, deadline).await?;
+            Ok(Response::Done)
+        }
+        request @ (Request::CloseVersion(_) | Request::Remove(_) | Request::Transfer(_)) => {
+            node.leader.execute_locally(&request, deadline).await
+        }
+    }
+}
+
+/// A node's number, and where the others are: also those that are to go and whose votes it may need.
+fn assignment(node: &RunningNode, number: u64) -> Response {
+    let (member_table, raft_status) = (node.address_book.member_table(), node.raft_status.load());
+    let others = member_table.rows().filter(|(other, row)| *other != number && row.belongs(raft_status.has(*other)));
+    let others = others.filter(|(other, _)| !member_table.has_lost_address(*other));
+    let epoch = node.identity.epoch.0;
+    Response::Assigned { node: number, epoch, peers: others.map(|(other, row)| (other, row.address.clone())).collect() }
+}
+
+/// Waits until the directory says where this node and its leader are: who joins reaches nobody else at first, and a
+/// node that just started has yet to write it down. Being told to go is no reason to let nobody in: the last voter
+/// goes only when somebody has come.
+async fn wait_until_registered(node: &RunningNode, deadline: Instant) -> Result<()> {
+    loop {
+        let (member_table, raft_status) = (node.address_book.member_table(), node.raft_status.load());
+        let known = |number| member_table.get(number).is_some_and(|row| row.belongs(raft_status.has(number)));
+        if known(node.identity.node) && raft_status.leader.is_some_and(known) {
+            if member_table.is_removed(node.identity.node) {
+                sometimes("a node lets another one in and is to go itself");
+            }
+            return Ok(());
+        }
+        if now() + POLL_INTERVAL >= deadline {
+            return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
+        }
+        node.progress.check()?;
+        runtime::sleep(POLL_INTERVAL).await;
+    }
+}

@@ -1,0 +1,68 @@
+//! The settings of a node, and the limits that follow from them.
+
+use crate::transport::PeerTls;
+use std::path::PathBuf;
+use vivarium_storage::runtime::Runtime;
+use vivarium_storage::{StoreOptions, WalOptions};
+
+/// How a node is opened.
+#[derive(Clone)]
+pub struct NodeOptions {
+    /// The data folder. Created when it is not there.
+    pub dir: PathBuf,
+    /// How its store is opened.
+    pub store: StoreOptions,
+    /// How its log is opened.
+    pub wal: WalOptions,
+    /// Time and chance.
+    pub runtime: Runtime,
+    /// How it meets others; `None` for a node that stays alone.
+    pub cluster: Option<ClusterOptions>,
+}
+
+/// How a node meets the others of its cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterOptions {
+    /// The address that it listens on for other nodes, as `host:port`.
+    pub listen: String,
+    /// The address under which the others reach it; where it listens unless given.
+    pub advertise: Option<String>,
+    /// Where other nodes of the cluster listen now, for one that finds none where they were: all have moved.
+    pub others: Vec<String>,
+    /// TLS between the nodes.
+    pub tls: Option<PeerTls>,
+    /// Bytes a second, at most, that it sends of checkpoints, so that who is far behind does not slow down who is not. At
+    /// least [`CHECKPOINT_BYTES_PER_SECOND_MIN`].
+    pub checkpoint_bytes_per_second_max: u64,
+}
+
+/// Half of what a link of a gigabit carries: a store of 100 GiB in half an hour.
+const CHECKPOINT_BYTES_PER_SECOND: u64 = 64 << 20;
+/// The slowest that checkpoints may be: the largest chunk, a document of 16 MiB, then takes no longer than two answers may.
+pub const CHECKPOINT_BYTES_PER_SECOND_MIN: u64 = 1 << 20;
+
+impl ClusterOptions {
+    /// A node that others reach where it listens, without TLS.
+    pub fn new(listen: impl Into<String>) -> ClusterOptions {
+        ClusterOptions {
+            listen: listen.into(),
+            advertise: None,
+            others: Vec::new(),
+            tls: None,
+            checkpoint_bytes_per_second_max: CHECKPOINT_BYTES_PER_SECOND,
+        }
+    }
+
+    /// The address under which the others reach it.
+    pub(crate) fn address(&self) -> &str {
+        self.advertise.as_ref().unwrap_or(&self.listen)
+    }
+}
+
+/// The most that one transaction writes: an entry must fit into memory many times over, on every node.
+pub const TRANSACTION_BYTES_MAX: usize = 16 << 20;
+
+/// The most that one transaction may write, so that several fit into the log's queue.
+pub(crate) fn transaction_bytes_max(options: &WalOptions) -> usize {
+    TRANSACTION_BYTES_MAX.min(options.queue_bytes_max / 4)
+}

@@ -1,0 +1,108 @@
+//! What raft-rs wants done, in our words: what goes to the log, what may be said now and what only once that is durable.
+
+use super::entry::{self, Committed, Payload};
+use super::group::{Group, TakenReady, UnsyncedReady};
+use super::log;
+use super::message::Message;
+use protobuf::Message as _;
+use raft::Ready as RawReady;
+use raft::eraftpb::{Entry, EntryType};
+use vivarium_storage::wal::Record;
+
+/// What the driver does next for a group.
+#[derive(Debug, Default)]
+pub(crate) struct Ready {
+    /// Names the records when they are durable, for [`Input::Persisted`].
+    pub number: u64,
+    /// What goes to the log, in order. They must be queued there before [`Group::advance`].
+    pub records: Vec<Record>,
+    /// What may be sent at once.
+    pub messages: Vec<Message>,
+    /// A checkpoint is decided once the records are durable. Nothing else may be done with the group afterwards.
+    pub checkpoint: bool,
+    /// What may be applied, in order.
+    pub committed: Vec<Committed>,
+    /// Answers to [`Input::ReadIndex`], as (number, index).
+    pub reads: Vec<(u64, u64)>,
+}
+
+impl Ready {
+    /// True when there is nothing to do: entries that are held back are all that raft-rs has.
+    pub fn is_idle(&self) -> bool {
+        let quiet = self.records.is_empty() && self.messages.is_empty() && !self.checkpoint;
+        quiet && self.committed.is_empty() && self.reads.is_empty()
+    }
+}
+
+impl Group {
+    /// What raft-rs's effects are in our words.
+    pub(super) fn take(&mut self, mut raw: RawReady) -> Ready {
+        let mut ready = Ready { number: raw.number(), ..Ready::default() };
+        let mut last_logged = self.raw.store().last.0;
+        let mut checkpoint = None;
+        if !raw.snapshot().is_empty() {
+            let metadata = raw.snapshot().get_metadata();
+            let (index, term) = (metadata.index, metadata.term);
+            let payload = metadata.get_conf_state().write_to_bytes().expect("a configuration is encoded in memory");
+            ready.records.push(Record::Checkpoint { index, term, payload });
+            ready.checkpoint = true;
+            (checkpoint, last_logged) = (Some((index, term)), index);
+        }
+        if let Some(state) = raw.hs() {
+            self.unsaved = Some(state.clone());
+        }
+        // Whoever follows a configuration must know it after a crash too: the leader that committed it may be gone.
+        let reconfigures = raw.committed_entries().iter().any(|entry| entry.entry_type != EntryType::EntryNormal);
+        if raw.must_sync() || reconfigures {
+            ready.records.extend(self.take_unsaved_hard_state());
+        }
+        if let Some(index) = raw.entries().first().map(|entry| entry.index)
+            && index <= last_logged
+        {
+            ready.records.push(Record::TruncateSuffix { index });
+        }
+        ready.records.extend(raw.entries().iter().map(|entry| Record::Entry {
+            term: entry.term,
+            index: entry.index,
+            payload: entry::to_log(entry),
+        }));
+        ready.messages = raw.take_messages().into_iter().map(Message).collect();
+        ready.committed = raw.take_committed_entries().into_iter().map(committed).collect();
+        ready.reads = raw
+            .take_read_states()
+            .iter()
+            .filter_map(|read| Some((self.own_read_number(&read.request_ctx)?, read.index)))
+            .collect();
+
+        let writes = !ready.records.is_empty();
+        // raft-rs holds back whatever a follower says. A leader must hear that it is there while its disk is slow.
+        let (requires_sync, immediate): (Vec<Message>, Vec<Message>) =
+            raw.take_persisted_messages().into_iter().map(Message).partition(Message::requires_sync);
+        ready.messages.extend(immediate);
+        let durable = !writes && self.unsynced.is_empty();
+        if durable {
+            ready.messages.extend(requires_sync);
+        } else {
+            self.unsynced.push_back(UnsyncedReady { number: ready.number, writes, messages: requires_sync });
+        }
+        let last = raw.entries().last().map(|entry| (entry.index, entry.term));
+        self.taken = Some(TakenReady { ready: raw, checkpoint, last, durable });
+        ready
+    }
+
+    /// What the group knows and has not written: how far its log is committed, and what goes to the log with that.
+    pub fn take_unsaved_hard_state(&mut self) -> Option<Record> {
+        let state = self.unsaved.take()?;
+        Some(Record::HardState { payload: log::encode_hard_state(&state) })
+    }
+}
+
+fn committed(entry: Entry) -> Committed {
+    let bytes = Vec::from(entry.data);
+    let payload = match entry.entry_type {
+        EntryType::EntryNormal if bytes.is_empty() => Payload::Nothing,
+        EntryType::EntryNormal => Payload::Command(bytes),
+        EntryType::EntryConfChangeV2 | EntryType::EntryConfChange => Payload::Configuration(bytes),
+    };
+    Committed { index: entry.index, term: entry.term, payload }
+}

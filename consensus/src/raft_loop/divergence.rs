@@ -1,0 +1,51 @@
+//! The end of a node whose past is not that of its leader, and what is to be done then.
+
+use super::replica::{FatalError, ReplicaContext};
+use crate::raft::{Divergence, Group, Message};
+use vivarium_storage::runtime::{mutant, sometimes};
+
+/// What a message says about the past that this node's log contradicts.
+pub(super) fn find(group: &Group, message: &Message, context: &ReplicaContext) -> Option<Divergence> {
+    // A planted bug: a node restored from an older copy takes part as if it remembered.
+    if mutant("raft-11") {
+        return None;
+    }
+    let has_applied_all = || context.progress.is_sole_leader() || context.progress.applied() >= group.last_index();
+    let knows = |peer| context.address_book.member_table().get(peer).is_some() || !has_applied_all();
+    group.unknown_peer(message, knows).or_else(|| group.divergence(message))
+}
+
+/// Why a node stops. One that forgot what it had acknowledged begins anew at its next start; one that knows more than its leader
+/// keeps all that it has.
+pub(super) fn stop_reason(divergence: Divergence, own: u64, context: &ReplicaContext) -> FatalError {
+    sometimes("a node learns that its past is not that of its cluster");
+    match divergence {
+        Divergence::LostEntries { last, acknowledged } => {
+            let next = match context.address_book.begin_replacement(context.runtime.document_id().0) {
+                Ok(true) => {
+                    "Start it again: it then begins anew, under another number, and fetches everything from the others"
+                        .to_owned()
+                }
+                Ok(false) => "No other node is known that could replace what is missing".to_owned(),
+                Err(error) => format!("It cannot begin anew: {error}"),
+            };
+            format!(
+                "node {own} had acknowledged the log up to entry {acknowledged}, and its data folder ends at entry {last}, so that an \
+                 older copy of the folder must have been put in its place. {next}"
+            )
+        }
+        Divergence::ConflictingEntry { leader, index } => {
+            format!(
+                "entry {index} of the log is committed here, and the leader, node {leader}, has another one in its place, so that an \
+                 older copy of some node's data folder must have been put in its place. Acknowledged writes may be in this folder \
+                 alone: keep it. To read them, run `vivarium cluster recover --force` on a copy of the folder, and serve that. The \
+                 cluster goes on without them: run `vivarium cluster remove {own}`, and let a new folder join"
+            )
+        }
+        Divergence::UnknownPeer { peer } => format!(
+            "node {peer} is of the same cluster, and the data folder of node {own} knows of no other node, so that an older copy of \
+             the folder, or an empty one, must have been put in its place. Is a disk not mounted? Otherwise run `vivarium cluster \
+             remove {own}` where node {peer} is served, and let a new, empty folder join; keep this one if it took writes"
+        ),
+    }
+}

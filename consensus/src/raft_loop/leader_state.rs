@@ -1,0 +1,188 @@
+//! What a leader knows beside the log, for as long as it leads: the newest version, the window, the watermark.
+
+use crate::conflict_check::ConflictWindow;
+use std::collections::VecDeque;
+use std::time::Duration;
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{Instant, Runtime, mutant, sometimes};
+
+/// How long history stays readable, so that cursors and running queries keep their snapshot.
+const HISTORY: Duration = Duration::from_secs(15 * 60);
+/// How often the watermark moves. History is kept for two of these longer than promised, at most.
+const WATERMARK_EVERY: Duration = Duration::from_secs(60);
+/// When a new leader first moves it: a node that never runs for long must not keep history for ever.
+const WATERMARK_FIRST: Duration = Duration::from_secs(1);
+/// How far the newest version may be ahead of the clock before that is worth a word: clocks of a cluster differ a little.
+const AHEAD_MICROS_MAX: u64 = 60 * 1_000_000;
+
+/// A leader's term.
+pub(super) struct LeaderState {
+    /// The first entry of its term: once that is applied, all that its predecessors left is.
+    pub since: u64,
+    /// The entry that was known to be committed when nobody followed any more: others may have answered reads of those up to
+    /// it. `None` while somebody follows.
+    pub alone_since: Option<u64>,
+    /// The newest version in the log.
+    last: Version,
+    window: ConflictWindow,
+    watermark_due: Instant,
+    /// The newest version at each look at the watermark, by the steady clock; the first is the last one that is old enough.
+    samples: VecDeque<(Instant, Version)>,
+    /// The log says once in a term that versions are ahead.
+    should_warn_of_skew: bool,
+}
+
+impl LeaderState {
+    /// Begins with what the log says.
+    pub fn new(since: u64, last: Version, now: Instant) -> LeaderState {
+        // A planted bug: a leader that trusts its empty window.
+        let floor = if mutant("txn-11") { Version(0) } else { last };
+        LeaderState {
+            since,
+            alone_since: None,
+            last,
+            window: ConflictWindow::new(floor),
+            watermark_due: now + WATERMARK_FIRST,
+            samples: VecDeque::from([(now, last)]),
+            should_warn_of_skew: true,
+        }
+    }
+
+    /// The newest version in the log.
+    pub fn last(&self) -> Version {
+        self.last
+    }
+
+    /// What is known of recent writes.
+    pub fn window(&self) -> &ConflictWindow {
+        &self.window
+    }
+
+    /// The version of the next commit: by the clock, unless the clock is behind the log.
+    pub fn next_version(&self, runtime: &Runtime) -> Version {
+        if mutant("time-01") {
+            return Version(runtime.now_micros());
+        }
+        Version(runtime.now_micros().max(self.last.0 + 1))
+    }
+
+    /// A commit went into the log.
+    pub fn record_commit(&mut self, version: Version, keys: Vec<(vivarium_storage::Space, vivarium_storage::Key)>) {
+        self.window.add(version, keys);
+        self.last = version;
+    }
+
+    /// When the watermark is to be looked at again.
+    pub fn watermark_due(&self) -> Instant {
+        self.watermark_due
+    }
+
+    /// The watermark that is due, and the time of the next. It stays at or below what is applied, so that the
+    /// newest snapshot can always be read, however long ago the last commit was.
+    ///
+    /// A version says when it was written only if the clock was right then and is right now. So the leader goes by what it saw
+    /// itself, and by the clock only in the first minutes of its term, about what was there before.
+    pub fn next_watermark(&mut self, now: Instant, micros: u64, applied: Version) -> Version {
+        self.watermark_due = now + WATERMARK_EVERY;
+        self.warn_of_clock_skew(micros);
+        self.samples.push_back((now, self.last));
+        let is_old = |sample: Option<&(Instant, Version)>| sample.is_some_and(|(at, _)| *at + HISTORY <= now);
+        while is_old(self.samples.get(1)) {
+            self.samples.pop_front();
+        }
+        let newest_then = self.samples.front().map_or(applied, |(_, version)| *version);
+        let by_clock = Version(micros.saturating_sub(HISTORY.as_micros() as u64));
+        let oldest = if is_old(self.samples.front()) { newest_then } else { newest_then.min(by_clock) };
+        oldest.min(applied)
+    }
+
+    fn warn_of_clock_skew(&mut self, micros: u64) {
+        let ahead = self.last.0.saturating_sub(micros);
+        if ahead > AHEAD_MICROS_MAX && std::mem::take(&mut self.should_warn_of_skew) {
+            tracing::warn!(
+                ahead_s = ahead / 1_000_000,
+                "the newest commit is later than this node's clock: one of the clocks was wrong when it was written, or this one is \
+                 now. Until it gets there, commits carry the wrong time"
+            );
+            sometimes("versions are ahead of the clock");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use vivarium_storage::runtime::now;
+
+    #[test]
+    fn versions_go_by_the_clock_unless_it_is_behind_the_log() {
+        let runtime = Runtime::seeded(1);
+        let clock = runtime.now_micros();
+        let behind = LeaderState::new(1, Version(clock - 1_000_000), now());
+        assert!(behind.next_version(&runtime).0 >= clock);
+        let ahead = LeaderState::new(1, Version(clock + 3_600_000_000), now());
+        assert_eq!(ahead.next_version(&runtime).0, clock + 3_600_000_001);
+    }
+
+    const HISTORY_MICROS: u64 = HISTORY.as_micros() as u64;
+
+    #[test]
+    fn a_new_leader_goes_by_the_clock_and_never_passes_the_newest_commit() {
+        let now = now();
+        let last = Version(20 * HISTORY_MICROS);
+        let mut leader_state = LeaderState::new(1, last, now);
+        assert_eq!(leader_state.watermark_due(), now + WATERMARK_FIRST);
+        let later = now + WATERMARK_EVERY;
+        assert_eq!(leader_state.next_watermark(later, HISTORY_MICROS + 50, Version(HISTORY_MICROS)), Version(50));
+        assert_eq!(leader_state.watermark_due(), later + WATERMARK_EVERY);
+        assert_eq!(leader_state.next_watermark(later, 10 * HISTORY_MICROS, Version(70)), Version(70));
+    }
+
+    /// A leader that commits every minute, with a clock that is `ahead` while it writes: the watermarks of an hour.
+    fn an_hour(ahead: impl Fn(u64) -> u64) -> Vec<(u64, u64)> {
+        const MINUTE: u64 = 60 * 1_000_000;
+        let (began, clock) = (now(), 1_000 * HISTORY_MICROS);
+        let mut leader_state = LeaderState::new(1, Version(clock), began);
+        let mut versions = vec![clock];
+        let watermark = |minute: u64| {
+            let micros = clock + minute * MINUTE + ahead(minute);
+            let version = leader_state.last().0.max(micros - 1) + 1;
+            leader_state.record_commit(Version(version), Vec::new());
+            versions.push(version);
+            let next = leader_state.next_watermark(began + WATERMARK_EVERY * minute as u32, micros, Version(version));
+            // How many minutes ago the oldest version was the newest that can still be read.
+            let readable = versions.iter().filter(|version| **version >= next.0).count() as u64 - 1;
+            (minute, readable)
+        };
+        (1..=60).map(watermark).collect()
+    }
+
+    #[test]
+    fn history_is_dropped_after_its_time_wherever_the_clock_is() {
+        const YEAR: u64 = 365 * 24 * 3_600 * 1_000_000;
+        let once = |minute: u64| if minute == 20 { YEAR } else { 0 };
+        let from_then_on = |minute: u64| if minute >= 20 { YEAR } else { 0 };
+        for (minute, readable) in [an_hour(|_| 0), an_hour(once), an_hour(from_then_on)].concat() {
+            assert!(readable >= minute.min(15), "{readable} minutes can be read at minute {minute}");
+            assert!(readable <= 17, "{readable} minutes are kept at minute {minute}");
+        }
+        // What was written before this term, with a clock that was ahead, goes as soon.
+        let began = now();
+        let mut leader_state = LeaderState::new(1, Version(YEAR), began);
+        assert_eq!(leader_state.next_watermark(began + HISTORY / 2, HISTORY_MICROS, Version(YEAR)), Version(0));
+        assert_eq!(leader_state.next_watermark(began + HISTORY, HISTORY_MICROS, Version(YEAR)), Version(YEAR));
+    }
+
+    #[test]
+    fn a_commit_moves_the_newest_version_and_fills_the_window() {
+        let mut leader_state = LeaderState::new(1, Version(5), now());
+        leader_state.record_commit(Version(9), vec![(vivarium_storage::Space::Index, Box::new([1]))]);
+        assert_eq!(leader_state.last(), Version(9));
+        let mut read_set = crate::conflict_check::ReadSet::default();
+        let key: vivarium_storage::Key = Box::new([1]);
+        read_set.key(vivarium_storage::Space::Index, &key);
+        read_set.normalize();
+        assert!(leader_state.window().find_conflict(Version(8), &read_set).is_some());
+        assert!(leader_state.window().find_conflict(Version(9), &read_set).is_none());
+    }
+}

@@ -1,0 +1,185 @@
+//! The driver's one mailbox. What comes from outside the node is bounded and refused past the bound; what the
+//! node tells itself is bounded by what it does at once and must never be lost, nor block the log's thread.
+
+use super::proposal::Proposal;
+use crate::progress::RETRY_WHEN_FULL;
+use crate::raft::{Message, SnapshotRequired};
+use crate::state_transfer::FetchedSnapshot;
+use crate::{Error, Result};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{mutant, timeout};
+use vivarium_storage::wal::GroupId;
+
+/// Requests that may wait for the driver: some 20 ms of its work.
+const REQUESTS_MAX: usize = 4096;
+/// Letters that one turn of the driver takes: a fair share before effects are due.
+const BATCH_MESSAGES_MAX: usize = 1024;
+
+/// Something for the driver to do.
+pub(crate) enum DriverMessage {
+    /// A transaction wants to commit.
+    Commit(Box<Proposal>),
+    /// A reader wants an index that is no older than any commit acknowledged before.
+    ReadIndex(oneshot::Sender<Result<u64>>),
+    /// A reader wants every version up to this one to be decided.
+    CloseVersion(Version, oneshot::Sender<Result<()>>),
+    /// Somebody wants this voter to lead.
+    Transfer(u64, oneshot::Sender<Result<()>>),
+    /// A peer says something. Its connection bounds how much of that is on the way.
+    Message(GroupId, Message),
+    /// The checkpoint that was needed came, or could not be fetched.
+    SnapshotFetched(GroupId, SnapshotRequired, std::result::Result<FetchedSnapshot, String>),
+    /// The log has the records of this number, and those before, on disk.
+    Persisted(GroupId, u64),
+    /// The log lost what it was given, or may have.
+    LogFailed(String),
+    /// The applier reached what the driver waits for, or failed.
+    Applied,
+    /// The store is durable up to this index, and the log is long.
+    Purge(u64),
+    /// Somebody wants to know what waits.
+    QueueDepths(oneshot::Sender<QueueDepths>),
+    /// Finish what is under way, then end.
+    Close,
+}
+
+impl DriverMessage {
+    fn is_client_request(&self) -> bool {
+        matches!(
+            self,
+            DriverMessage::Commit(_)
+                | DriverMessage::ReadIndex(_)
+                | DriverMessage::CloseVersion(..)
+                | DriverMessage::Transfer(..)
+        )
+    }
+}
+
+/// What waits in a node. Nothing does when nobody asks anything of it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QueueDepths {
+    /// Requests that the driver has not looked at.
+    pub requests: usize,
+    /// Readers that wait for an index.
+    pub readers: usize,
+    /// Commits that wait for their entries.
+    pub commits: usize,
+    /// Those who wait until something is applied.
+    pub waiting: usize,
+    /// Bytes of entries that wait to be applied.
+    pub unapplied_bytes: usize,
+    /// Bytes that wait for connections to other nodes.
+    pub unsent_bytes: usize,
+}
+
+/// The sending side. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct DriverHandle {
+    messages: mpsc::UnboundedSender<DriverMessage>,
+    requests: Arc<AtomicUsize>,
+}
+
+/// The driver's side.
+pub(crate) struct DriverReceiver {
+    messages: mpsc::UnboundedReceiver<DriverMessage>,
+    requests: Arc<AtomicUsize>,
+}
+
+/// Makes a mailbox.
+pub(crate) fn driver_channel() -> (DriverHandle, DriverReceiver) {
+    let (sender, receiver) = mpsc::unbounded_channel();
+    let requests = Arc::new(AtomicUsize::new(0));
+    (DriverHandle { messages: sender, requests: requests.clone() }, DriverReceiver { messages: receiver, requests })
+}
+
+impl DriverHandle {
+    /// Asks something of the driver.
+    ///
+    /// # Errors
+    /// `Unavailable` when too many requests wait, `Stopped` when the driver has ended.
+    pub fn request(&self, message: DriverMessage) -> Result<()> {
+        debug_assert!(message.is_client_request(), "only requests are counted");
+        if self.requests.fetch_add(1, Ordering::AcqRel) >= REQUESTS_MAX {
+            self.requests.fetch_sub(1, Ordering::AcqRel);
+            return Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL });
+        }
+        self.messages.send(message).map_err(|_| Error::Stopped("its driver has ended".to_owned()))
+    }
+
+    /// Tells the driver what another part of the node did. A driver that has ended need not know.
+    pub fn notify(&self, message: DriverMessage) {
+        debug_assert!(!message.is_client_request(), "requests are bounded");
+        let _ = self.messages.send(message);
+    }
+}
+
+impl DriverReceiver {
+    /// Waits for letters, at most so long, and takes those that are there.
+    pub async fn take(&mut self, wait: Duration) -> Vec<DriverMessage> {
+        let mut messages = Vec::new();
+        let first = match self.messages.try_recv() {
+            Ok(message) => Some(message),
+            Err(_) => timeout(wait, self.messages.recv()).await.ok().flatten(),
+        };
+        messages.extend(first);
+        while messages.len() < BATCH_MESSAGES_MAX
+            && let Ok(message) = self.messages.try_recv()
+        {
+            messages.push(message);
+        }
+        // A planted bug: who reads is counted for ever.
+        let forgotten = |message: &DriverMessage| mutant("res-04") && matches!(message, DriverMessage::ReadIndex(_));
+        let taken = |message: &&DriverMessage| message.is_client_request() && !forgotten(message);
+        let requests = messages.iter().filter(taken).count();
+        self.requests.fetch_sub(requests, Ordering::AcqRel);
+        messages
+    }
+
+    /// Requests that were made and not taken.
+    pub fn requests(&self) -> usize {
+        self.requests.load(Ordering::Acquire)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request(driver_handle: &DriverHandle) -> Result<oneshot::Receiver<Result<u64>>> {
+        let (reader, index) = oneshot::channel();
+        driver_handle.request(DriverMessage::ReadIndex(reader)).map(|()| index)
+    }
+
+    #[tokio::test]
+    async fn requests_are_bounded_and_what_the_node_tells_itself_is_not() {
+        let (driver_handle, mut receiver) = driver_channel();
+        for _ in 0..REQUESTS_MAX {
+            request(&driver_handle).unwrap();
+        }
+        assert!(matches!(request(&driver_handle), Err(Error::Unavailable { .. })));
+        driver_handle.notify(DriverMessage::Persisted(GroupId(1), 7));
+        let taken = receiver.take(Duration::ZERO).await;
+        assert_eq!(taken.len(), BATCH_MESSAGES_MAX);
+        for _ in 0..BATCH_MESSAGES_MAX {
+            request(&driver_handle).unwrap();
+        }
+        assert!(matches!(request(&driver_handle), Err(Error::Unavailable { .. })));
+        let mut told = 0;
+        while told == 0 {
+            let messages = receiver.take(Duration::ZERO).await;
+            told = messages.iter().filter(|message| matches!(message, DriverMessage::Persisted(GroupId(1), 7))).count();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_driver_that_has_ended_takes_nothing() {
+        let (driver_handle, receiver) = driver_channel();
+        drop(receiver);
+        assert!(matches!(request(&driver_handle), Err(Error::Stopped(_))));
+        driver_handle.notify(DriverMessage::Applied);
+    }
+}

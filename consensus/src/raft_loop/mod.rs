@@ -1,0 +1,215 @@
+//! One task that owns all Raft groups of a node: takes letters, steps the groups, performs their effects.
+//!
+//! Whatever waits while an fsync runs goes into the log together, in the next write. The task never waits for a disk, nor for a
+//! lock that is held during an fsync: others count on its heartbeats.
+
+mod applier;
+mod divergence;
+mod leader_state;
+mod message;
+mod message_sink;
+mod proposal;
+mod read_index;
+mod reconfiguration;
+mod replica;
+mod snapshot_installer;
+mod status;
+
+pub(crate) use applier::{Applier, ApplierConfig, ApplyTask};
+pub use message::QueueDepths;
+pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
+pub(crate) use message_sink::{MessageSink, NoPeers};
+pub(crate) use proposal::{Proposal, Rejection, commit_channel};
+pub(crate) use status::RaftStatus;
+
+use crate::address_book::AddressBook;
+use crate::progress::{PanicGuard, Progress};
+use crate::raft::Group;
+use crate::state_transfer::{SnapshotFetcher, SnapshotSender};
+use arc_swap::ArcSwap;
+use message::DriverReceiver;
+use replica::{Replica, ReplicaContext, StepResult};
+use snapshot_installer::SnapshotInstaller;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use vivarium_storage::runtime::{DiskWriter, Instant, Runtime, disk_latency, mutant, now};
+use vivarium_storage::wal::{GROUP, GroupId};
+use vivarium_storage::{Store, Wal};
+
+/// How often time passes for groups of several voters. Elections take 10 to 20 of these, heartbeats 2.
+const TICK: Duration = Duration::from_millis(50);
+/// The longest sleep of a node that waits for nothing.
+const SLEEP_MAX: Duration = Duration::from_secs(60);
+/// How long closing waits for a majority that may never answer.
+const CLOSE_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// What a driver is made of.
+pub(crate) struct DriverConfig {
+    pub group: Group,
+    pub wal: Wal,
+    pub store: Store,
+    pub runtime: Runtime,
+    pub progress: Arc<Progress>,
+    pub driver_handle: DriverHandle,
+    pub receiver: DriverReceiver,
+    pub applier: mpsc::UnboundedSender<Vec<ApplyTask>>,
+    pub sink: Arc<dyn MessageSink>,
+    pub address_book: Arc<AddressBook>,
+    /// Serves checkpoints.
+    pub snapshot_sender: Arc<SnapshotSender>,
+    /// Fetches checkpoints, when there is a way to ask for them.
+    pub fetcher: Option<SnapshotFetcher>,
+}
+
+/// The task that owns the groups.
+pub(crate) struct Driver {
+    replicas: BTreeMap<GroupId, Replica>,
+    progress: Arc<Progress>,
+    receiver: DriverReceiver,
+    raft_status: Arc<ArcSwap<RaftStatus>>,
+    next_tick: Instant,
+    /// When a node that closes gives up on what is under way.
+    close_by: Option<Instant>,
+}
+
+impl Driver {
+    /// A driver of one group.
+    pub fn new(config: DriverConfig) -> Driver {
+        let DriverConfig {
+            group,
+            wal,
+            store,
+            runtime,
+            progress,
+            driver_handle,
+            receiver,
+            applier,
+            sink,
+            address_book,
+            snapshot_sender,
+            fetcher,
+        } = config;
+        let raft_status = Arc::new(ArcSwap::from_pointee(RaftStatus::of(&group)));
+        let installer = SnapshotInstaller::new(GROUP, fetcher, driver_handle.clone());
+        let context = ReplicaContext {
+            wal,
+            store,
+            runtime,
+            progress: progress.clone(),
+            driver_handle,
+            applier,
+            sink,
+            address_book,
+            snapshot_sender,
+        };
+        let replicas = BTreeMap::from([(GROUP, Replica::new(GROUP, group, installer, context))]);
+        Driver { replicas, progress, receiver, raft_status, next_tick: now() + TICK, close_by: None }
+    }
+
+    /// What the driver publishes of its group.
+    pub fn raft_status(&self) -> Arc<ArcSwap<RaftStatus>> {
+        self.raft_status.clone()
+    }
+
+    /// Runs until the node closes, is opened again or must stop. Who waits for an entry then finds that nobody knows its outcome.
+    pub async fn run(mut self) {
+        let panic_guard = PanicGuard::new(self.progress.clone(), "driver");
+        let mut iteration = self.process_ready();
+        while iteration.is_ok() && !self.progress.is_reopening() && !self.may_close() {
+            let messages = self.receiver.take(self.sleep()).await;
+            // A planted bug: the Raft loop blocks on the disk of the store.
+            if mutant("stall-01") {
+                disk_latency(DiskWriter::Store).await;
+            }
+            iteration = self.run_iteration(messages);
+        }
+        if let Err(reason) = iteration {
+            self.progress.stop(reason);
+        }
+        for replica in self.replicas.into_values() {
+            replica.end().await;
+        }
+        panic_guard.disarm();
+    }
+
+    fn may_close(&self) -> bool {
+        self.close_by.is_some_and(|by| self.replicas.values().all(Replica::is_idle) || now() >= by)
+    }
+
+    fn run_iteration(&mut self, messages: Vec<DriverMessage>) -> StepResult {
+        if let Some(reason) = self.progress.stop_reason() {
+            return Err(reason);
+        }
+        for message in messages {
+            self.handle(message)?;
+        }
+        self.tick()?;
+        self.process_ready()
+    }
+
+    fn handle(&mut self, message: DriverMessage) -> StepResult {
+        match message {
+            DriverMessage::Commit(proposal) => self.replica(GROUP).commit(*proposal),
+            DriverMessage::ReadIndex(reader) => {
+                self.replica(GROUP).read_index(reader);
+                Ok(())
+            }
+            DriverMessage::CloseVersion(version, reader) => self.replica(GROUP).close_version(version, reader),
+            DriverMessage::Transfer(to, caller) => self.replica(GROUP).transfer(to, caller),
+            DriverMessage::Message(group, message) => self.replica(group).receive(message),
+            DriverMessage::SnapshotFetched(group, required, fetched) => {
+                self.replica(group).on_snapshot_fetched(required, fetched)
+            }
+            DriverMessage::Persisted(group, number) => self.replica(group).persisted(number),
+            DriverMessage::LogFailed(reason) => Err(reason),
+            // Every turn looks at how far the applier is.
+            DriverMessage::Applied => Ok(()),
+            DriverMessage::Purge(index) => self.replica(GROUP).purge(index),
+            DriverMessage::QueueDepths(caller) => {
+                let requests = self.receiver.requests();
+                // Whoever gave up in between hears nothing.
+                let _ = caller.send(QueueDepths { requests, ..self.replica(GROUP).queues() });
+                Ok(())
+            }
+            DriverMessage::Close => {
+                self.close_by = Some(now() + CLOSE_TIME_MAX);
+                Ok(())
+            }
+        }
+    }
+
+    fn tick(&mut self) -> StepResult {
+        let now = now();
+        if now < self.next_tick {
+            return Ok(());
+        }
+        // A late driver does not make up for lost time: it would see timeouts that nobody else saw.
+        self.next_tick = now + TICK;
+        self.replicas.values_mut().filter(|replica| replica.needs_ticks()).try_for_each(Replica::tick)
+    }
+
+    fn process_ready(&mut self) -> StepResult {
+        self.replicas.values_mut().try_for_each(Replica::process_ready)?;
+        let raft_status = RaftStatus::of(self.replica(GROUP).group());
+        if **self.raft_status.load() != raft_status {
+            self.raft_status.store(Arc::new(raft_status));
+        }
+        Ok(())
+    }
+
+    fn sleep(&self) -> Duration {
+        let now = now();
+        let due = self.replicas.values().filter_map(Replica::due).min();
+        let tick = self.replicas.values().any(Replica::needs_ticks);
+        let tick = tick.then_some(self.next_tick);
+        let close = self.close_by;
+        let next = [due, tick, close].into_iter().flatten().min();
+        next.map_or(SLEEP_MAX, |next| SLEEP_MAX.min(next.saturating_duration_since(now)))
+    }
+
+    fn replica(&mut self, group: GroupId) -> &mut Replica {
+        self.replicas.get_mut(&group).expect("letters are for groups of this node")
+    }
+}

@@ -1,0 +1,282 @@
+//! This node's part in one Raft group: proposals in, effects out, and who waits for them.
+//!
+//! Invariant: purged <= checkpoint <= applied <= committed <= last.
+
+mod leadership;
+mod proposals;
+mod ready;
+
+use super::applier::ApplyTask;
+use super::divergence;
+use super::leader_state::LeaderState;
+use super::message::{DriverHandle, DriverMessage, QueueDepths};
+use super::message_sink::MessageSink;
+use super::read_index::PendingReads;
+use super::reconfiguration::{self, NextStep};
+use super::snapshot_installer::SnapshotInstaller;
+use crate::Result;
+use crate::address_book::AddressBook;
+use crate::progress::Progress;
+use crate::raft::{Group, GroupFailed, Input, MembershipChange, Message, SnapshotRequired};
+use crate::state_transfer::{FetchedSnapshot, SnapshotSender};
+use crate::transport::Transport;
+use proposals::PendingCommit;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::{mpsc, oneshot};
+use vivarium_storage::runtime::{Instant, Runtime, mutant, sometimes};
+use vivarium_storage::wal::{Completion, GroupId, Record};
+use vivarium_storage::{Store, Wal};
+
+/// Bytes of committed entries that may wait for the applier.
+const QUEUED_BYTES_MAX: usize = 64 << 20;
+/// Bytes of log that are kept for nodes that pull a checkpoint, beyond what else is kept.
+const PINNED_LOG_BYTES_MAX: u64 = 1 << 30;
+
+/// What a replica needs of its node.
+#[derive(Clone)]
+pub(super) struct ReplicaContext {
+    pub wal: Wal,
+    pub store: Store,
+    pub runtime: Runtime,
+    pub progress: Arc<Progress>,
+    pub driver_handle: DriverHandle,
+    pub applier: mpsc::UnboundedSender<Vec<ApplyTask>>,
+    pub sink: Arc<dyn MessageSink>,
+    pub address_book: Arc<AddressBook>,
+    pub snapshot_sender: Arc<SnapshotSender>,
+}
+
+/// This node's part in one group.
+pub(super) struct Replica {
+    id: GroupId,
+    group: Group,
+    context: ReplicaContext,
+    /// Who waits for the entry at an index, if it is still of this term when it commits.
+    pending: BTreeMap<u64, PendingCommit>,
+    reads: PendingReads,
+    leader_state: Option<LeaderState>,
+    /// The term that [`Replica::leader_state`] belongs to.
+    leader_term: u64,
+    /// The last entry that went to the applier.
+    dispatched: u64,
+    /// Bytes of committed entries that may wait for the applier in this turn.
+    queued_bytes_max: usize,
+    installer: SnapshotInstaller,
+    /// The number of the records that decide a checkpoint. From there on the group is left alone.
+    install_number: Option<u64>,
+}
+
+/// Why the node must stop.
+pub(super) type FatalError = String;
+
+/// The result of a step that may find that the node must stop.
+pub(super) type StepResult<T = ()> = std::result::Result<T, FatalError>;
+
+impl Replica {
+    /// This node's part in `group`.
+    pub fn new(id: GroupId, group: Group, installer: SnapshotInstaller, context: ReplicaContext) -> Replica {
+        let dispatched = context.progress.applied();
+        Replica {
+            id,
+            group,
+            context,
+            pending: BTreeMap::new(),
+            reads: PendingReads::default(),
+            leader_state: None,
+            leader_term: 0,
+            dispatched,
+            queued_bytes_max: QUEUED_BYTES_MAX,
+            installer,
+            install_number: None,
+        }
+    }
+
+    /// The group.
+    pub fn group(&self) -> &Group {
+        &self.group
+    }
+
+    /// What waits here.
+    pub fn queues(&self) -> QueueDepths {
+        let peers = self.context.address_book.transport().map(Transport::peers).unwrap_or_default();
+        QueueDepths {
+            readers: self.reads.len(),
+            commits: self.pending.len(),
+            waiting: self.context.progress.waiting_count(),
+            unapplied_bytes: self.context.progress.queued_bytes(),
+            unsent_bytes: peers.iter().map(|peer| peer.queued_bytes).sum(),
+            ..QueueDepths::default()
+        }
+    }
+
+    /// True when nobody waits for an entry.
+    pub fn is_idle(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    /// When something is to be done without being asked: never, for a follower.
+    pub fn due(&self) -> Option<Instant> {
+        self.leader_state.as_ref().map(LeaderState::watermark_due)
+    }
+
+    /// True when time decides something: whether to lead, whether the others still follow, who comes and goes.
+    pub fn needs_ticks(&self) -> bool {
+        let own = self.group.node();
+        // A round that others were asked in is asked again when none of them is left.
+        let asks = self.reads.len() > 0;
+        asks || !self.group.is_lone_voter()
+            || self.context.address_book.member_table().present().any(|(node, _)| node != own)
+    }
+
+    /// Time passed.
+    pub fn tick(&mut self) -> StepResult {
+        self.reads.tick();
+        self.installer.tick();
+        self.context.snapshot_sender.expire();
+        if self.install_number.is_some() {
+            return Ok(());
+        }
+        self.step(Input::Tick)?;
+        self.reconcile_configuration()
+    }
+
+    /// Makes the configuration follow the directory, one change at a time. Refused, it is proposed again later.
+    fn reconcile_configuration(&mut self) -> StepResult {
+        match reconfiguration::next_step(&self.group, &self.context.address_book.member_table()) {
+            None => Ok(()),
+            Some(NextStep::TransferLeadership(to)) => {
+                sometimes("a leader that is to go hands over");
+                self.step(Input::Transfer(to))
+            }
+            Some(NextStep::Change(change)) => {
+                if let Some(entry) = self.group.propose_change(change).map_err(fatal)? {
+                    tracing::info!(group = self.id.0, index = entry.index, ?change, "the configuration is to change");
+                    sometimes("the configuration changes");
+                    match change {
+                        MembershipChange::Promote(_) => sometimes("a learner is promoted"),
+                        MembershipChange::Remove(_) => sometimes("a member is removed"),
+                        MembershipChange::AddLearner(_) => {}
+                    }
+                }
+                self.track_leadership()
+            }
+        }
+    }
+
+    /// A peer says something.
+    pub fn receive(&mut self, message: Message) -> StepResult {
+        // What it leads to would not be written any more, a new term least of all. Raft says it again.
+        if self.install_number.is_some() {
+            return Ok(());
+        }
+        if let Some(divergence) = divergence::find(&self.group, &message, &self.context) {
+            return Err(divergence::stop_reason(divergence, self.group.node(), &self.context));
+        }
+        self.step(Input::Message(message))?;
+        match self.group.take_snapshot_required() {
+            Some(required) => self.installer.on_required(required, &mut self.group).map_err(fatal),
+            None => Ok(()),
+        }
+    }
+
+    /// A checkpoint came, or could not be fetched.
+    pub fn on_snapshot_fetched(
+        &mut self,
+        required: SnapshotRequired,
+        fetched: std::result::Result<FetchedSnapshot, String>,
+    ) -> StepResult {
+        self.installer.on_fetched(required, fetched, &mut self.group).map_err(fatal)
+    }
+
+    /// The log has the records of this number.
+    pub fn persisted(&mut self, number: u64) -> StepResult {
+        self.step(Input::Persisted(number))?;
+        if self.install_number.is_some_and(|install_number| install_number <= number) {
+            tracing::info!(index = self.group.first_index(), "a checkpoint is decided");
+            self.context.progress.begin_reopening();
+        }
+        Ok(())
+    }
+
+    /// Ends what this replica began beside the driver, and leaves in the log how far that is known to be committed:
+    /// where the store is lost, the one that is built from the log must not end before it.
+    pub async fn end(mut self) {
+        let is_healthy = self.context.progress.stop_reason().is_none() && self.install_number.is_none();
+        if is_healthy && let Some(record) = self.group.take_unsaved_hard_state() {
+            // Whoever closes the log asks it whether all of it was written.
+            self.context.wal.append(self.id, vec![record], Box::new(drop));
+        }
+        self.installer.end().await;
+    }
+
+    /// A reader wants an index.
+    pub fn read_index(&mut self, reader: oneshot::Sender<Result<u64>>) {
+        self.reads.add(reader);
+    }
+
+    /// Forgets entries that a durable store has.
+    pub fn purge(&mut self, index: u64) -> StepResult {
+        if self.install_number.is_some() {
+            return Ok(());
+        }
+        self.step(Input::Applied(self.context.progress.applied()))?;
+        self.context.snapshot_sender.expire();
+        // Who just pulled a checkpoint goes on from there with the log, unless that would fill the disk.
+        let held = self
+            .context
+            .snapshot_sender
+            .oldest_pinned_index()
+            .filter(|_| self.context.wal.disk_bytes() < PINNED_LOG_BYTES_MAX);
+        let index = held.map_or(index, |held| index.min(held)).min(self.context.wal.last_unkept(self.id));
+        if index > self.group.first_index() {
+            let term = self.group.purged(index);
+            let done = self.context.on_failure();
+            self.context.wal.append(self.id, vec![Record::PurgePrefix { index, term }], done);
+            sometimes("the log is purged");
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, event: Input) -> StepResult {
+        let messages: Vec<Message> = self.group.step(event).map_err(fatal)?;
+        self.send(messages);
+        self.track_leadership()
+    }
+
+    fn send(&self, mut messages: Vec<Message>) {
+        // A planted bug: where things lie in memory decides what is said first.
+        if mutant("nondet-01") && (std::ptr::from_ref(&messages).addr() >> 12) % 2 == 1 {
+            messages.reverse();
+        }
+        self.group.trace_messages(&messages);
+        for message in messages {
+            self.context.sink.send(self.id, message);
+        }
+    }
+}
+
+impl ReplicaContext {
+    /// Tells the driver when records are durable, from whatever thread the log works on.
+    fn on_persisted(&self, group: GroupId, number: u64) -> Completion {
+        let driver_handle = self.driver_handle.clone();
+        Box::new(move |written| match written {
+            Ok(()) => driver_handle.notify(DriverMessage::Persisted(group, number)),
+            Err(error) => driver_handle.notify(DriverMessage::LogFailed(error.to_string())),
+        })
+    }
+
+    /// Tells the driver when records could not be written.
+    fn on_failure(&self) -> Completion {
+        let driver_handle = self.driver_handle.clone();
+        Box::new(move |written| {
+            if let Err(error) = written {
+                driver_handle.notify(DriverMessage::LogFailed(error.to_string()));
+            }
+        })
+    }
+}
+
+fn fatal(failure: GroupFailed) -> FatalError {
+    failure.to_string()
+}

@@ -1,0 +1,141 @@
+//! What a leader appends to the log: commits that pass the conflict check, empty commits and watermarks.
+
+use super::{Replica, StepResult, fatal};
+use crate::conflict_check::{AccessMode, Conflict, ReadSet};
+use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
+use crate::raft::EntryId;
+use crate::raft_loop::proposal::{CommitResponder, Proposal, Rejection};
+use crate::state_machine::{EncodedCommit, command};
+use crate::{Error, Result};
+use tokio::sync::oneshot;
+use vivarium_storage::runtime::{buggify, mutant, now, sometimes};
+use vivarium_storage::{Key, Space, Version};
+
+/// Entries in the log that are not applied. More is refused: the applier is behind.
+const UNAPPLIED_MAX: u64 = 16_384;
+
+pub(super) struct PendingCommit {
+    term: u64,
+    responder: CommitResponder,
+}
+
+impl Replica {
+    /// A transaction wants to commit.
+    pub fn commit(&mut self, proposal: Proposal) -> StepResult {
+        let Proposal { snapshot, read_set, written, encoded, responder } = proposal;
+        if !responder.take() {
+            return Ok(());
+        }
+        if let Err(rejection) = self.validate_commit(snapshot, &read_set, &written) {
+            responder.reject(rejection);
+            return Ok(());
+        }
+        let version = self.next_version();
+        match self.propose(encoded.finish(version))? {
+            None => responder.respond(Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL })),
+            Some(entry) => {
+                self.leader_state.as_mut().expect("only a leader proposes").record_commit(version, written);
+                let replaced = self.pending.insert(entry.index, PendingCommit { term: entry.term, responder });
+                replaced.into_iter().for_each(PendingCommit::fail_overwritten);
+            }
+        }
+        Ok(())
+    }
+
+    /// A reader wants every version up to `version` to be decided. When none is under way that decides it, an
+    /// empty commit does: it takes a version of its own, and no later one can be smaller.
+    pub fn close_version(&mut self, version: Version, reader: oneshot::Sender<Result<()>>) -> StepResult {
+        let answer = match &self.leader_state {
+            // The version may be on its way here from the leader.
+            None if self.group.leader().is_some() => Ok(()),
+            None => Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }),
+            Some(leader_state) if version <= leader_state.last() => Ok(()),
+            Some(_) if version.0 > self.context.runtime.now_micros() => {
+                Err(Error::VersionGone { version, oldest: self.context.store.snapshot().watermark() })
+            }
+            Some(leader_state) => {
+                let next = leader_state.next_version(&self.context.runtime);
+                match self.propose(EncodedCommit::commit(next, &[], None).finish(next))? {
+                    None => Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL }),
+                    Some(_) => {
+                        self.leader_state.as_mut().expect("only a leader proposes").record_commit(next, Vec::new());
+                        Ok(())
+                    }
+                }
+            }
+        };
+        // Whoever gave up in between hears nothing.
+        let _ = reader.send(answer);
+        Ok(())
+    }
+
+    pub(super) fn propose_watermark(&mut self) -> StepResult {
+        let now = now();
+        let Some(leader_state) = self.leader_state.as_mut().filter(|leader_state| leader_state.watermark_due() <= now)
+        else {
+            return Ok(());
+        };
+        let last = leader_state.last();
+        let snapshot = self.context.store.snapshot();
+        let next = leader_state.next_watermark(now, self.context.runtime.now_micros(), snapshot.version());
+        // Refused, it is proposed again a minute later.
+        if next > snapshot.watermark() {
+            self.propose(command::watermark(last, next))?;
+        }
+        Ok(())
+    }
+
+    /// Who waits for a committed entry. Those whose entries it replaced are told that nothing was written.
+    pub(super) fn take_responder(&mut self, index: u64, term: u64) -> Option<CommitResponder> {
+        while let Some(first) = self.pending.first_entry().filter(|first| *first.key() <= index) {
+            let at = *first.key();
+            let pending = first.remove();
+            if at == index && pending.term == term {
+                return Some(pending.responder);
+            }
+            pending.fail_overwritten();
+        }
+        None
+    }
+
+    fn validate_commit(
+        &self,
+        snapshot: Version,
+        read_set: &ReadSet,
+        written: &[(Space, Key)],
+    ) -> std::result::Result<(), Rejection> {
+        let refused = |retry_after| Err(Rejection::Failed(Error::Unavailable { retry_after }));
+        let Some(leader_state) = &self.leader_state else { return refused(RETRY_WITHOUT_LEADER) };
+        if self.group.last_index().saturating_sub(self.context.progress.applied()) >= UNAPPLIED_MAX {
+            return refused(RETRY_WHEN_FULL);
+        }
+        let forgets = buggify("buggify: the conflict window forgets");
+        let conflict = match leader_state.window().find_conflict(snapshot, read_set) {
+            None if forgets => Conflict { version: snapshot, contended: None },
+            None => return Ok(()),
+            Some(_) if mutant("txn-02") => return Ok(()),
+            Some(conflict) => conflict,
+        };
+        sometimes("a commit conflicts");
+        let writes = conflict.contended.as_ref().is_some_and(|range| written.iter().any(|key| range.covers(key)));
+        Err(Rejection::Conflict(conflict, if writes { AccessMode::Writes } else { AccessMode::Reads }))
+    }
+
+    fn next_version(&self) -> Version {
+        self.leader_state.as_ref().expect("only a leader chooses versions").next_version(&self.context.runtime)
+    }
+
+    fn propose(&mut self, payload: Vec<u8>) -> StepResult<Option<EntryId>> {
+        let entry = self.group.propose(payload).map_err(fatal)?;
+        self.track_leadership()?;
+        Ok(entry)
+    }
+}
+
+impl PendingCommit {
+    /// Another leader wrote another entry in its place: nothing was written.
+    fn fail_overwritten(self) {
+        sometimes("a proposal was overwritten");
+        self.responder.respond(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
+    }
+}

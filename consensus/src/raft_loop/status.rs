@@ -1,0 +1,37 @@
+//! The Raft state that the driver publishes to the rest of the node.
+
+use crate::raft::{Follower, Group, Role};
+
+/// What the driver last knew of its group, for status.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RaftStatus {
+    pub role: Role,
+    pub term: u64,
+    pub leader: Option<u64>,
+    pub voters: Vec<u64>,
+    pub learners: Vec<u64>,
+    /// What a leader knows of the others.
+    pub followers: Vec<Follower>,
+    pub last_index: u64,
+    pub committed_index: u64,
+}
+
+impl RaftStatus {
+    /// True when the node votes or follows.
+    pub fn has(&self, node: u64) -> bool {
+        self.voters.contains(&node) || self.learners.contains(&node)
+    }
+
+    pub(super) fn of(group: &Group) -> RaftStatus {
+        RaftStatus {
+            role: group.role(),
+            term: group.term(),
+            leader: group.leader(),
+            voters: group.voters(),
+            learners: group.learners(),
+            followers: group.followers(),
+            last_index: group.last_index(),
+            committed_index: group.committed_index(),
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! A log that cannot be read, or that ends before what its store has: its node may have voted for and acknowledged what it
+//! no longer knows.
+//!
+//! Nothing is changed here. What follows from it: docs/decisions/0009.
+
+use super::{FIRST_NODE, mismatch};
+use crate::Result;
+use crate::options::NodeOptions;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::wal::GROUP;
+use vivarium_storage::{DataFolder, Error, Identity, Store, Wal};
+
+/// Why the folder's log is not all that its node once had; `None` when nothing speaks against it.
+///
+/// # Errors
+/// Those of storage, other than that the log is damaged.
+pub(crate) fn lost_log(folder: &DataFolder, options: &NodeOptions) -> Result<Option<String>> {
+    let (log, store) = (folder.log(), folder.store());
+    if let Some(reason) = missing_log(folder)? {
+        return Ok(Some(format!("the log {}: {reason}", log.display())));
+    }
+    if !Wal::is_there(&log)? {
+        return Ok(None);
+    }
+    let wal = match Wal::open(&log, options.wal.clone(), &options.runtime) {
+        Ok(wal) => wal,
+        Err(error @ Error::Corrupt { .. }) => return Ok(Some(error.to_string())),
+        Err(error) => return Err(error.into()),
+    };
+    let reason = match store.exists().then(|| Store::open(&store, options.store.clone())) {
+        // A store that is damaged tells nothing about the log.
+        None | Some(Err(Error::Corrupt { .. })) => None,
+        Some(opened) => mismatch(opened?.position(), &wal.recovered(GROUP), &wal),
+    };
+    wal.close();
+    Ok(reason)
+}
+
+/// That there is no log where there was one. A first start that died before it had made one is none of these.
+///
+/// # Errors
+/// Those of storage.
+pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
+    if Wal::is_there(&folder.log())? {
+        return Ok(None);
+    }
+    // A log is made before its store is, and before the start is noted.
+    if folder.store().exists() {
+        return Ok(Some("it is gone, and its store is there: the log was lost or replaced".to_owned()));
+    }
+    if folder.has_started() {
+        return Ok(Some("it is gone, and so is the store, though the node has run in this folder".to_owned()));
+    }
+    let Some(identity) = folder.identity()? else { return Ok(None) };
+    // Earlier releases noted no founding: a first node that knows no other, with a secret, was made by `cluster init` and not
+    // served yet.
+    let is_founded =
+        identity.node == FIRST_NODE && peer_count(folder, identity.node)? == 0 && folder.secret()?.is_some();
+    if folder.awaits_first_log() || is_founded || mutant("wipe-01") {
+        return Ok(None);
+    }
+    Ok(Some(format!("it is gone, and so is the store: of node {} only its identity is left", identity.node)))
+}
+
+/// Refuses a node that lost its log and its secret. The secret of another node would not bring back what it promised.
+///
+/// # Errors
+/// `Refused`; those of storage.
+pub(crate) fn lost_log_and_secret(folder: &DataFolder, node: u64) -> Result<()> {
+    let Some(reason) = missing_log(folder)? else { return Ok(()) };
+    Err(crate::Error::Refused(format!(
+        "its log, {reason}; so is its secret, by which the nodes of its cluster know each other. Is a disk not mounted? \
+         Otherwise no file of another node makes up for it: run `vivarium cluster remove {node}` where the cluster is served, \
+         and let a new, empty folder join"
+    )))
+}
+
+/// How many other nodes the folder's node has met.
+pub(super) fn peer_count(folder: &DataFolder, node: u64) -> Result<usize> {
+    Ok(folder.peers()?.keys().filter(|peer| **peer != node).count())
+}
+
+/// What can be done about a missing log by who does not have the cluster's help.
+///
+/// # Errors
+/// Those of storage.
+pub(super) fn missing_log_advice(folder: &DataFolder, identity: Option<Identity>) -> Result<String> {
+    let node = identity.map_or(FIRST_NODE, |identity| identity.node);
+    Ok(if peer_count(folder, node)? > 0 {
+        "The other nodes of its cluster can put a new one in its place: serve it with --cluster-listen".to_owned()
+    } else if node > FIRST_NODE {
+        format!(
+            "Bring it back if it is elsewhere (is a disk not mounted?). Otherwise remove node {node} from its cluster, and \
+             let a new, empty folder join"
+        )
+    } else if !DataFolder::is_vacant(&folder.store())? {
+        format!(
+            "Bring it back if it is elsewhere (is a disk not mounted?). Otherwise {}",
+            super::salvage::advice(folder)
+        )
+    } else {
+        "Bring it back if it is elsewhere (is a disk not mounted?). Otherwise what is not in a backup is lost: choose a new, \
+         empty folder, and restore the backup there"
+            .to_owned()
+    })
+}

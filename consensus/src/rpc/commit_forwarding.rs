@@ -1,0 +1,185 @@
+//! Routes a commit to the leader, resends it where that is safe, and orders the retries of conflicting commits.
+
+use super::leader_client::{CallError, LEADER_POLL_INTERVAL, LEADER_WAIT_MAX, LeaderClient, LeaderLocation};
+use super::message::{QueuePosition, Response, encode_commit};
+use crate::conflict_check::{AccessMode, Conflict, Contender, ReadSet};
+use crate::progress::RETRY_WITHOUT_LEADER;
+use crate::raft_loop::Rejection;
+use crate::state_machine::{EncodedCommit, Outcome};
+use crate::{Error, Result};
+use std::time::Duration;
+use vivarium_storage::runtime::{self, Instant, now, sometimes};
+use vivarium_storage::{Key, Space, Version};
+
+/// How long a commit is waited for that others have to see before they run again.
+const CONFLICT_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// A transaction that is ready to commit.
+pub(crate) struct CommitRequest {
+    pub snapshot: Version,
+    pub read_set: ReadSet,
+    /// The keys that it writes, each once.
+    pub written: Vec<(Space, Key)>,
+    pub encoded: EncodedCommit,
+    /// It carries an idempotency key, so that it may be sent twice.
+    pub keyed: bool,
+    /// Its place in the queues of conflicting keys; `None` for a commit that does not queue.
+    pub contender: Option<Contender>,
+}
+
+impl LeaderClient {
+    /// Commits wherever the leader is.
+    ///
+    /// # Errors
+    /// As [`crate::Transaction::commit`].
+    pub async fn commit(&self, commit: CommitRequest, deadline: Instant) -> Result<Outcome> {
+        let contender = commit.contender;
+        let outcome = match self.wait_if_contended(&commit, deadline).await {
+            Ok(()) => self.route_commit(commit, deadline).await,
+            Err(conflict) => return Err(conflict),
+        };
+        match outcome {
+            Ok(outcome) => {
+                contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
+                Ok(outcome)
+            }
+            Err(Rejection::Failed(error)) => Err(error),
+            Err(Rejection::Conflict(conflict, mode)) => {
+                Err(self.await_retry(contender, conflict, mode, deadline).await)
+            }
+        }
+    }
+
+    /// Commits for another node, which has an order of its own for those who write the same there.
+    pub async fn commit_forwarded(
+        &self,
+        commit: CommitRequest,
+        queue_position: Option<QueuePosition>,
+        deadline: Instant,
+    ) -> Result<Response> {
+        let contender = commit.contender;
+        self.wait_if_contended(&commit, deadline).await?;
+        match self.commit_locally(commit, deadline).await {
+            Ok(outcome) => {
+                contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
+                Ok(Response::Committed { version: outcome.version.0, answer: outcome.answer })
+            }
+            Err(Rejection::Failed(error)) => Err(error),
+            Err(Rejection::Conflict(conflict, mode)) => {
+                let (version, contended) = (conflict.version.0, conflict.contended.clone());
+                let conflict = self.await_retry(contender, conflict, mode, deadline).await;
+                if queue_position.is_some() {
+                    Ok(Response::Conflict { version, contended, mode })
+                } else {
+                    Err(conflict)
+                }
+            }
+        }
+    }
+
+    /// Queues where another operation is at the front of a key to write. That one changes what was read, so the operation has to run again.
+    ///
+    /// # Errors
+    /// `Conflict`.
+    async fn wait_if_contended(&self, commit: &CommitRequest, deadline: Instant) -> Result<()> {
+        let Some(contender) = commit.contender else { return Ok(()) };
+        let Some(contended) = self.retry_queues.blocking_range(contender, &commit.written) else { return Ok(()) };
+        self.retry_queues.wait(contender, contended, AccessMode::Writes, deadline).await;
+        Err(Error::Conflict)
+    }
+
+    /// Waits until it makes sense to run an operation again, and says that it is to be.
+    async fn await_retry(
+        &self,
+        contender: Option<Contender>,
+        conflict: Conflict,
+        mode: AccessMode,
+        deadline: Instant,
+    ) -> Error {
+        if let Some(contender) = contender {
+            if let Some(contended) = conflict.contended {
+                self.retry_queues.wait(contender, contended, mode, deadline).await;
+            }
+            // What it has not seen may be on its way still. It may also be lost, with its leader.
+            let soon = deadline.min(now() + CONFLICT_WAIT_MAX);
+            let _ = self.progress.wait_for_version(conflict.version, soon).await;
+        }
+        Error::Conflict
+    }
+
+    async fn route_commit(&self, commit: CommitRequest, deadline: Instant) -> std::result::Result<Outcome, Rejection> {
+        let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
+        // Once an answer was lost, only an answer tells what became of it.
+        let mut lost = false;
+        let mut queue_position = commit.contender.map(|contender| match self.retry_queues.holds(contender) {
+            true => QueuePosition::Front,
+            false => QueuePosition::NotQueued,
+        });
+        loop {
+            let tried = match self.location() {
+                LeaderLocation::Local => {
+                    let outcome = self.commit_locally(commit, deadline).await;
+                    return outcome.map_err(|rejection| match rejection {
+                        Rejection::Failed(error) if lost => Rejection::Failed(after_lost_response(error)),
+                        rejection => rejection,
+                    });
+                }
+                LeaderLocation::Remote(leader) => {
+                    let wait = deadline.saturating_duration_since(now());
+                    let CommitRequest { snapshot, read_set, encoded, .. } = &commit;
+                    self.call_remote_leader(
+                        leader,
+                        encode_commit(*snapshot, read_set, encoded, queue_position, wait),
+                        deadline,
+                    )
+                    .await
+                }
+                LeaderLocation::Unknown => {
+                    Err(CallError::NotExecuted(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }))
+                }
+            };
+            let failure = match tried {
+                Ok(Response::Committed { version, answer }) => {
+                    let version = Version(version);
+                    // Who wrote through this node reads its own writes here, whatever the consistency. Late, it is
+                    // committed all the same.
+                    let _ = self.progress.wait_for_version(version, deadline).await;
+                    return Ok(Outcome { version, answer });
+                }
+                Ok(Response::Conflict { version, contended, mode }) => {
+                    return Err(Rejection::Conflict(Conflict { version: Version(version), contended }, mode));
+                }
+                Ok(_) => return Err(Rejection::Failed(Error::UnknownOutcome)),
+                // A leader of an earlier release.
+                Err(CallError::NotExecuted(Error::Refused(_))) if queue_position.is_some() => {
+                    queue_position = None;
+                    continue;
+                }
+                Err(CallError::OutcomeUnknown) if commit.keyed => {
+                    sometimes("a commit whose answer was lost is sent again");
+                    lost = true;
+                    Error::UnknownOutcome
+                }
+                Err(CallError::OutcomeUnknown) => return Err(Rejection::Failed(Error::UnknownOutcome)),
+                Err(CallError::NotExecuted(error @ (Error::Unavailable { .. } | Error::DeadlineExceeded))) => error,
+                Err(CallError::NotExecuted(error)) => {
+                    return Err(Rejection::Failed(if lost { after_lost_response(error) } else { error }));
+                }
+            };
+            if now() + LEADER_POLL_INTERVAL >= if lost { deadline } else { leader_deadline } {
+                return Err(Rejection::Failed(if lost { Error::UnknownOutcome } else { failure }));
+            }
+            let checked = self.progress.check();
+            checked.map_err(|error| Rejection::Failed(if lost { after_lost_response(error) } else { error }))?;
+            runtime::sleep(LEADER_POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// What an error means when an earlier sending may have been taken: a conflict may be one with itself.
+fn after_lost_response(error: Error) -> Error {
+    match error {
+        Error::Conflict => Error::Conflict,
+        _ => Error::UnknownOutcome,
+    }
+}

@@ -1,0 +1,240 @@
+//! What only a leader can do, asked for on any node: done here when this node leads, asked of the leader otherwise.
+
+use super::message::{Request, Response};
+use crate::address_book::AddressBook;
+use crate::conflict_check::RetryQueues;
+use crate::progress::{Progress, RETRY_WITHOUT_LEADER, with_deadline};
+use crate::raft::Role;
+use crate::raft_loop::{DriverHandle, DriverMessage, RaftStatus};
+use crate::state_machine::FeatureLevel;
+use crate::transport::{RequestError, Transport, WaitPolicy};
+use crate::{Error, Result};
+use arc_swap::ArcSwap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+use vivarium_storage::runtime::{self, Instant, mutant, now};
+
+/// How long a request waits for somebody to lead, before it is refused with a hint when to come again.
+pub(super) const LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long the answer of a node is waited for after another one leads: it may be on its way.
+const LATE_RESPONSE_TIME_MAX: Duration = Duration::from_millis(500);
+/// Between two looks for a leader.
+pub(super) const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+/// How long one of several nodes may take.
+const PEER_CALL_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Where the leader is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeaderLocation {
+    Local,
+    Remote(u64),
+    Unknown,
+}
+
+/// Why a question has no answer that helps.
+pub(super) enum CallError {
+    /// It may have been done.
+    OutcomeUnknown,
+    /// It was not done.
+    NotExecuted(Error),
+}
+
+/// Runs leader-only operations from any node.
+pub(crate) struct LeaderClient {
+    /// The local node's id.
+    pub node: u64,
+    pub raft_status: Arc<ArcSwap<RaftStatus>>,
+    pub address_book: Arc<AddressBook>,
+    pub driver_handle: DriverHandle,
+    pub progress: Arc<Progress>,
+    pub retry_queues: RetryQueues,
+}
+
+impl LeaderClient {
+    /// Where the leader is, as far as this node knows.
+    pub fn location(&self) -> LeaderLocation {
+        let raft_status = self.raft_status.load();
+        match raft_status.leader {
+            _ if raft_status.role == Role::Leader || self.address_book.transport().is_none() => LeaderLocation::Local,
+            Some(leader) if leader != self.node => LeaderLocation::Remote(leader),
+            _ => LeaderLocation::Unknown,
+        }
+    }
+
+    /// Asks something of the driver.
+    ///
+    /// # Errors
+    /// `Unavailable` when too many requests wait, `Reopened`, `Stopped`.
+    pub(super) fn submit(&self, message: DriverMessage) -> Result<()> {
+        self.driver_handle.request(message).map_err(|error| match error {
+            Error::Stopped(_) => self.progress.stop_error(),
+            error => error,
+        })
+    }
+
+    /// Waits until the store has every commit that was acknowledged before.
+    pub async fn linearizable_barrier(&self, deadline: Instant) -> Result<()> {
+        // A node that leads alone needs to ask nobody. Every commit is acknowledged by this process, and only
+        // after it was applied here; what earlier processes acknowledged, or nodes that followed and are gone, was
+        // applied before the flag was set. No other node can acknowledge or read anything: that takes entries that
+        // only this node could send. The driver clears the flag before anybody follows.
+        if self.progress.is_sole_leader() {
+            return Ok(());
+        }
+        self.wait_for_read_index(deadline).await
+    }
+
+    /// Obtains a read index from the leader and waits until it is applied locally.
+    pub async fn wait_for_read_index(&self, deadline: Instant) -> Result<()> {
+        self.progress.check()?;
+        let asked = runtime::now();
+        let (answer, index) = oneshot::channel();
+        self.submit(DriverMessage::ReadIndex(answer))?;
+        let index = self.await_driver(index, deadline).await?;
+        // A planted bug: a strong read gives up waiting for a slow store.
+        if mutant("slow-01") {
+            return self.progress.wait_for_index(index, runtime::now() + Duration::from_millis(100)).await.or(Ok(()));
+        }
+        self.progress.wait_for_index(index, deadline).await?;
+        self.progress.caught_up(asked);
+        Ok(())
+    }
+
+    async fn await_driver<T>(&self, answer: oneshot::Receiver<Result<T>>, deadline: Instant) -> Result<T> {
+        match with_deadline(deadline, answer).await {
+            Some(Ok(answer)) => answer,
+            Some(Err(_)) => Err(self.progress.stop_error()),
+            None => Err(Error::DeadlineExceeded),
+        }
+    }
+
+    /// Asks the leader, on another node or on this one, for something that may be asked twice.
+    ///
+    /// # Errors
+    /// `Unavailable` while nobody leads; what the leader fails with.
+    pub async fn call_leader(&self, request: &Request, deadline: Instant) -> Result<Response> {
+        let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
+        loop {
+            let failure = match self.location() {
+                LeaderLocation::Local => return self.execute_locally(request, deadline).await,
+                LeaderLocation::Unknown => Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER },
+                LeaderLocation::Remote(leader) => {
+                    match self
+                        .call_remote_leader(leader, request.encode(deadline.saturating_duration_since(now())), deadline)
+                        .await
+                    {
+                        Ok(response) => return Ok(response),
+                        Err(CallError::OutcomeUnknown) => Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER },
+                        Err(CallError::NotExecuted(error @ Error::Unavailable { .. })) => error,
+                        Err(CallError::NotExecuted(error)) => return Err(error),
+                    }
+                }
+            };
+            if now() + LEADER_POLL_INTERVAL >= leader_deadline {
+                return Err(failure);
+            }
+            self.progress.check()?;
+            runtime::sleep(LEADER_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Has another voter lead, see [`crate::Node::transfer_leadership`].
+    ///
+    /// # Errors
+    /// Those of [`crate::Node::transfer_leadership`].
+    pub async fn transfer_leadership(&self, to: Option<u64>, deadline: Instant) -> Result<()> {
+        self.call_leader(&Request::Transfer(to), deadline).await.map(|_| ())
+    }
+
+    /// Asks any node that can be reached, one after the other, for something that may be asked twice.
+    ///
+    /// # Errors
+    /// What one of them refuses it with; else what the last of them fails with; `Unavailable` when there is none.
+    pub async fn call_any_peer(&self, request: &Request, deadline: Instant) -> Result<Response> {
+        let peers = self.address_book.transport().map(Transport::peers).unwrap_or_default();
+        let mut failure = Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER };
+        for peer in peers {
+            let wait = deadline.saturating_duration_since(now());
+            match self.call(peer.node, request.encode(wait), deadline.min(now() + PEER_CALL_TIME_MAX)).await {
+                Ok(response) => return Ok(response),
+                Err(CallError::OutcomeUnknown) => {}
+                // That is an answer too: who cannot be reached knows no better.
+                Err(CallError::NotExecuted(error @ Error::Refused(_))) => return Err(error),
+                Err(CallError::NotExecuted(error)) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// Tells nodes something, one after the other. Whether they heard it shows in what they do.
+    pub async fn notify_peers(&self, others: &[u64], request: &Request) {
+        for other in others {
+            let deadline = now() + PEER_CALL_TIME_MAX;
+            // Who did not hear it is told again.
+            let _ = self.call(*other, request.encode(PEER_CALL_TIME_MAX), deadline).await;
+        }
+    }
+
+    /// Requests the feature level of a peer; `None` if it does not respond within `wait`.
+    pub async fn probe_feature_level(&self, peer: u64, wait: Duration) -> Option<FeatureLevel> {
+        match self.call(peer, Request::FeatureLevel.encode(wait), now() + wait).await {
+            Ok(Response::FeatureLevel(level)) => Some(FeatureLevel(level)),
+            // A release of level 0 refuses requests that it cannot decode.
+            Err(CallError::NotExecuted(Error::Refused(_))) => Some(FeatureLevel::BASELINE),
+            Ok(_) | Err(_) => None,
+        }
+    }
+
+    async fn call(&self, to: u64, request: Vec<u8>, deadline: Instant) -> std::result::Result<Response, CallError> {
+        self.call_while(to, request, deadline, || WaitPolicy::Wait).await
+    }
+
+    /// Asks a node for as long as it leads: one that is dead or asleep would be waited for until the deadline.
+    pub(super) async fn call_remote_leader(
+        &self,
+        to: u64,
+        request: Vec<u8>,
+        deadline: Instant,
+    ) -> std::result::Result<Response, CallError> {
+        let mut led_until = None;
+        let wait_policy = move || match self.raft_status.load().leader {
+            Some(leader) if leader == to => WaitPolicy::Wait,
+            // It may lead again in a moment, or have answered.
+            None => WaitPolicy::OnlyWhenSent,
+            Some(_) if *led_until.get_or_insert_with(now) + LATE_RESPONSE_TIME_MAX > now() => WaitPolicy::OnlyWhenSent,
+            Some(_) => WaitPolicy::GiveUp,
+        };
+        self.call_while(to, request, deadline, wait_policy).await
+    }
+
+    async fn call_while(
+        &self,
+        to: u64,
+        request: Vec<u8>,
+        deadline: Instant,
+        wait_policy: impl FnMut() -> WaitPolicy,
+    ) -> std::result::Result<Response, CallError> {
+        let transport =
+            self.address_book.transport().expect("a leader elsewhere is known by the messages that it sends");
+        let asked = self.progress.unless_terminated(transport.request_while(to, request, deadline, wait_policy)).await;
+        let bytes = match asked.unwrap_or(Err(RequestError::Unknown)) {
+            Ok(bytes) => bytes,
+            Err(RequestError::Unknown) => return Err(CallError::OutcomeUnknown),
+            Err(error) => {
+                tracing::debug!(to, ?error, "a question could not be asked");
+                return Err(CallError::NotExecuted(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
+            }
+        };
+        let response = Response::decode(&bytes).map_err(|error| {
+            tracing::warn!(to, error, "an answer cannot be read");
+            CallError::OutcomeUnknown
+        })?;
+        match response.into_result() {
+            Ok(response) => Ok(response),
+            Err(Error::UnknownOutcome) => Err(CallError::OutcomeUnknown),
+            Err(error) => Err(CallError::NotExecuted(error)),
+        }
+    }
+}

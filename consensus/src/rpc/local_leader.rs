@@ -1,0 +1,155 @@
+//! Leader-only operations, as they are executed on the leader itself.
+
+use super::commit_forwarding::CommitRequest;
+use super::leader_client::LeaderClient;
+use super::message::{Request, Response};
+use crate::progress::{RETRY_WITHOUT_LEADER, with_deadline};
+use crate::raft::Role;
+use crate::raft_loop::{DriverMessage, Proposal, Rejection, commit_channel};
+use crate::state_machine::Outcome;
+use crate::{Error, Result};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{self, Instant, buggify, now, sometimes};
+
+/// How often a leadership transfer is polled for completion.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+impl LeaderClient {
+    /// Answers a question for the leader, on this node.
+    ///
+    /// # Errors
+    /// `Unavailable` when this node does not lead; what the question fails with.
+    pub async fn execute_locally(&self, request: &Request, deadline: Instant) -> Result<Response> {
+        match request {
+            Request::CloseVersion(version) => self.close_version(*version, deadline).await?,
+            Request::Remove(number) => self.check_removal(*number)?,
+            Request::Transfer(to) => self.transfer(*to, deadline).await?,
+            Request::Commit { .. }
+            | Request::Join { .. }
+            | Request::Replace { .. }
+            | Request::Snapshot(_)
+            | Request::Announce(_)
+            | Request::FeatureLevel => {
+                unreachable!("these are answered elsewhere")
+            }
+        }
+        Ok(Response::Done)
+    }
+
+    /// Commits on this node, which leads.
+    ///
+    /// # Errors
+    /// As [`crate::Transaction::commit`], and what stands in the way.
+    pub async fn commit_locally(
+        &self,
+        commit: CommitRequest,
+        deadline: Instant,
+    ) -> std::result::Result<Outcome, Rejection> {
+        if now() >= deadline {
+            return Err(Rejection::Failed(Error::DeadlineExceeded));
+        }
+        let CommitRequest { snapshot, mut read_set, written, encoded, .. } = commit;
+        read_set.normalize();
+        let (responder, waiter, outcome) = commit_channel();
+        let proposal = Box::new(Proposal { snapshot, read_set, written, encoded, responder });
+        self.submit(DriverMessage::Commit(proposal)).map_err(Rejection::Failed)?;
+        let failure = match with_deadline(deadline, outcome).await {
+            Some(Ok(Ok(_))) if buggify("buggify: the answer to a commit is lost") => {
+                return Err(Rejection::Failed(Error::UnknownOutcome));
+            }
+            Some(Ok(answer)) => return answer,
+            Some(Err(_)) => self.progress.stop_error(),
+            None => Error::DeadlineExceeded,
+        };
+        if waiter.abandon() {
+            return Err(Rejection::Failed(failure));
+        }
+        sometimes("an outcome is unknown");
+        Err(Rejection::Failed(Error::UnknownOutcome))
+    }
+
+    /// Has every version up to `version` decided, on this node, which leads or does not know who does.
+    ///
+    /// # Errors
+    /// `Unavailable`, `VersionGone`, `DeadlineExceeded`, `Stopped`.
+    pub async fn close_version(&self, version: Version, deadline: Instant) -> Result<()> {
+        let (answer, settled) = oneshot::channel();
+        self.submit(DriverMessage::CloseVersion(version, answer))?;
+        match with_deadline(deadline, settled).await {
+            Some(Ok(answer)) => answer,
+            Some(Err(_)) => Err(self.progress.stop_error()),
+            None => Err(Error::DeadlineExceeded),
+        }
+    }
+
+    /// Sees that a node may go without costing the majority. The directory is written by who was asked.
+    fn check_removal(&self, number: u64) -> Result<()> {
+        let raft_status = self.raft_status.load();
+        if raft_status.role != Role::Leader {
+            return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
+        }
+        let member_table = self.address_book.member_table();
+        // It was asked for before: the group does without it as soon as it can.
+        if member_table.is_removed(number) {
+            return Ok(());
+        }
+        // Those that are to go already will not be there either.
+        let stays = |voter: &u64| *voter != number && !member_table.is_removed(*voter);
+        let voters: Vec<u64> = raft_status.voters.iter().copied().filter(stays).collect();
+        if voters.is_empty() {
+            return Err(Error::Refused(format!(
+                "node {number} is the only voter of its cluster and cannot be removed"
+            )));
+        }
+        let lives = |voter: &&u64| {
+            **voter == self.node
+                || raft_status.followers.iter().any(|follower| follower.node == **voter && follower.active)
+        };
+        let alive = voters.iter().filter(lives).count();
+        if alive <= voters.len() / 2 {
+            return Err(Error::Refused(format!(
+                "without node {number} only {alive} of {} voters could be reached, and nothing could be committed any \
+             more; bring others back first",
+                voters.len()
+            )));
+        }
+        Ok(())
+    }
+
+    /// Hands leadership over, and waits until another node leads.
+    async fn transfer(&self, to: Option<u64>, deadline: Instant) -> Result<()> {
+        let raft_status = self.raft_status.load_full();
+        if raft_status.role != Role::Leader {
+            return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
+        }
+        let voters = raft_status.followers.iter().filter(|follower| follower.voter);
+        let chosen = match to {
+            Some(to) if to == self.node => return Ok(()),
+            Some(to) => voters.clone().find(|follower| follower.node == to),
+            None => voters.clone().filter(|follower| follower.active).max_by_key(|follower| follower.matched),
+        };
+        let Some(chosen) = chosen else {
+            return Err(Error::Refused(match to {
+                Some(to) => format!("node {to} is not a voter of this cluster"),
+                None => "no other voter can be reached".to_owned(),
+            }));
+        };
+        let (answer, begun) = oneshot::channel();
+        self.submit(DriverMessage::Transfer(chosen.node, answer))?;
+        begun.await.map_err(|_| self.progress.stop_error())??;
+        while self.raft_status.load().role == Role::Leader {
+            if now() + POLL_INTERVAL >= deadline {
+                return Err(Error::Refused(format!(
+                    "node {} did not take leadership over in time; node {} still leads",
+                    chosen.node, self.node
+                )));
+            }
+            self.progress.check()?;
+            runtime::sleep(POLL_INTERVAL).await;
+        }
+        sometimes("leadership is transferred");
+        Ok(())
+    }
+}

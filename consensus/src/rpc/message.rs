@@ -1,0 +1,330 @@
+//! What nodes ask of each other and what they answer, in bytes: docs/wire.md.
+//!
+//! A question says how long its asker waits, not until when: clocks differ.
+
+use crate::conflict_check::{AccessMode, ContendedRange, ReadSet};
+use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
+use crate::state_machine::{EncodedCommit, FeatureLevel};
+use crate::{Error, Result};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use vivarium_storage::Version;
+
+const FORMAT: u8 = 1;
+
+/// A question. What is large follows the rest as it is.
+#[derive(Debug)]
+pub(crate) enum Request {
+    /// Commit this, as a leader, or say what stands in the way; `queue_position` is `None` from nodes of earlier releases.
+    Commit { snapshot: Version, read_set: ReadSet, encoded: EncodedCommit, queue_position: Option<QueuePosition> },
+    /// Decide every version up to this one, as a leader.
+    CloseVersion(Version),
+    /// Give me a number: I want to join.
+    Join { join_id: [u8; 16], address: String, level: FeatureLevel },
+    /// Let a node go, as a leader.
+    Remove(u64),
+    /// Hand leadership over, to this voter or to the one that is closest behind, as a leader.
+    Transfer(Option<u64>),
+    /// Part of a checkpoint.
+    Snapshot(Vec<u8>),
+    /// Tell the others that I am reached here now.
+    Announce(String),
+    /// Put a new number in the place of this node: its log is lost.
+    Replace { node: u64, join_id: [u8; 16], address: String, level: FeatureLevel },
+    /// Report the feature level of the receiver.
+    FeatureLevel,
+}
+
+/// Whether a commit comes from the one operation that its node has let in before others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum QueuePosition {
+    /// It is its first attempt: say at once what stands in the way.
+    NotQueued,
+    /// Answer when it is its turn here as well.
+    Front,
+}
+
+/// An answer.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Response {
+    Done,
+    Committed {
+        version: u64,
+        answer: Vec<u8>,
+    },
+    /// A number, the cluster's epoch, and where the others are.
+    Assigned {
+        node: u64,
+        epoch: u64,
+        peers: Vec<(u64, String)>,
+    },
+    Bytes(Vec<u8>),
+    Failed(RpcError),
+    /// The commit of this version wrote what was read, and where that was, if it is known.
+    Conflict {
+        version: u64,
+        contended: Option<ContendedRange>,
+        mode: AccessMode,
+    },
+    FeatureLevel(u8),
+}
+
+/// An error, as it travels.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum RpcError {
+    Conflict,
+    Unavailable { millis: u64 },
+    UnknownOutcome,
+    DeadlineExceeded,
+    TooLarge { bytes: u64, limit: u64 },
+    VersionGone { version: u64, oldest: u64 },
+    Refused(String),
+    Broken(String),
+}
+
+#[derive(Serialize, Deserialize)]
+struct RequestHeader {
+    millis: u64,
+    kind: RequestKind,
+}
+
+#[derive(Serialize, Deserialize)]
+enum RequestKind {
+    Commit { snapshot: u64, read_set: ReadSet },
+    CloseVersion(u64),
+    Join { join_id: [u8; 16], address: String },
+    Remove(u64),
+    Transfer(Option<u64>),
+    Snapshot,
+    Announce(String),
+    Replace { node: u64, join_id: [u8; 16], address: String },
+    QueuedCommit { snapshot: u64, read_set: ReadSet, queue_position: QueuePosition },
+    FeatureLevel,
+}
+
+/// The bytes of a [`Request::Commit`].
+pub(crate) fn encode_commit(
+    snapshot: Version,
+    read_set: &ReadSet,
+    encoded: &EncodedCommit,
+    queue_position: Option<QueuePosition>,
+    wait: Duration,
+) -> Vec<u8> {
+    let (snapshot, read_set) = (snapshot.0, read_set.clone());
+    let kind = match queue_position {
+        None => RequestKind::Commit { snapshot, read_set },
+        Some(queue_position) => RequestKind::QueuedCommit { snapshot, read_set, queue_position },
+    };
+    encode(kind, encoded.bytes(), wait)
+}
+
+fn encode(kind: RequestKind, tail: &[u8], wait: Duration) -> Vec<u8> {
+    let head = RequestHeader { millis: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX), kind };
+    let head = postcard::to_extend(&head, vec![FORMAT]);
+    let mut bytes = head.expect("bytes in memory can always be encoded");
+    bytes.extend_from_slice(tail);
+    bytes
+}
+
+impl Request {
+    /// Its bytes.
+    pub fn encode(&self, wait: Duration) -> Vec<u8> {
+        let (kind, tail): (RequestKind, &[u8]) = match self {
+            Request::Commit { snapshot, read_set, encoded, queue_position } => {
+                return encode_commit(*snapshot, read_set, encoded, *queue_position, wait);
+            }
+            Request::CloseVersion(version) => (RequestKind::CloseVersion(version.0), &[]),
+            Request::Join { join_id, address, level } => {
+                (RequestKind::Join { join_id: *join_id, address: address.clone() }, std::slice::from_ref(&level.0))
+            }
+            Request::FeatureLevel => (RequestKind::FeatureLevel, &[]),
+            Request::Remove(node) => (RequestKind::Remove(*node), &[]),
+            Request::Transfer(to) => (RequestKind::Transfer(*to), &[]),
+            Request::Snapshot(bytes) => (RequestKind::Snapshot, bytes),
+            Request::Announce(address) => (RequestKind::Announce(address.clone()), &[]),
+            Request::Replace { node, join_id, address, level } => (
+                RequestKind::Replace { node: *node, join_id: *join_id, address: address.clone() },
+                std::slice::from_ref(&level.0),
+            ),
+        };
+        encode(kind, tail, wait)
+    }
+
+    /// Reads what [`Request::encode`] wrote: the question, and how long its asker waits.
+    ///
+    /// # Errors
+    /// What is wrong with the bytes.
+    pub fn decode(bytes: &[u8]) -> std::result::Result<(Request, Duration), String> {
+        let rest = strip_format(bytes)?;
+        let (head, tail): (RequestHeader, _) = postcard::take_from_bytes(rest).map_err(|error| error.to_string())?;
+        let commit = |snapshot, read_set, queue_position| {
+            let encoded = EncodedCommit::of_commit(tail.to_vec())?;
+            Ok::<_, String>(Request::Commit { snapshot: Version(snapshot), read_set, encoded, queue_position })
+        };
+        // Releases of level 0 send no level with a join, and ignore a trailing one.
+        let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);
+        let request = match head.kind {
+            RequestKind::FeatureLevel => Request::FeatureLevel,
+            RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
+            RequestKind::QueuedCommit { snapshot, read_set, queue_position } => {
+                commit(snapshot, read_set, Some(queue_position))?
+            }
+            RequestKind::CloseVersion(version) => Request::CloseVersion(Version(version)),
+            RequestKind::Join { join_id, address } => Request::Join { join_id, address, level },
+            RequestKind::Remove(node) => Request::Remove(node),
+            RequestKind::Transfer(to) => Request::Transfer(to),
+            RequestKind::Snapshot => Request::Snapshot(tail.to_vec()),
+            RequestKind::Announce(address) => Request::Announce(address),
+            RequestKind::Replace { node, join_id, address } => Request::Replace { node, join_id, address, level },
+        };
+        Ok((request, Duration::from_millis(head.millis)))
+    }
+}
+
+impl Response {
+    /// Its bytes.
+    pub fn encode(&self) -> Vec<u8> {
+        postcard::to_extend(self, vec![FORMAT]).expect("bytes in memory can always be encoded")
+    }
+
+    /// Reads what [`Response::encode`] wrote.
+    ///
+    /// # Errors
+    /// What is wrong with the bytes.
+    pub fn decode(bytes: &[u8]) -> std::result::Result<Response, String> {
+        postcard::from_bytes(strip_format(bytes)?).map_err(|error| error.to_string())
+    }
+
+    /// A failure as this node's own error; anything else as it is.
+    ///
+    /// # Errors
+    /// What the other node failed with.
+    pub fn into_result(self) -> Result<Response> {
+        match self {
+            Response::Failed(failure) => Err(failure.into()),
+            response => Ok(response),
+        }
+    }
+}
+
+fn strip_format(bytes: &[u8]) -> std::result::Result<&[u8], String> {
+    match bytes.split_first() {
+        Some((&FORMAT, rest)) => Ok(rest),
+        Some((format, _)) => Err(format!("format {format}, this release knows {FORMAT}")),
+        None => Err("nothing".to_owned()),
+    }
+}
+
+impl From<Error> for RpcError {
+    fn from(error: Error) -> RpcError {
+        match error {
+            Error::Conflict => RpcError::Conflict,
+            Error::Unavailable { retry_after } => {
+                RpcError::Unavailable { millis: u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX) }
+            }
+            Error::Reopened => RpcError::from(Error::Unavailable { retry_after: RETRY_WHILE_REOPENING }),
+            Error::UnknownOutcome => RpcError::UnknownOutcome,
+            Error::DeadlineExceeded => RpcError::DeadlineExceeded,
+            Error::TooLarge { bytes, limit } => RpcError::TooLarge { bytes: bytes as u64, limit: limit as u64 },
+            Error::VersionGone { version, oldest } => RpcError::VersionGone { version: version.0, oldest: oldest.0 },
+            Error::Refused(reason) => RpcError::Refused(reason),
+            Error::Stopped(reason) => RpcError::Broken(reason),
+            error @ (Error::Listen { .. } | Error::Peer { .. } | Error::ReadsTooMuch { .. }) => {
+                RpcError::Broken(error.to_string())
+            }
+            Error::Storage(error) => RpcError::Broken(error.to_string()),
+        }
+    }
+}
+
+impl From<RpcError> for Error {
+    fn from(failure: RpcError) -> Error {
+        let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
+        match failure {
+            RpcError::Conflict => Error::Conflict,
+            RpcError::Unavailable { millis } => Error::Unavailable { retry_after: Duration::from_millis(millis) },
+            RpcError::UnknownOutcome => Error::UnknownOutcome,
+            RpcError::DeadlineExceeded => Error::DeadlineExceeded,
+            RpcError::TooLarge { bytes, limit } => Error::TooLarge { bytes: size(bytes), limit: size(limit) },
+            RpcError::VersionGone { version, oldest } => {
+                Error::VersionGone { version: Version(version), oldest: Version(oldest) }
+            }
+            RpcError::Refused(reason) => Error::Refused(reason),
+            // Broken before it took anything over: whatever it took over and lost has an unknown outcome.
+            RpcError::Broken(reason) => {
+                tracing::warn!(reason, "another node could not do what it was asked");
+                Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state_machine::command::Write;
+    use proptest::prelude::*;
+    use vivarium_storage::{Key, KeyRange, Space};
+
+    #[test]
+    fn a_commit_survives_the_way() {
+        let mut read_set = ReadSet::default();
+        let key: Key = Box::new([1, 2]);
+        read_set.key(Space::Document, &key);
+        read_set.range(Space::Index, KeyRange { start: [3].into(), end: [4].into() });
+        for queue_position in [None, Some(QueuePosition::NotQueued), Some(QueuePosition::Front)] {
+            let (read_set, encoded) = (read_set.clone(), encoded());
+            let sent = Request::Commit { snapshot: Version(7), read_set, encoded, queue_position };
+            let bytes = sent.encode(Duration::from_millis(9));
+            let (received, wait) = Request::decode(&bytes).unwrap();
+            assert_eq!(wait, Duration::from_millis(9));
+            assert_eq!(format!("{received:?}"), format!("{sent:?}"));
+        }
+    }
+
+    fn encoded() -> EncodedCommit {
+        EncodedCommit::commit(Version(7), &[Write { space: Space::Document, key: &[1, 2], value: Some(b"v") }], None)
+    }
+
+    #[test]
+    fn the_bytes_of_questions_and_replies_are_on_record() {
+        let join = Request::Join { join_id: [9; 16], address: "h:1".into(), level: FeatureLevel(1) };
+        let expected = [&[1, 0xE8, 7, 2][..], &[9; 16], &[3, b'h', b':', b'1'], &[1]].concat();
+        assert_eq!(join.encode(Duration::from_secs(1)), expected);
+        assert_eq!(Request::CloseVersion(Version(5)).encode(Duration::ZERO), [1, 0, 1, 5]);
+        assert_eq!(Request::Remove(3).encode(Duration::ZERO), [1, 0, 3, 3]);
+        assert_eq!(Request::Transfer(Some(2)).encode(Duration::ZERO), [1, 0, 4, 1, 2]);
+        assert_eq!(Request::Snapshot(vec![8]).encode(Duration::ZERO), [1, 0, 5, 8]);
+        assert_eq!(Request::Announce("h:1".into()).encode(Duration::ZERO), [1, 0, 6, 3, b'h', b':', b'1']);
+        let replace = Request::Replace { node: 3, join_id: [9; 16], address: "h:1".into(), level: FeatureLevel(1) };
+        let expected = [&[1, 0, 7, 3][..], &[9; 16], &[3, b'h', b':', b'1'], &[1]].concat();
+        assert_eq!(replace.encode(Duration::ZERO), expected);
+        let without_level = Request::decode(&expected[..expected.len() - 1]).unwrap().0;
+        assert!(matches!(without_level, Request::Replace { node: 3, level: FeatureLevel::BASELINE, .. }));
+        assert_eq!(Request::FeatureLevel.encode(Duration::ZERO), [1, 0, 9]);
+        assert_eq!(Response::FeatureLevel(1).encode(), [1, 6, 1]);
+        assert_eq!(Response::Done.encode(), [1, 0]);
+        assert_eq!(Response::Committed { version: 300, answer: vec![1] }.encode(), [1, 1, 0xAC, 2, 1, 1]);
+        assert_eq!(
+            Response::Assigned { node: 2, epoch: 6, peers: vec![(1, "a".into())] }.encode(),
+            [1, 2, 2, 6, 1, 1, 1, b'a']
+        );
+        assert_eq!(Response::Failed(RpcError::Conflict).encode(), [1, 4, 0]);
+        let contended =
+            ContendedRange { space: Space::Document, range: KeyRange { start: [7].into(), end: [7, 0].into() } };
+        let conflict = Response::Conflict { version: 300, contended: Some(contended), mode: AccessMode::Writes };
+        assert_eq!(conflict.encode(), [1, 5, 0xAC, 2, 1, 1, 1, 7, 2, 7, 0, 1]);
+        let bytes =
+            encode_commit(Version(5), &ReadSet::default(), &encoded(), Some(QueuePosition::Front), Duration::ZERO);
+        assert_eq!(bytes[..12], [1, 0, 8, 5, 0, 0, 0, 0, 0, 0, 0, 0]);
+        assert_eq!((bytes[12], &bytes[13..]), (1, encoded().bytes()));
+    }
+
+    proptest! {
+        #[test]
+        fn any_bytes_are_decoded_or_refused(bytes: Vec<u8>) {
+            let strip_format = [&[FORMAT][..], &bytes].concat();
+            let _ = (Request::decode(&bytes), Request::decode(&strip_format), Response::decode(&strip_format));
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! Requests between nodes, and the client that routes leader-only operations to the leader, local or remote.
+
+mod commit_forwarding;
+mod leader_client;
+mod local_leader;
+mod message;
+mod snapshot_client;
+
+pub(crate) use commit_forwarding::CommitRequest;
+pub(crate) use leader_client::{LeaderClient, LeaderLocation};
+#[cfg(all(test, not(madsim)))]
+pub(crate) use message::RpcError;
+pub(crate) use message::{QueuePosition, Request, Response};
+pub(crate) use snapshot_client::snapshot_client;

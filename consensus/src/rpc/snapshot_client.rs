@@ -1,0 +1,23 @@
+//! The way of a checkpoint's parts over the transport.
+
+use super::message::{Request, Response};
+use crate::state_transfer::SnapshotClient;
+use crate::transport::{RequestError, Transport};
+use vivarium_storage::runtime::now;
+
+/// Asks peers for parts of a checkpoint.
+pub(crate) fn snapshot_client(transport: Transport) -> SnapshotClient {
+    SnapshotClient::new(move |peer, body, deadline| {
+        let transport = transport.clone();
+        Box::pin(async move {
+            let request = Request::Snapshot(body).encode(deadline.saturating_duration_since(now()));
+            let response = transport.request(peer, request, deadline).await?;
+            match Response::decode(&response) {
+                Ok(Response::Bytes(part)) => Ok(part),
+                Ok(Response::Failed(failure)) => Err(RequestError::NotSent(format!("{failure:?}"))),
+                Ok(_) => Err(RequestError::NotSent("the peer answers something else".to_owned())),
+                Err(error) => Err(RequestError::NotSent(format!("the answer cannot be read: {error}"))),
+            }
+        })
+    })
+}

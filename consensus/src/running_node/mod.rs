@@ -1,0 +1,317 @@
+//! What a node is made of while it is open: the store, the log, the applier and the driver.
+
+mod cluster_access;
+mod status;
+
+pub(crate) use cluster_access::ClusterAccess;
+pub use status::Status;
+
+use crate::address_book::AddressBook;
+use crate::conflict_check::RetryQueues;
+use crate::options::{NodeOptions, transaction_bytes_max};
+use crate::progress::Progress;
+use crate::raft::Role;
+use crate::raft_loop::{Applier, ApplierConfig, Driver, DriverConfig, DriverMessage, RaftStatus, driver_channel};
+use crate::recovery::{self, Recovery};
+use crate::rpc::LeaderClient;
+use crate::state_transfer::SnapshotSender;
+use crate::store_repair::{self, StoreRepair};
+use crate::transport::Transport;
+use crate::{Error, Result};
+use arc_swap::ArcSwap;
+use futures_util::future::{Either, select};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::mpsc;
+use vivarium_storage::runtime::{self, Instant, Task};
+use vivarium_storage::{DataFolder, Identity, Store, Wal};
+
+/// The longest that a leader that stops waits for its heir: an election's time.
+const STEP_DOWN_TIME_MAX: Duration = Duration::from_secs(2);
+/// Between two looks whether anybody is still there who could be that heir.
+const STEP_DOWN_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long whoever reads the old store may take to let it go: longer than any request runs.
+const STORE_RELEASE_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// What a node is made of between two times that it opens, shared with its transactions.
+pub(crate) struct RunningNode {
+    pub store: Store,
+    pub progress: Arc<Progress>,
+    /// Serves checkpoints.
+    pub snapshot_sender: Arc<SnapshotSender>,
+    pub leader: LeaderClient,
+    /// What the driver last said of its group.
+    pub raft_status: Arc<ArcSwap<RaftStatus>>,
+    /// Where the others are.
+    pub address_book: Arc<AddressBook>,
+    pub identity: Identity,
+    /// The most that one transaction may write.
+    pub transaction_bytes_max: usize,
+    /// Gives the store up when it turns out to be damaged.
+    pub store_repair: Arc<StoreRepair>,
+
+    /// What is known to be committed when it opens.
+    committed_before: u64,
+    /// True when it opens as the only voter.
+    alone: bool,
+    pub wal: Wal,
+    /// The applier and the driver. Dropped with the node, taken when it closes.
+    tasks: Mutex<Option<[Task; 2]>>,
+    /// Locked as long as anybody uses what lies in it: the tasks hold it too, and the fields above go first.
+    _folder: Arc<DataFolder>,
+}
+
+impl RunningNode {
+    /// As [`RunningNode::open`]; a store that cannot be used is fetched from another node first, if there is one, which may take
+    /// long: until `close_requested` resolves.
+    pub async fn open_or_repair(
+        folder: &Arc<DataFolder>,
+        identity: Identity,
+        options: &NodeOptions,
+        access: &ClusterAccess,
+        close_requested: impl Future<Output = ()>,
+    ) -> Result<RunningNode> {
+        let opened = RunningNode::open(folder, identity, options, access);
+        if !matches!(&opened, Err(Error::Storage(vivarium_storage::Error::Corrupt { .. }))) {
+            return opened;
+        }
+        match select(pin!(access.repair(folder, &identity, options)), pin!(close_requested)).await {
+            Either::Left((repaired, _)) => match repaired? {
+                true => RunningNode::open(folder, identity, options, access),
+                false => opened,
+            },
+            Either::Right(_) => Err(Error::Stopped(
+                "it was closed while its store was fetched from another node; a restart goes on".to_owned(),
+            )),
+        }
+    }
+
+    /// Recovers what lies in the folder, replays the log into the store, and starts the applier and the driver.
+    fn open(
+        folder: &Arc<DataFolder>,
+        identity: Identity,
+        options: &NodeOptions,
+        access: &ClusterAccess,
+    ) -> Result<RunningNode> {
+        let recovered = recovery::recover(folder, options)?;
+        let (store, wal) = (recovered.store.clone(), recovered.wal.clone());
+        let opened = RunningNode::start(recovered, folder, identity, options, access);
+        if let (Err(Error::Storage(vivarium_storage::Error::Corrupt { .. })), Some(damage)) = (&opened, store.damage())
+            && store_repair::mark_corrupt(&folder.store(), &access.address_book, &wal, &damage)?
+        {
+            wal.close();
+            drop(store);
+            // From the log, if it has everything.
+            return RunningNode::start(recovery::recover(folder, options)?, folder, identity, options, access);
+        }
+        opened
+    }
+
+    fn start(
+        recovered: Recovery,
+        folder: &Arc<DataFolder>,
+        identity: Identity,
+        options: &NodeOptions,
+        access: &ClusterAccess,
+    ) -> Result<RunningNode> {
+        let group = recovery::open_group(&identity, &recovered, options, access.initial_voters.clone())?;
+        access.address_book.refresh(&recovered.store.snapshot())?;
+        let (committed_before, alone) = (group.committed_index(), group.is_lone_voter());
+        let Recovery { store, wal, .. } = recovered;
+        let progress = Arc::new(Progress::new(store.position()));
+        let (driver_handle, receiver) = driver_channel();
+        let (apply_sender, queue) = mpsc::unbounded_channel();
+        let store_repair = StoreRepair::new(
+            folder.store(),
+            access.address_book.clone(),
+            progress.clone(),
+            driver_handle.clone(),
+            wal.clone(),
+        );
+        let store_repair = Arc::new(store_repair);
+        runtime::spawn("healing", store_repair::watch(Arc::downgrade(&store_repair), store.damaged())).detach();
+        let applier = Applier::new(ApplierConfig {
+            store: store.clone(),
+            wal: wal.clone(),
+            progress: progress.clone(),
+            driver_handle: driver_handle.clone(),
+            address_book: access.address_book.clone(),
+            store_repair: store_repair.clone(),
+            queue,
+            segment_bytes: options.wal.segment_bytes,
+            segments_kept: options.wal.segments_kept,
+            maintains: options.store.workers == 0,
+        });
+        let snapshot_sender =
+            Arc::new(SnapshotSender::new(store.clone(), group.initial_voters(), group.term(), options.runtime.clone()));
+        let fetcher = access.fetcher(folder, &identity, options);
+        let driver = Driver::new(DriverConfig {
+            group,
+            wal: wal.clone(),
+            store: store.clone(),
+            runtime: options.runtime.clone(),
+            progress: progress.clone(),
+            driver_handle: driver_handle.clone(),
+            receiver,
+            applier: apply_sender,
+            sink: access.sink.clone(),
+            address_book: access.address_book.clone(),
+            snapshot_sender: snapshot_sender.clone(),
+            fetcher,
+        });
+        let raft_status = driver.raft_status();
+        let tasks = [
+            runtime::spawn_dedicated("applier", with_folder_lock(folder.clone(), applier.run())),
+            options.runtime.priority_threads().spawn("driver", with_folder_lock(folder.clone(), driver.run())),
+        ];
+        let leader = LeaderClient {
+            node: identity.node,
+            raft_status: raft_status.clone(),
+            address_book: access.address_book.clone(),
+            driver_handle,
+            progress: progress.clone(),
+            retry_queues: RetryQueues::default(),
+        };
+        Ok(RunningNode {
+            store,
+            progress,
+            snapshot_sender,
+            leader,
+            raft_status,
+            address_book: access.address_book.clone(),
+            store_repair,
+
+            identity,
+            transaction_bytes_max: transaction_bytes_max(&options.wal),
+            committed_before,
+            alone,
+            wal,
+            tasks: Mutex::new(Some(tasks)),
+            _folder: folder.clone(),
+        })
+    }
+
+    /// Tells the driver what came from elsewhere.
+    pub fn notify(&self, message: DriverMessage) {
+        self.leader.driver_handle.notify(message);
+    }
+
+    /// Waits until the store has everything that was acknowledged before the node opened.
+    pub async fn catch_up(&self, deadline: Instant) -> Result<()> {
+        // What was acknowledged is committed. A lone voter does not know how much of its log that is before it
+        // leads: then all of it. Others learn it from their leader, and strong reads wait for that.
+        self.progress.wait_for_index(self.committed_before, deadline).await?;
+        // A store that is built anew begins with the founders, and the log brings the others.
+        let is_alone = || self.alone && self.raft_status.load().voters.len() < 2;
+        if !is_alone() {
+            return Ok(());
+        }
+        match self.leader.wait_for_read_index(deadline).await {
+            Err(Error::Unavailable { .. }) if !is_alone() => Ok(()),
+            reached => reached,
+        }
+    }
+
+    pub fn status(&self) -> Status {
+        let raft_status = self.raft_status.load();
+        let progress = &self.progress;
+        Status {
+            cluster: self.identity.cluster.to_string(),
+            node: self.identity.node,
+            role: raft_status.role,
+            term: raft_status.term,
+            leader: raft_status.leader,
+            voters: raft_status.voters.clone(),
+            learners: raft_status.learners.clone(),
+            last_index: raft_status.last_index,
+            committed_index: raft_status.committed_index,
+            applied_index: progress.applied(),
+            version: progress.version(),
+            log_bytes: self.wal.disk_bytes(),
+            store_bytes: self.store.usage().disk_bytes,
+            stopped: progress.stop_reason(),
+        }
+    }
+
+    /// A leader that stops lets another one lead first, so that the others need not wait for an election.
+    async fn step_down(&self) {
+        let raft_status = self.raft_status.load_full();
+        let others = raft_status.followers.iter().any(|follower| follower.voter && follower.active);
+        if raft_status.role == Role::Leader && others && self.address_book.transport().is_some() {
+            let mut transfer = pin!(self.leader.transfer_leadership(None, runtime::now() + STEP_DOWN_TIME_MAX));
+            while self.reaches_a_voter() {
+                match runtime::timeout(STEP_DOWN_POLL_INTERVAL, &mut transfer).await {
+                    Ok(Ok(())) => return,
+                    Ok(Err(error)) => return tracing::warn!(%error, "leadership could not be handed over"),
+                    Err(_) => {}
+                }
+            }
+            // They stop too: nobody is left to wait for.
+            tracing::info!("leadership is not handed over: no other voter is there any more");
+        }
+    }
+
+    fn reaches_a_voter(&self) -> bool {
+        let voters = &self.raft_status.load().voters;
+        let peers = self.address_book.transport().map(Transport::peers).unwrap_or_default();
+        peers.iter().any(|peer| peer.connected && voters.contains(&peer.node))
+    }
+
+    pub fn take_tasks(&self) -> Option<[Task; 2]> {
+        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    pub async fn close(&self) -> Result<()> {
+        let Some([applier, driver]) = self.take_tasks() else { return Ok(()) };
+        let closed = self.close_tasks(applier, driver).await;
+        if let Some(transport) = self.address_book.transport() {
+            transport.close().await;
+        }
+        closed
+    }
+
+    async fn close_tasks(&self, applier: Task, driver: Task) -> Result<()> {
+        self.step_down().await;
+        self.progress.begin_closing();
+        self.notify(DriverMessage::Close);
+        if let Some(reason) = self.progress.stop_reason() {
+            return Err(Error::Stopped(reason));
+        }
+        // In this order: the applier ends when the driver has handed over everything.
+        driver.join().await;
+        applier.join().await;
+        if let Some(reason) = self.progress.stop_reason() {
+            return Err(Error::Stopped(reason));
+        }
+        self.store.persist()?;
+        self.wal.close();
+        Ok(self.wal.check()?)
+    }
+
+    /// Closes the log and waits until nobody uses the store any more.
+    ///
+    /// # Errors
+    /// `Stopped` when the log's end is not durable, or when somebody keeps the store.
+    pub async fn release_storage(self: Arc<RunningNode>) -> Result<()> {
+        self.wal.close();
+        // What was written last may be lost, and nobody is left to hear of it.
+        self.wal.check().map_err(|error| Error::Stopped(error.to_string()))?;
+        let closed = self.store.closed();
+        drop(self);
+        if runtime::timeout(STORE_RELEASE_TIME_MAX, closed).await.is_ok() {
+            return Ok(());
+        }
+        let seconds = STORE_RELEASE_TIME_MAX.as_secs();
+        Err(Error::Stopped(format!(
+            "a checkpoint is to be installed, but after {seconds} s something still reads the store that it replaces; a restart completes it"
+        )))
+    }
+}
+
+/// A task that keeps the folder locked while it runs, however it ends.
+async fn with_folder_lock(folder: Arc<DataFolder>, task: impl Future<Output = ()>) {
+    task.await;
+    drop(folder);
+}

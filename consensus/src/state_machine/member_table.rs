@@ -1,0 +1,245 @@
+//! Who belongs to the cluster and where: a row for each node that ever did, written by ordinary commits.
+//!
+//! Numbers ascend and are never given again, so a row stays when its node goes.
+
+use super::command::{EncodedCommit, Write};
+use super::feature_level::FeatureLevel;
+use crate::{Error, Result};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use vivarium_storage::engine::Scan;
+use vivarium_storage::{Key, KeyRange, Snapshot, Space, Version};
+
+/// The first byte of the rows' keys in [`Space::Meta`]; the node's number follows, big-endian.
+pub(crate) const MEMBER_PREFIX: u8 = 7;
+const FORMAT: u8 = 1;
+const REMOVED_FLAG: u8 = 1;
+const REPLACES_FLAG: u8 = 2;
+/// Format, flags, and the card.
+const HEADER_BYTES: usize = 18;
+/// Rows that are read: more nodes than a cluster ever has had.
+const ROWS_MAX: usize = 10_000;
+
+/// Names an attempt to join, so that a repetition gets the number that the first one got.
+pub(crate) type JoinId = [u8; 16];
+
+/// What is known of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MemberRecord {
+    /// Where the others reach it.
+    pub address: String,
+    /// What it joined with; zeros for the first node.
+    pub join_id: JoinId,
+    /// It was told to go.
+    pub removed: bool,
+    /// The node whose place it took.
+    pub replaces: Option<u64>,
+}
+
+/// All rows, by the nodes' numbers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct MemberTable {
+    rows: BTreeMap<u64, MemberRecord>,
+}
+
+impl MemberTable {
+    /// The directory as of a snapshot.
+    ///
+    /// # Errors
+    /// Those of reading; `Corrupt` for a row that no release wrote.
+    pub fn read(snapshot: &Snapshot) -> Result<MemberTable> {
+        let rows = snapshot.scan(Space::Meta, &member_scan(), snapshot.version())?;
+        let mut member_table = MemberTable::default();
+        for row in rows {
+            let (key, cell) = row?;
+            member_table.add(&key, &cell.value)?;
+        }
+        Ok(member_table)
+    }
+
+    pub fn add(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        let node = key.get(1..).and_then(|rest| Some(u64::from_be_bytes(rest.try_into().ok()?)));
+        let row = node.zip(MemberRecord::decode(value));
+        let (node, record) = row.ok_or_else(|| corrupt(key))?;
+        self.rows.insert(node, record);
+        Ok(())
+    }
+
+    /// What is known of a node.
+    pub fn get(&self, node: u64) -> Option<&MemberRecord> {
+        self.rows.get(&node)
+    }
+
+    /// True when no node ever met another.
+    pub fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    /// All nodes that ever belonged to the cluster, in ascending order.
+    pub fn rows(&self) -> impl Iterator<Item = (u64, &MemberRecord)> {
+        self.rows.iter().map(|(node, row)| (*node, row))
+    }
+
+    /// The nodes that belong to the cluster and stay, in ascending order.
+    pub fn present(&self) -> impl Iterator<Item = (u64, &MemberRecord)> {
+        self.rows().filter(|(_, row)| !row.removed)
+    }
+
+    /// True when the node was told to go.
+    pub fn is_removed(&self, node: u64) -> bool {
+        self.rows.get(&node).is_some_and(|row| row.removed)
+    }
+
+    /// True when the node was told to go and a later one has its address: whoever calls there reaches the other one.
+    pub fn has_lost_address(&self, node: u64) -> bool {
+        let Some(row) = self.rows.get(&node).filter(|row| row.removed) else { return false };
+        self.present().any(|(other, successor)| other > node && successor.address == row.address)
+    }
+
+    /// The commit, on a snapshot, that says that all but one node have left.
+    pub fn remove_others_command(&self, own: u64, snapshot: Version) -> EncodedCommit {
+        let gone = self.present().filter(|(node, _)| *node != own);
+        let rows: Vec<(Key, Vec<u8>)> = gone
+            .map(|(node, row)| (member_key(node), MemberRecord { removed: true, ..row.clone() }.encode()))
+            .collect();
+        let writes: Vec<Write<'_>> =
+            rows.iter().map(|(key, row)| Write { space: Space::Meta, key, value: Some(row) }).collect();
+        EncodedCommit::commit(snapshot, &writes, None)
+    }
+
+    /// The commit, on a snapshot, that forgets all nodes: for another cluster.
+    pub fn clear_command(&self, snapshot: Version) -> EncodedCommit {
+        let keys: Vec<Key> = self.rows.keys().flat_map(|node| [member_key(*node), FeatureLevel::key(*node)]).collect();
+        let writes: Vec<Write<'_>> = keys.iter().map(|key| Write { space: Space::Meta, key, value: None }).collect();
+        EncodedCommit::commit(snapshot, &writes, None)
+    }
+
+    /// A directory of nodes that are there, or have left.
+    #[cfg(test)]
+    pub fn of(nodes: &[(u64, bool)]) -> MemberTable {
+        let row = |removed| MemberRecord { removed, ..MemberRecord::new(JoinId::default(), "") };
+        MemberTable { rows: nodes.iter().map(|(node, removed)| (*node, row(*removed))).collect() }
+    }
+
+    pub fn next_id(&self) -> u64 {
+        self.rows.keys().next_back().map_or(2, |last| last + 1)
+    }
+
+    /// What came of an attempt to get a number, if it was made before.
+    pub fn prior_join(&self, join_id: JoinId, address: &str) -> Option<PriorJoin> {
+        let (number, row) = self.rows.iter().find(|(_, row)| row.join_id == join_id)?;
+        if row.removed {
+            return Some(PriorJoin::Removed(*number));
+        }
+        let moved = MemberRecord { address: address.into(), ..row.clone() };
+        let rows = if moved == *row { Vec::new() } else { vec![(*number, moved)] };
+        Some(PriorJoin::Known(*number, rows))
+    }
+}
+
+/// An attempt to get a number that was made before.
+pub(crate) enum PriorJoin {
+    /// Its number, and what changes with where it is now.
+    Known(u64, Vec<(u64, MemberRecord)>),
+    /// Its number, which has been told to go.
+    Removed(u64),
+}
+
+impl MemberRecord {
+    /// True when the node stays, or is needed for as long as the group counts it: of two, both must agree to do without
+    /// one of them.
+    pub fn belongs(&self, is_counted: bool) -> bool {
+        !self.removed || is_counted
+    }
+
+    pub fn new(join_id: JoinId, address: &str) -> MemberRecord {
+        MemberRecord { address: address.into(), join_id, removed: false, replaces: None }
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(HEADER_BYTES + self.address.len());
+        bytes.push(FORMAT);
+        bytes.push(
+            if self.removed { REMOVED_FLAG } else { 0 } | if self.replaces.is_some() { REPLACES_FLAG } else { 0 },
+        );
+        bytes.extend_from_slice(&self.join_id);
+        if let Some(replaced) = self.replaces {
+            bytes.extend_from_slice(&replaced.to_be_bytes());
+        }
+        bytes.extend_from_slice(self.address.as_bytes());
+        bytes
+    }
+
+    fn decode(bytes: &[u8]) -> Option<MemberRecord> {
+        let (header, rest) = bytes.split_at_checked(HEADER_BYTES)?;
+        let flags = header[1];
+        if header[0] != FORMAT || flags & !(REMOVED_FLAG | REPLACES_FLAG) != 0 {
+            return None;
+        }
+        let (replaces, address) = if flags & REPLACES_FLAG == 0 {
+            (None, rest)
+        } else {
+            let (number, address) = rest.split_first_chunk()?;
+            (Some(u64::from_be_bytes(*number)), address)
+        };
+        Some(MemberRecord {
+            address: String::from_utf8(address.to_vec()).ok()?,
+            join_id: header[2..].try_into().expect("the header's length is fixed"),
+            removed: flags & REMOVED_FLAG != 0,
+            replaces,
+        })
+    }
+}
+
+pub(crate) fn member_key(node: u64) -> Key {
+    [&[MEMBER_PREFIX][..], &node.to_be_bytes()].concat().into()
+}
+
+pub(crate) fn member_scan() -> Scan {
+    Scan {
+        range: KeyRange { start: [MEMBER_PREFIX].into(), end: [MEMBER_PREFIX + 1].into() },
+        reverse: false,
+        limit: ROWS_MAX,
+    }
+}
+
+fn corrupt(key: &[u8]) -> Error {
+    let detail = format!("the row {key:?} was not written by a release that this one knows");
+    vivarium_storage::Error::Corrupt { what: "directory", path: PathBuf::from("store"), detail }.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_row_survives_and_its_bytes_are_on_record() {
+        let row = MemberRecord { removed: true, ..MemberRecord::new([7; 16], "a:1") };
+        assert_eq!(row.encode(), [&[1, 1][..], &[7; 16], b"a:1"].concat());
+        assert_eq!(MemberRecord::decode(&row.encode()), Some(row.clone()));
+        let row = MemberRecord { removed: false, replaces: Some(3), ..row };
+        assert_eq!(row.encode(), [&[1, 2][..], &[7; 16], &[0, 0, 0, 0, 0, 0, 0, 3], b"a:1"].concat());
+        assert_eq!(MemberRecord::decode(&row.encode()), Some(row));
+        for bad in [&[][..], &[1; 17], &[2; 30], &[1, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 65]] {
+            assert_eq!(MemberRecord::decode(bad), None, "{bad:?}");
+        }
+    }
+
+    #[test]
+    fn the_address_of_a_node_that_is_to_go_is_that_of_its_heir() {
+        let row = |removed, address| MemberRecord { removed, ..MemberRecord::new([0; 16], address) };
+        let rows = [(1, row(false, "a:1")), (2, row(true, "b:1")), (3, row(true, "c:1")), (4, row(false, "c:1"))];
+        let member_table = MemberTable { rows: BTreeMap::from(rows) };
+        assert_eq!([1, 2, 3, 4].map(|node| member_table.has_lost_address(node)), [false, false, true, false]);
+    }
+
+    #[test]
+    fn a_number_is_never_given_again() {
+        let row = |removed| MemberRecord { removed, ..MemberRecord::new([0; 16], "") };
+        let mut member_table = MemberTable::default();
+        assert_eq!(member_table.next_id(), 2, "the first node needs no row to have its number");
+        member_table.rows = BTreeMap::from([(1, row(false)), (4, row(true))]);
+        assert_eq!(member_table.next_id(), 5);
+        assert_eq!(member_table.present().map(|(node, _)| node).collect::<Vec<_>>(), [1]);
+    }
+}

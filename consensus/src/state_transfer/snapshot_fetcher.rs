@@ -1,0 +1,227 @@
+//! The side that needs a checkpoint: pulls it chunk by chunk and makes a store of it, aside and durable.
+//!
+//! Whatever breaks off is tried again a bounded number of times; the leader repeats its word when all have failed.
+
+use super::chunk_pipeline::ChunkPipeline;
+use super::wire::{TransferRequest, TransferResponse, TransferStatus};
+use crate::raft::{SnapshotMeta, SnapshotRequired};
+use crate::transport::RequestError;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use vivarium_storage::engine::Restore;
+use vivarium_storage::runtime::{Instant, now, sleep, sometimes};
+use vivarium_storage::{DataFolder, Error, Store, StoreOptions};
+
+/// How long one answer may take: a chunk has a quarter of a megabyte, seldom more, and some others are before it.
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(10);
+/// Failures in a row after which a peer is given up.
+const FAILURES_MAX: u32 = 10;
+/// Failures in a row after which it is given up when nothing has come yet, so that nothing is lost.
+const BEGIN_FAILURES_MAX: u32 = 3;
+/// Bytes of cache for a store that is only written: its own check reads little.
+const CACHE_BYTES: u64 = 1 << 20;
+/// Chunks in a row that may come damaged.
+const DAMAGED_MAX: u32 = 5;
+/// Between two tries: doubled from the first to the second.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// An answer on its way.
+pub(crate) type PendingResponse = Pin<Box<dyn Future<Output = Result<Vec<u8>, RequestError>> + Send>>;
+
+/// The way to ask a peer for a part of a checkpoint: (peer, body, deadline) to answer.
+#[derive(Clone)]
+pub(crate) struct SnapshotClient(Arc<dyn Fn(u64, Vec<u8>, Instant) -> PendingResponse + Send + Sync>);
+
+impl SnapshotClient {
+    /// A way through `client`.
+    pub fn new(client: impl Fn(u64, Vec<u8>, Instant) -> PendingResponse + Send + Sync + 'static) -> SnapshotClient {
+        SnapshotClient(Arc::new(client))
+    }
+}
+
+/// The side that needs a checkpoint.
+#[derive(Clone)]
+pub(crate) struct SnapshotFetcher {
+    /// The way to the peers.
+    pub client: SnapshotClient,
+    /// Where it goes.
+    pub folder: Arc<DataFolder>,
+    /// How its store is opened.
+    pub options: StoreOptions,
+    /// This node.
+    pub node: u64,
+}
+
+/// A checkpoint that came: it lies in `incoming`, whole and durable.
+#[derive(Clone, Debug)]
+pub(crate) struct FetchedSnapshot {
+    /// What Raft must know of it.
+    pub meta: SnapshotMeta,
+    /// The term in which the sender held it for committed.
+    pub term: u64,
+}
+
+/// A checkpoint that came in part.
+struct PartialSnapshot {
+    transfer_id: u64,
+    fetched: FetchedSnapshot,
+    restore: Restore,
+}
+
+/// Why a try ended.
+enum FetchError {
+    /// Another try may succeed.
+    Transient(String),
+    /// No other try will.
+    Permanent(String),
+}
+
+impl SnapshotFetcher {
+    /// Pulls a checkpoint from the one who said that it is needed. `newest` is who said so last: when that is
+    /// another one, the first failure is enough.
+    ///
+    /// # Errors
+    /// Why it was given up.
+    pub async fn fetch(&self, required: SnapshotRequired, newest: &AtomicU64) -> Result<FetchedSnapshot, String> {
+        let fetched = self.fetch_with_retries(required, newest).await;
+        if fetched.is_err()
+            && let Err(error) = self.folder.remove_leftovers()
+        {
+            // The next start does it.
+            tracing::warn!(%error, "what came of a checkpoint could not be removed");
+        }
+        fetched
+    }
+
+    async fn fetch_with_retries(
+        &self,
+        required: SnapshotRequired,
+        newest: &AtomicU64,
+    ) -> Result<FetchedSnapshot, String> {
+        tracing::info!(from = required.from, at_least = required.at_least, "a checkpoint is fetched");
+        let (mut part, mut failures, mut pause) = (None, 0, PAUSE_MIN);
+        loop {
+            let chunks = part.as_ref().map_or(0, |part: &PartialSnapshot| part.restore.next_number());
+            match self.attempt(required, &mut part).await {
+                Ok(fetched) => return Ok(fetched),
+                Err(FetchError::Permanent(reason)) => return Err(reason),
+                Err(FetchError::Transient(reason)) => {
+                    tracing::debug!(%reason, from = required.from, "a checkpoint is broken off");
+                    if part.as_ref().is_some_and(|part| part.restore.next_number() > chunks) {
+                        (failures, pause) = (0, PAUSE_MIN);
+                    }
+                    failures += 1;
+                    let failures_max = if part.is_some() { FAILURES_MAX } else { BEGIN_FAILURES_MAX };
+                    if failures >= failures_max || newest.load(Ordering::Acquire) != required.from {
+                        return Err(format!("after {failures} tries: {reason}"));
+                    }
+                }
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+    }
+
+    /// Begins, or goes on with what came in part, until a chunk does not come.
+    async fn attempt(
+        &self,
+        required: SnapshotRequired,
+        part: &mut Option<PartialSnapshot>,
+    ) -> Result<FetchedSnapshot, FetchError> {
+        let resume = part.as_ref().map(|part| (part.transfer_id, part.restore.next_number()));
+        let begin = TransferRequest::Begin { node: self.node, at_least: required.at_least, resume };
+        match self.call(required.from, begin).await? {
+            TransferResponse::Status(TransferStatus::Begun { transfer_id, next, .. })
+                if resume == Some((transfer_id, next)) =>
+            {
+                if next > 0 {
+                    sometimes("a checkpoint is resumed");
+                }
+            }
+            TransferResponse::Status(TransferStatus::Begun { transfer_id, meta, next: 0, term }) => {
+                // The earlier part goes first: both would be made in the same place.
+                *part = None;
+                let fetched = FetchedSnapshot { meta, term };
+                *part = Some(PartialSnapshot { transfer_id, fetched, restore: self.restore()? });
+            }
+            TransferResponse::Status(status) => return Err(FetchError::Transient(format!("the peer says {status:?}"))),
+            TransferResponse::Chunk(_) => {
+                return Err(FetchError::Transient("the peer answers what nobody asked".to_owned()));
+            }
+        }
+        self.pull(required.from, part).await
+    }
+
+    async fn pull(&self, from: u64, slot: &mut Option<PartialSnapshot>) -> Result<FetchedSnapshot, FetchError> {
+        let mut damaged = 0;
+        // Whatever is under way when this ends was asked for in vain.
+        let mut pipeline = ChunkPipeline::new();
+        loop {
+            let part = slot.as_mut().expect("it was begun");
+            if part.restore.is_whole() {
+                break;
+            }
+            let next = part.restore.next_number();
+            let chunk =
+                |number: u32| self.start_call(from, TransferRequest::Chunk { transfer_id: part.transfer_id, number });
+            while pipeline.has_capacity() {
+                pipeline.push(chunk(next + u32::try_from(pipeline.len()).expect("few are under way")));
+            }
+            let body = pipeline.first().await.map_err(|error| FetchError::Transient(error.to_string()))?;
+            let received = match TransferResponse::decode(&body) {
+                TransferResponse::Chunk(received) => received,
+                TransferResponse::Status(status) => {
+                    // Its snapshot is gone, and with it the rest of these chunks.
+                    *slot = None;
+                    return Err(FetchError::Transient(format!("the peer says {status:?}")));
+                }
+            };
+            match part.restore.take(&received) {
+                Ok(()) => {
+                    damaged = 0;
+                    pipeline.grow_window();
+                }
+                Err(error @ Error::Corrupt { .. }) => {
+                    damaged += 1;
+                    tracing::warn!(%error, from, "a chunk came damaged");
+                    if damaged > DAMAGED_MAX {
+                        return Err(FetchError::Permanent(error.to_string()));
+                    }
+                    pipeline.retry(chunk(next));
+                }
+                Err(error) => return Err(FetchError::Permanent(error.to_string())),
+            }
+        }
+        let PartialSnapshot { fetched, restore, .. } = slot.take().expect("it was just whole");
+        match restore.finish() {
+            Ok(position) if position == fetched.meta.position => Ok(fetched),
+            Ok(position) => {
+                let reason = format!("it was said to end at {:?} and ends at {position:?}", fetched.meta.position);
+                Err(FetchError::Permanent(reason))
+            }
+            Err(error) => Err(FetchError::Permanent(error.to_string())),
+        }
+    }
+
+    fn restore(&self) -> Result<Restore, FetchError> {
+        let options = StoreOptions { cache_bytes: CACHE_BYTES, ..self.options.clone() };
+        // One that came earlier and was not taken.
+        self.folder
+            .discard()
+            .and_then(|()| Store::begin_restore(&self.folder.incoming(), &options))
+            .map_err(|error| FetchError::Permanent(error.to_string()))
+    }
+
+    fn start_call(&self, peer: u64, request: TransferRequest) -> PendingResponse {
+        (self.client.0)(peer, request.encode(), now() + RESPONSE_TIME_MAX)
+    }
+
+    async fn call(&self, peer: u64, request: TransferRequest) -> Result<TransferResponse, FetchError> {
+        let answer = self.start_call(peer, request).await;
+        answer.map(|body| TransferResponse::decode(&body)).map_err(|error| FetchError::Transient(error.to_string()))
+    }
+}

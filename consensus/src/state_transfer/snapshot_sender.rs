@@ -1,0 +1,199 @@
+//! The side that has the checkpoint: keeps snapshots of the store while somebody pulls them.
+//!
+//! A checkpoint is one snapshot from its first chunk to its last. At most two are under way, and none is kept for long
+//! when nobody asks.
+
+use super::CHUNKS_IN_FLIGHT_MAX;
+use super::wire::{TransferRequest, TransferResponse, TransferStatus};
+use crate::Result;
+use crate::raft::SnapshotMeta;
+use crate::state_machine::stored_configuration;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use vivarium_storage::Store;
+use vivarium_storage::engine::Export;
+use vivarium_storage::runtime::{Instant, Runtime, now};
+
+/// Checkpoints that are sent at once: each keeps old files of the store on disk.
+const PINS_MAX: usize = 2;
+/// How long a checkpoint is kept when nobody asks for its next chunk: longer than a node takes to restart.
+pub(super) const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The side that has the checkpoint.
+pub(crate) struct SnapshotSender {
+    store: Store,
+    initial_voters: Vec<u8>,
+    runtime: Runtime,
+    /// The Raft term in which all that the store has was known to be committed.
+    term: AtomicU64,
+    pins: Mutex<BTreeMap<u64, PinnedSnapshot>>,
+}
+
+/// A snapshot that somebody pulls.
+struct PinnedSnapshot {
+    node: u64,
+    meta: SnapshotMeta,
+    term: u64,
+    used: Instant,
+    /// Apart, so that nobody else waits while a chunk is read.
+    stream: Arc<Mutex<ChunkStream>>,
+}
+
+/// The chunks of a snapshot, as they are asked for.
+struct ChunkStream {
+    /// Those that nobody asked for yet; `None` when all are sent.
+    export: Option<Export>,
+    next: u32,
+    /// The chunks before `next`, should they have been lost or asked for in another order.
+    kept: VecDeque<Vec<u8>>,
+}
+
+impl SnapshotSender {
+    /// `initial_voters` is the configuration that counts while the store holds none.
+    pub fn new(store: Store, initial_voters: Vec<u8>, term: u64, runtime: Runtime) -> SnapshotSender {
+        SnapshotSender { store, initial_voters, runtime, term: AtomicU64::new(term), pins: Mutex::default() }
+    }
+
+    /// Says in which term the entries that go to the store next are known to be committed.
+    pub fn note_term(&self, term: u64) {
+        self.term.store(term, Ordering::Release);
+    }
+
+    /// Answers a request of a node that pulls.
+    pub fn answer(&self, body: &[u8]) -> Vec<u8> {
+        let answer = match TransferRequest::decode(body) {
+            None => Ok(TransferResponse::Status(TransferStatus::Unknown)),
+            Some(TransferRequest::Begin { node, at_least, resume }) => {
+                self.begin(node, at_least, resume).map(TransferResponse::Status)
+            }
+            Some(TransferRequest::Chunk { transfer_id, number }) => self.chunk(transfer_id, number),
+        };
+        let answer = answer.unwrap_or_else(|error| {
+            tracing::error!(%error, "a checkpoint cannot be read");
+            TransferResponse::Status(TransferStatus::Gone)
+        });
+        answer.encode()
+    }
+
+    /// Lets go of what nobody asks for any more.
+    pub fn expire(&self) {
+        let now = now();
+        self.pins().retain(|_, pin| now.saturating_duration_since(pin.used) < IDLE_TIME_MAX);
+    }
+
+    /// The oldest checkpoint that somebody pulls, or has just pulled: it will need the log from there on.
+    pub fn oldest_pinned_index(&self) -> Option<u64> {
+        self.pins().values().map(|pin| pin.meta.position.index).min()
+    }
+
+    fn begin(&self, node: u64, at_least: u64, resume: Option<(u64, u32)>) -> Result<TransferStatus> {
+        self.expire();
+        if let Some(begun) = resume.and_then(|(transfer_id, next)| self.resume(node, transfer_id, next)) {
+            return Ok(begun);
+        }
+        // Before the pins are locked: the driver looks at them too, and must not wait while the store is read.
+        let snapshot = self.store.snapshot();
+        let configuration = stored_configuration(&snapshot)?.unwrap_or_else(|| self.initial_voters.clone());
+        let meta = SnapshotMeta { position: snapshot.position(), configuration };
+        let mut pins = self.pins();
+        pins.retain(|_, pin| pin.node != node);
+        // One that is all sent keeps no files of the store: it must not keep others from theirs.
+        if pins.values().filter(|pin| pin.is_active()).count() >= PINS_MAX {
+            return Ok(TransferStatus::Busy);
+        }
+        if snapshot.position().index < at_least {
+            return Ok(TransferStatus::Behind);
+        }
+        // Read after the snapshot was taken: what is in it was committed in this term or an earlier one.
+        let term = self.term.load(Ordering::Acquire);
+        let transfer_id = self.runtime.random();
+        tracing::info!(node, index = meta.position.index, "a checkpoint is sent");
+        let stream = ChunkStream { export: Some(snapshot.export()), next: 0, kept: VecDeque::new() };
+        let stream = Arc::new(Mutex::new(stream));
+        pins.insert(transfer_id, PinnedSnapshot { node, meta: meta.clone(), term, used: now(), stream });
+        Ok(TransferStatus::Begun { transfer_id, meta, next: 0, term })
+    }
+
+    /// Goes on with a checkpoint of which a node has all chunks before this one, if those after it are there.
+    fn resume(&self, node: u64, transfer_id: u64, next: u32) -> Option<TransferStatus> {
+        let stream = self.pins().get(&transfer_id).filter(|pin| pin.node == node)?.stream.clone();
+        // A chunk may be being read.
+        if !locked(&stream).has(next) {
+            return None;
+        }
+        let mut pins = self.pins();
+        let pin = pins.get_mut(&transfer_id)?;
+        pin.used = now();
+        Some(TransferStatus::Begun { transfer_id, meta: pin.meta.clone(), next, term: pin.term })
+    }
+
+    fn chunk(&self, transfer_id: u64, number: u32) -> Result<TransferResponse> {
+        let stream = {
+            let mut pins = self.pins();
+            let Some(pin) = pins.get_mut(&transfer_id) else {
+                return Ok(TransferResponse::Status(TransferStatus::Gone));
+            };
+            pin.used = now();
+            pin.stream.clone()
+        };
+        // The stream is let go before the pins are taken: `begin` takes them in the other order.
+        let chunk = locked(&stream).chunk(number);
+        let chunk = chunk.inspect_err(|_| drop(self.pins().remove(&transfer_id)))?;
+        Ok(chunk.map_or(TransferResponse::Status(TransferStatus::Gone), TransferResponse::Chunk))
+    }
+
+    fn pins(&self) -> MutexGuard<'_, BTreeMap<u64, PinnedSnapshot>> {
+        locked(&self.pins)
+    }
+}
+
+impl PinnedSnapshot {
+    /// False when all of it was asked for. A stream that is being read is under way; nobody waits for it here.
+    fn is_active(&self) -> bool {
+        self.stream.try_lock().map_or(true, |stream| stream.export.is_some())
+    }
+}
+
+impl ChunkStream {
+    /// True when whoever took all chunks before this one can go on.
+    fn has(&self, number: u32) -> bool {
+        number <= self.next && self.back(number) <= self.kept.len()
+    }
+
+    /// How far a chunk lies before the next one.
+    fn back(&self, number: u32) -> usize {
+        self.next.saturating_sub(number) as usize
+    }
+
+    /// A chunk that is kept, or one that comes soon: those before it are kept then, for their requests are on their way.
+    /// `None` for any other, and behind the end.
+    fn chunk(&mut self, number: u32) -> Result<Option<Vec<u8>>> {
+        let ahead = number.saturating_sub(self.next) as usize;
+        if ahead >= CHUNKS_IN_FLIGHT_MAX {
+            return Ok(None);
+        }
+        while self.next <= number {
+            let Some(export) = &mut self.export else { return Ok(None) };
+            let chunk = export.next().transpose()?;
+            if export.is_over() {
+                // Only the last chunks are kept, should they be lost.
+                self.export = None;
+            }
+            let Some(chunk) = chunk else { return Ok(None) };
+            self.next += 1;
+            self.kept.push_back(chunk);
+            if self.kept.len() > CHUNKS_IN_FLIGHT_MAX {
+                self.kept.pop_front();
+            }
+        }
+        let place = self.kept.len().checked_sub(self.back(number));
+        Ok(place.and_then(|place| self.kept.get(place)).cloned())
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // Every change is one call, so whoever panicked left it whole.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,149 @@
+//! What is asked and answered when a checkpoint is pulled. Drawn in docs/wire.md.
+//!
+//! The first byte is the version; whoever does not know it, or finds more than he knows, answers or reports `Unknown`.
+
+use crate::raft::SnapshotMeta;
+use serde::{Deserialize, Serialize};
+
+const VERSION: u8 = 1;
+/// The second byte of an answer: a chunk follows as it is, or anything else in postcard.
+const CHUNK: u8 = 1;
+const STATUS: u8 = 2;
+
+/// What a node that needs a checkpoint asks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum TransferRequest {
+    /// Begin a checkpoint, or go on with one.
+    Begin {
+        /// Who asks: it pulls one checkpoint at a time.
+        node: u64,
+        /// The checkpoint must have this entry.
+        at_least: u64,
+        /// The number of a checkpoint that came in part, and that of its next chunk.
+        resume: Option<(u64, u32)>,
+    },
+    /// A chunk: the next one, or the last one once more.
+    Chunk { transfer_id: u64, number: u32 },
+}
+
+/// What is answered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum TransferStatus {
+    /// Ask for chunk `next`.
+    Begun {
+        transfer_id: u64,
+        meta: SnapshotMeta,
+        next: u32,
+        /// The Raft term in which the sender held all of this for committed.
+        term: u64,
+    },
+    /// The checkpoint is not kept any more, or has no such chunk: begin anew.
+    Gone,
+    /// Others are being served. Try again.
+    Busy,
+    /// The sender does not have what was asked for yet. Try again, or elsewhere.
+    Behind,
+    /// Not understood: another release.
+    Unknown,
+}
+
+/// An answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum TransferResponse {
+    Status(TransferStatus),
+    Chunk(Vec<u8>),
+}
+
+impl TransferRequest {
+    pub fn encode(&self) -> Vec<u8> {
+        let mut bytes = vec![VERSION];
+        bytes.extend(postcard::to_allocvec(self).expect("a request is encoded in memory"));
+        bytes
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<TransferRequest> {
+        match bytes.split_first() {
+            Some((&VERSION, body)) => whole(body),
+            _ => None,
+        }
+    }
+}
+
+impl TransferResponse {
+    pub fn encode(self) -> Vec<u8> {
+        match self {
+            TransferResponse::Chunk(chunk) => {
+                let mut bytes = Vec::with_capacity(2 + chunk.len());
+                bytes.extend([VERSION, CHUNK]);
+                bytes.extend(chunk);
+                bytes
+            }
+            TransferResponse::Status(status) => {
+                let mut bytes = vec![VERSION, STATUS];
+                bytes.extend(postcard::to_allocvec(&status).expect("an answer is encoded in memory"));
+                bytes
+            }
+        }
+    }
+
+    /// What cannot be understood is [`TransferStatus::Unknown`].
+    pub fn decode(bytes: &[u8]) -> TransferResponse {
+        match bytes {
+            [VERSION, CHUNK, chunk @ ..] => TransferResponse::Chunk(chunk.to_vec()),
+            [VERSION, STATUS, body @ ..] => TransferResponse::Status(whole(body).unwrap_or(TransferStatus::Unknown)),
+            _ => TransferResponse::Status(TransferStatus::Unknown),
+        }
+    }
+}
+
+fn whole<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Option<T> {
+    let (value, rest) = postcard::take_from_bytes(body).ok()?;
+    rest.is_empty().then_some(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use vivarium_storage::Version;
+    use vivarium_storage::engine::Position;
+
+    #[test]
+    fn requests_and_answers_survive_and_their_bytes_are_on_record() {
+        let requests = [
+            (TransferRequest::Begin { node: 3, at_least: 300, resume: None }, &[1, 0, 3, 0xac, 2, 0][..]),
+            (TransferRequest::Begin { node: 3, at_least: 1, resume: Some((9, 4)) }, &[1, 0, 3, 1, 1, 9, 4]),
+            (TransferRequest::Chunk { transfer_id: 9, number: 4 }, &[1, 1, 9, 4]),
+        ];
+        for (request, bytes) in requests {
+            assert_eq!(request.encode(), bytes);
+            assert_eq!(TransferRequest::decode(bytes), Some(request));
+        }
+        let position = Position { index: 7, term: 2, version: Version(5) };
+        let meta = SnapshotMeta { position, configuration: vec![8, 1] };
+        let answers = [
+            (
+                TransferResponse::Status(TransferStatus::Begun { transfer_id: 9, meta, next: 4, term: 3 }),
+                &[1, 2, 0, 9, 7, 2, 5, 2, 8, 1, 4, 3][..],
+            ),
+            (TransferResponse::Status(TransferStatus::Gone), &[1, 2, 1]),
+            (TransferResponse::Status(TransferStatus::Busy), &[1, 2, 2]),
+            (TransferResponse::Status(TransferStatus::Behind), &[1, 2, 3]),
+            (TransferResponse::Status(TransferStatus::Unknown), &[1, 2, 4]),
+            (TransferResponse::Chunk(vec![6, 6]), &[1, 1, 6, 6]),
+        ];
+        for (answer, bytes) in answers {
+            assert_eq!(answer.clone().encode(), bytes);
+            assert_eq!(TransferResponse::decode(bytes), answer);
+        }
+    }
+
+    #[test]
+    fn what_is_not_understood_is_said_to_be() {
+        for bytes in [&[][..], &[2, 0], &[1], &[1, 9], &[1, 0, 3], &[1, 1, 9, 4, 0]] {
+            assert_eq!(TransferRequest::decode(bytes), None, "{bytes:?}");
+        }
+        for bytes in [&[][..], &[2, 1, 6], &[1], &[1, 2], &[1, 2, 77], &[1, 2, 1, 0], &[1, 3]] {
+            assert_eq!(TransferResponse::decode(bytes), TransferResponse::Status(TransferStatus::Unknown), "{bytes:?}");
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Beginning a transaction: waits until the local store satisfies the requested consistency level.
+
+use super::Transaction;
+use crate::rpc::Request;
+use crate::running_node::RunningNode;
+use crate::{Error, Result};
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{Instant, mutant};
+
+/// Which snapshot a transaction reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Consistency {
+    /// No older than any commit acknowledged before the transaction began.
+    Strong,
+    /// This node's newest, at once.
+    Stale,
+    /// This node's newest, when it has everything that was acknowledged so long ago or earlier; otherwise it
+    /// catches up first. Measured with this node's own clock, from before it last asked the leader.
+    Within(Duration),
+    /// Exactly this version; waits until it is applied.
+    At(Version),
+    /// This version or a newer one; waits until it is applied.
+    AtLeast(Version),
+}
+
+impl Transaction {
+    /// Begins a transaction, see [`crate::Node::begin`].
+    ///
+    /// # Errors
+    /// Those of [`crate::Node::begin`].
+    pub(crate) async fn begin(
+        node: Arc<RunningNode>,
+        consistency: Consistency,
+        deadline: Instant,
+    ) -> Result<Transaction> {
+        let mut is_newest = consistency == Consistency::Strong;
+        match consistency {
+            Consistency::Strong => node.leader.linearizable_barrier(deadline).await?,
+            Consistency::Stale => {
+                node.progress.check()?;
+                is_newest = node.progress.is_sole_leader();
+            }
+            Consistency::Within(age) if node.progress.is_fresh(age) || mutant("read-01") => node.progress.check()?,
+            Consistency::Within(_) => node.leader.linearizable_barrier(deadline).await?,
+            Consistency::At(version) => return Transaction::begin_at(node, version, deadline).await,
+            Consistency::AtLeast(_) if mutant("read-02") => node.progress.check()?,
+            Consistency::AtLeast(version) => node.progress.wait_for_version(version, deadline).await?,
+        }
+        let snapshot = node.store.snapshot();
+        let version = snapshot.version();
+        Ok(Transaction::new(node, snapshot, version, is_newest))
+    }
+
+    async fn begin_at(node: Arc<RunningNode>, version: Version, deadline: Instant) -> Result<Transaction> {
+        node.progress.check()?;
+        if version > node.progress.version() {
+            node.leader.call_leader(&Request::CloseVersion(version), deadline).await?;
+            node.progress.wait_for_version(version, deadline).await?;
+        }
+        let snapshot = node.store.snapshot();
+        let oldest = snapshot.watermark();
+        if version < oldest {
+            return Err(Error::VersionGone { version, oldest });
+        }
+        Ok(Transaction::new(node, snapshot, version, false))
+    }
+}

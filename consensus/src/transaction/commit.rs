@@ -1,0 +1,137 @@
+//! Committing a transaction: checks its limits, encodes its writes and submits them to the leader.
+
+use super::Transaction;
+use crate::conflict_check::Contender;
+use crate::rpc::CommitRequest;
+use crate::running_node::RunningNode;
+use crate::state_machine::{EncodedCommit, IdempotencyKey, Outcome, Write, idempotency};
+use crate::{Error, Result};
+use std::sync::{Arc, Weak};
+use vivarium_storage::key::KEY_BYTES_MAX;
+use vivarium_storage::runtime::{Instant, mutant, sometimes, spawn};
+
+/// What goes with a commit.
+#[derive(Clone, Debug, Default)]
+pub struct CommitOptions {
+    /// Makes a second commit under the same key return the first one's outcome.
+    pub idempotency: Option<IdempotencyKey>,
+    /// Opaque bytes that are kept with the key for [`IDEMPOTENCY_MINUTES`].
+    pub answer: Vec<u8>,
+}
+
+impl Transaction {
+    /// Commits all writes or none, and returns when they are durable on a majority and applied here.
+    /// Without writes and without an idempotency key it validates nothing and returns the snapshot's version.
+    /// With a key that has an outcome already it writes nothing and returns that outcome.
+    ///
+    /// # Errors
+    /// `Conflict` and `Reopened` (nothing written: run again), `Unavailable` and `DeadlineExceeded` (nothing written),
+    /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
+    /// [`crate::Node::outcome`]), `TooLarge`, `Stopped` (nothing written), `Storage` for a key that is too long.
+    pub async fn commit(self, options: CommitOptions, deadline: Instant) -> Result<Outcome> {
+        self.commit_as(None, options, deadline).await
+    }
+
+    /// As [`Transaction::commit`], for an operation that is run again until it is done: `Conflict` comes when it is its turn to write
+    /// what others write too. With the same `turn` at its next attempt, no other operation of the queue comes in between.
+    ///
+    /// # Errors
+    /// Those of [`Transaction::commit`].
+    pub async fn commit_in_turn(self, options: CommitOptions, turn: &mut Turn, deadline: Instant) -> Result<Outcome> {
+        let contender = turn.at(&self.node);
+        self.commit_as(Some(contender), options, deadline).await
+    }
+
+    async fn commit_as(
+        self,
+        contender: Option<Contender>,
+        options: CommitOptions,
+        deadline: Instant,
+    ) -> Result<Outcome> {
+        let CommitOptions { idempotency, answer } = options;
+        if self.writes.is_empty() && idempotency.is_none() {
+            return Ok(Outcome { version: self.version, answer });
+        }
+        self.node.progress.check()?;
+        if let Some(key) = &idempotency
+            && let Some(earlier) = self.earlier_outcome(key)?
+        {
+            sometimes("a retry finds its first outcome");
+            return Ok(earlier);
+        }
+        let bytes = self.writes.bytes() + answer.len();
+        let limit = self.node.transaction_bytes_max;
+        if bytes > limit {
+            return Err(Error::TooLarge { bytes, limit });
+        }
+        let encoded = self.encoded(idempotency.as_ref().map(|key| (key, &answer[..])))?;
+        let Transaction { node, version: snapshot, writes, mut read_set, snapshot: read, .. } = self;
+        if mutant("res-01") {
+            spawn("leak", std::future::pending()).detach();
+        }
+        if mutant("res-03") {
+            std::mem::forget(Arc::clone(&read));
+        }
+        // What it read it needs no more, and the commit may wait for long.
+        drop(read);
+        let keyed = idempotency.is_some();
+        let written = writes.into_keys();
+        if mutant("txn-01") {
+            read_set.forget(&written);
+        }
+        let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
+        let outcome = node.leader.commit(commit, deadline).await?;
+        // Without a key nothing is remembered, and the answer is the one that was just given.
+        Ok(if keyed { outcome } else { Outcome { answer, ..outcome } })
+    }
+
+    fn earlier_outcome(&self, key: &IdempotencyKey) -> Result<Option<Outcome>> {
+        if mutant("txn-06") {
+            return Ok(None);
+        }
+        // The newest snapshot, not this transaction's: the first try may have committed since.
+        let newest = self.node.store.snapshot();
+        let record = idempotency::find(&newest, key)?;
+        Ok(record.filter(|record| record.expiry > newest.version()).map(|record| record.outcome))
+    }
+
+    fn encoded(&self, idempotency: Option<(&IdempotencyKey, &[u8])>) -> Result<EncodedCommit> {
+        let mut writes = Vec::new();
+        for (space, key, value) in self.writes.iter() {
+            if key.len() > KEY_BYTES_MAX {
+                return Err(vivarium_storage::Error::KeyTooLong { bytes: key.len(), limit: KEY_BYTES_MAX }.into());
+            }
+            writes.push(Write { space, key, value });
+        }
+        Ok(EncodedCommit::commit(self.version, &writes, idempotency))
+    }
+}
+
+/// An operation's place in the queues of the keys that it writes. It keeps the place from one attempt to the next; dropped, it leaves them.
+#[derive(Default)]
+pub struct Turn(Option<(Weak<RunningNode>, Contender)>);
+
+impl Turn {
+    /// Its claimant at a node, which is another one once the node was opened again.
+    fn at(&mut self, node: &Arc<RunningNode>) -> Contender {
+        let here = Arc::downgrade(node);
+        match &self.0 {
+            Some((there, contender)) if there.ptr_eq(&here) => *contender,
+            _ => {
+                let contender = node.leader.retry_queues.contender();
+                self.0 = Some((here, contender));
+                contender
+            }
+        }
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        if let Some((node, contender)) = &self.0
+            && let Some(node) = node.upgrade()
+        {
+            node.leader.retry_queues.leave(*contender);
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! A transaction: one snapshot, a footprint of what was read, buffered writes, one commit.
+//!
+//! Reads see the snapshot and the transaction's own writes. Nothing is visible to others before commit.
+
+mod begin;
+mod commit;
+mod read_budget;
+mod scan;
+mod tombstone;
+mod unlink;
+
+pub use begin::Consistency;
+pub use commit::{CommitOptions, Turn};
+pub use read_budget::ReadLimit;
+pub use tombstone::{Unlinked, tombstones};
+
+use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
+use crate::running_node::RunningNode;
+use crate::{Error, Result};
+use read_budget::{KEYS_AT_ONCE, ReadBudget};
+use std::sync::Arc;
+use tombstone::Tombstones;
+use vivarium_storage::engine::catalog_key;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version};
+
+/// A transaction. Dropping it without committing leaves nothing behind.
+pub struct Transaction {
+    node: Arc<RunningNode>,
+    snapshot: Arc<Snapshot>,
+    version: Version,
+    is_newest: bool,
+    writes: WriteSet,
+    read_set: ReadSet,
+    recording: bool,
+    batches: u64,
+    budget: ReadBudget,
+    /// What each write since the savepoint took the place of.
+    undo: Option<Vec<Undo>>,
+    /// What hides dead links. `None` before the first look at an index.
+    tombstones: Option<Tombstones>,
+}
+
+/// A key that was written, and the write of the same transaction that was there before.
+type Undo = (Space, Key, Option<Option<Vec<u8>>>);
+
+impl Transaction {
+    /// The version of cells that this transaction wrote itself and that are not committed yet.
+    pub const OWN: Version = UNCOMMITTED;
+
+    fn new(node: Arc<RunningNode>, snapshot: Arc<Snapshot>, version: Version, is_newest: bool) -> Transaction {
+        Transaction {
+            node,
+            snapshot,
+            version,
+            is_newest,
+            writes: WriteSet::default(),
+            read_set: ReadSet::default(),
+            recording: true,
+            batches: 0,
+            budget: ReadBudget::new(),
+            undo: None,
+            tombstones: None,
+        }
+    }
+
+    /// How many batches it has read: what an operation costs whatever their width, told when its plan is analyzed.
+    pub fn batches(&self) -> u64 {
+        self.batches
+    }
+
+    /// The version that it reads.
+    pub fn version(&self) -> Version {
+        self.version
+    }
+
+    /// True when its snapshot is known to be no older than any commit acknowledged before it began. One that is not
+    /// may commit all the same: then the leader has seen that nothing that it read was written since. But what it
+    /// read counts for nothing unless it commits a write.
+    pub fn is_newest(&self) -> bool {
+        self.is_newest
+    }
+
+    /// The commit that last changed the catalog of `database`, as of the snapshot. Joins the footprint, so
+    /// that a commit planned under an older catalog conflicts.
+    pub fn catalog_version(&mut self, database: DatabaseId) -> Version {
+        if self.recording && !mutant("schema-01") {
+            self.read_set.key(Space::Meta, &catalog_key(database));
+        }
+        self.snapshot.catalog_version(database)
+    }
+
+    /// How many documents its snapshot has, approximately.
+    pub fn documents(&self) -> u64 {
+        self.snapshot.documents()
+    }
+
+    /// How many documents a collection has, where that is known without counting them: to a transaction that only reads, and reads
+    /// the newest that its snapshot sees.
+    pub fn known_count(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
+        let known = || self.snapshot.known_count(database, collection);
+        (!self.recording && self.version >= self.snapshot.version()).then(known).flatten()
+    }
+
+    /// Remembers how many documents a collection has, after they were counted.
+    pub fn remember_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
+        if !self.recording && self.version >= self.snapshot.version() {
+            self.snapshot.remember_count(database, collection, count);
+        }
+    }
+
+    /// How many snapshots of the store somebody holds, its own and the newest included.
+    pub fn snapshots_held(&self) -> usize {
+        self.node.store.snapshots_held()
+    }
+
+    /// From here on reads are not recorded: for read-only operations, which need no validation.
+    pub fn read_only(&mut self) {
+        assert!(self.writes.is_empty(), "a read-only transaction has no writes");
+        self.recording = false;
+    }
+
+    /// Bounds what it reads from its beginning to its end. Reads beyond that fail.
+    pub fn limit_reads(&mut self, limit: ReadLimit) {
+        self.budget.limit(limit);
+    }
+
+    /// The cells of `keys`, in the order of `keys`, own writes included. Sorted keys are fetched fastest.
+    /// A cell that this transaction wrote itself has version [`Transaction::OWN`].
+    ///
+    /// # Errors
+    /// `VersionGone`, `Storage`, `Reopened` (run again); `ReadsTooMuch`, `DeadlineExceeded` where its reads have a limit.
+    pub async fn get_many(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        let mut cells = self.stored(space, keys).await?;
+        if !self.writes.is_untouched(space) {
+            for (key, cell) in keys.iter().zip(&mut cells) {
+                if let Some(written) = self.writes.get(space, key) {
+                    *cell = written.map(uncommitted_cell);
+                }
+            }
+        }
+        Ok(cells)
+    }
+
+    /// As [`Transaction::get_many`], but as things were before it wrote.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub async fn get_stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        self.stored(space, keys).await
+    }
+
+    async fn stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        self.load_tombstones(space, keys.first().map(|key| &**key))?;
+        if self.recording {
+            keys.iter().for_each(|key| self.read_set.key(space, key));
+        }
+        let mut cells = Vec::new();
+        for keys in keys.chunks(KEYS_AT_ONCE) {
+            let found = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
+            // Mostly that is all.
+            if cells.is_empty() {
+                cells = found
+            } else {
+                cells.extend(found)
+            }
+            self.budget.charge(keys.len()).await?;
+        }
+        if let Some(tombstones) = self.tombstones.as_ref().filter(|_| space == Space::Index) {
+            for (key, cell) in keys.iter().zip(&mut cells) {
+                cell.take_if(|cell| tombstones.hides(key, cell.version));
+            }
+        }
+        Ok(cells)
+    }
+
+    /// The keys that it has written in a space so far, ascending; those that it removed too.
+    pub fn written(&self, space: Space) -> Vec<Key> {
+        self.writes.iter().filter(|(at, ..)| *at == space).map(|(_, key, _)| key.clone()).collect()
+    }
+
+    /// What storage says of a read, in this crate's words.
+    fn read_error(&self, error: vivarium_storage::Error) -> Error {
+        match error {
+            vivarium_storage::Error::HistoryGone { version, watermark } => {
+                Error::VersionGone { version, oldest: watermark }
+            }
+            vivarium_storage::Error::Corrupt { .. } if self.node.store_repair.repair_if_corrupt(&self.node.store) => {
+                Error::Reopened
+            }
+            other => Error::Storage(other),
+        }
+    }
+
+    /// Buffers a write.
+    pub fn put(&mut self, space: Space, key: Key, value: Vec<u8>) {
+        let value = if space == Space::Index { self.relink_value(&key, value) } else { value };
+        self.write(space, key, Some(value));
+    }
+
+    /// Buffers a removal.
+    pub fn delete(&mut self, space: Space, key: Key) {
+        self.write(space, key, None);
+    }
+
+    fn write(&mut self, space: Space, key: Key, value: Option<Vec<u8>>) {
+        assert!(self.recording, "a read-only transaction writes nothing");
+        assert!(!key.is_empty(), "every key has a first byte");
+        match &mut self.undo {
+            Some(undo) => {
+                let earlier = self.writes.write(space, key.clone(), value);
+                undo.push((space, key, earlier));
+            }
+            None => {
+                self.writes.write(space, key, value);
+            }
+        }
+    }
+
+    /// From here on writes can be taken back by [`Transaction::roll_back`]. Takes the place of an earlier savepoint.
+    pub fn savepoint(&mut self) {
+        self.undo = Some(Vec::new());
+    }
+
+    /// Takes back what was written since the savepoint, which stays. What was read stays in the footprint.
+    pub fn roll_back(&mut self) {
+        for (space, key, earlier) in self.undo.iter_mut().flat_map(std::mem::take).rev() {
+            // Links that it hid are there again: the next look at an index finds out which.
+            if space == Space::Index && tombstone::is_tombstone(&key) {
+                self.tombstones = None;
+            }
+            self.writes.restore(space, key, earlier);
+        }
+    }
+
+    /// True when there is nothing to commit.
+    pub fn is_read_only(&self) -> bool {
+        self.writes.is_empty()
+    }
+}

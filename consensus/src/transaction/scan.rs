@@ -1,0 +1,254 @@
+//! Range reads: read in bounded pieces, merged with the transaction's writes, and added to its read set.
+
+use super::Transaction;
+use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE, VISITED_AT_ONCE};
+use super::tombstone::{self, Tombstones};
+use crate::Result;
+use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::key::successor;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{Cell, DatabaseId, KeyRange, Space, Version};
+
+impl Transaction {
+    /// The rows of each scan, own writes included. Only what was really looked at joins the footprint.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub async fn scan_many(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        self.load_tombstones(space, scans.first().map(|scan| &*scan.range.start))?;
+        let mut all = Vec::with_capacity(scans.len());
+        for scans in scans.chunks(SCANS_AT_ONCE) {
+            let most = ROWS_AT_ONCE.min(SCANS_AT_ONCE * SCANS_AT_ONCE / scans.len());
+            let shortened: Vec<Scan>;
+            let pieces = if scans.iter().all(|scan| scan.limit <= most) {
+                scans
+            } else {
+                shortened = scans.iter().map(|scan| Scan { limit: scan.limit.min(most), ..scan.clone() }).collect();
+                &shortened
+            };
+            let found = self.scan_pieces(space, pieces).await?;
+            for (mut rows, scan) in found.into_iter().zip(scans) {
+                if rows.len() == most && scan.limit > most {
+                    self.continue_scan(space, scan, &mut rows).await?;
+                }
+                all.push(rows);
+            }
+        }
+        if self.recording && !mutant("txn-03") {
+            for (scan, rows) in scans.iter().zip(&all) {
+                self.read_set.range(space, scanned_range(scan, rows));
+            }
+        }
+        Ok(all)
+    }
+
+    /// As [`Transaction::scan_many`], but of a range only the rows that are there join the footprint: for work on each row, which a
+    /// row that comes in between does not change.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub async fn scan_rows(&mut self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        self.load_tombstones(space, Some(&scan.range.start))?;
+        let rows = self.scan_visible(space, scan).await?;
+        if self.recording {
+            rows.iter().for_each(|(key, _)| self.read_set.key(space, &(**key).into()));
+        }
+        Ok(rows)
+    }
+
+    /// Calls `visit` with the key of each row of a scan, own writes included. Gives the last one when the scan ended
+    /// at its limit. What was visited joins the footprint.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub async fn visit_keys(
+        &mut self,
+        space: Space,
+        scan: &Scan,
+        visit: &mut (dyn FnMut(&[u8]) + Send),
+    ) -> Result<Option<Bytes>> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        self.load_tombstones(space, Some(&scan.range.start))?;
+        let (mut piece, mut left) = (scan.clone(), scan.limit);
+        let last = loop {
+            piece.limit = left.min(VISITED_AT_ONCE);
+            left -= piece.limit;
+            let last = self.visit_piece(space, &piece, visit).await?;
+            match &last {
+                Some(last) if left > 0 => advance_past(&mut piece, last),
+                _ => break last,
+            }
+        };
+        if self.recording && !mutant("txn-03") {
+            let mut range = scan.range.clone();
+            match &last {
+                Some(last) if scan.reverse => range.start = (**last).into(),
+                Some(last) => range.end = successor(last),
+                None => {}
+            }
+            self.read_set.range(space, range);
+        }
+        Ok(last)
+    }
+
+    /// Whether rows of a range of index entries were added or removed after a version; `None` where there are more than `limit`. Own
+    /// writes count. What was removed before the history that is kept is not known.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub async fn has_changed(&mut self, range: &KeyRange, since: Version, limit: usize) -> Result<Option<bool>> {
+        let scan = Scan { range: range.clone(), reverse: false, limit: limit.saturating_add(1) };
+        let rows = self.scan_many(Space::Index, std::slice::from_ref(&scan)).await?.concat();
+        if rows.len() > limit {
+            return Ok(None);
+        }
+        if rows.iter().any(|(_, cell)| cell.version > since) {
+            return Ok(Some(true));
+        }
+        // All that are there were there then, so that only a row that is gone makes a difference.
+        let before = self.count_at(range, since.max(self.snapshot.watermark()), rows.len() + 1);
+        Ok(Some(before.map_err(|error| self.read_error(error))? != rows.len()))
+    }
+
+    /// Reads on behind the first rows of a scan.
+    async fn continue_scan(&mut self, space: Space, scan: &Scan, rows: &mut Vec<(Bytes, Cell)>) -> Result<()> {
+        let mut rest = scan.clone();
+        while let Some((last, _)) = rows.last().filter(|_| rows.len() < scan.limit) {
+            advance_past(&mut rest, last);
+            rest.limit = ROWS_AT_ONCE.min(scan.limit - rows.len());
+            let found = self.scan_pieces(space, std::slice::from_ref(&rest)).await?.pop().unwrap_or_default();
+            let ended = found.len() < rest.limit;
+            rows.extend(found);
+            if ended {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The rows of scans that are no longer than can be read at once.
+    async fn scan_pieces(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
+        if self.writes.is_untouched(space) && !scans.iter().any(|scan| self.may_hide(space, scan)) {
+            let found = self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?;
+            self.budget.charge(found.iter().map(Vec::len).sum()).await?;
+            return Ok(found);
+        }
+        let mut found = Vec::with_capacity(scans.len());
+        for scan in scans {
+            found.push(self.scan_visible(space, scan).await?);
+        }
+        Ok(found)
+    }
+
+    /// How many index entries a range had at an earlier version, without links that were dead then; at most `limit`.
+    fn count_at(&self, range: &KeyRange, at: Version, limit: usize) -> vivarium_storage::Result<usize> {
+        let whole = |range: KeyRange| Scan { range, reverse: false, limit: usize::MAX };
+        let database = range.start.first_chunk::<4>().map(|bytes| DatabaseId(u32::from_be_bytes(*bytes)));
+        let dead = match database.filter(|database| self.may_have_dead_links(*database)) {
+            Some(database) => {
+                let rows = self.snapshot.scan(Space::Index, &whole(tombstone::tombstones(database)), at)?;
+                Tombstones::of(&rows.collect::<vivarium_storage::Result<Vec<_>>>()?)?
+            }
+            None => Tombstones::default(),
+        };
+        let mut count = 0;
+        for row in self.snapshot.scan(Space::Index, &whole(range.clone()), at)? {
+            let (key, cell) = row?;
+            count += usize::from(!dead.hides(&key, cell.version));
+            if count == limit {
+                break;
+            }
+        }
+        Ok(count)
+    }
+
+    async fn visit_piece(
+        &mut self,
+        space: Space,
+        scan: &Scan,
+        visit: &mut (dyn FnMut(&[u8]) + Send),
+    ) -> Result<Option<Bytes>> {
+        if !self.writes.is_untouched(space) || self.may_hide(space, scan) {
+            let rows = self.scan_visible(space, scan).await?;
+            rows.iter().for_each(|(key, _)| visit(key));
+            return Ok(rows.last().filter(|_| rows.len() == scan.limit).map(|(key, _)| key.clone()));
+        }
+        let mut visited = 0;
+        let mut counted = |key: &[u8]| {
+            visited += 1;
+            visit(key);
+        };
+        let last = self.snapshot.visit_keys(space, scan, self.version, &mut counted);
+        let last = last.map_err(|error| self.read_error(error))?;
+        self.budget.charge(visited).await?;
+        Ok(last)
+    }
+
+    fn may_hide(&self, space: Space, scan: &Scan) -> bool {
+        space == Space::Index && self.tombstones.as_ref().is_some_and(|tombstones| tombstones.may_cover(&scan.range))
+    }
+
+    /// The rows of a scan without dead links, own writes included.
+    async fn scan_visible(&mut self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
+        if !self.may_hide(space, scan) {
+            let rows = self.scan_over_writes(space, scan)?;
+            self.budget.charge(rows.len()).await?;
+            return Ok(rows);
+        }
+        let (mut visible, mut rest) = (Vec::new(), scan.clone());
+        loop {
+            // In front of the rows that are wanted there may be any number of dead ones.
+            rest.limit = (scan.limit - visible.len()).max(ROWS_AT_ONCE);
+            let rows = self.scan_over_writes(space, &rest)?;
+            self.budget.charge(rows.len()).await?;
+            let more = rows.len() >= rest.limit;
+            if let Some((last, _)) = rows.last() {
+                advance_past(&mut rest, last);
+            }
+            let tombstones = self.tombstones.as_ref();
+            let hidden = |key: &[u8], cell: &Cell| tombstones.is_some_and(|dead| dead.hides(key, cell.version));
+            visible.extend(rows.into_iter().filter(|(key, cell)| !hidden(key, cell)));
+            if !more || visible.len() >= scan.limit {
+                visible.truncate(scan.limit);
+                return Ok(visible);
+            }
+        }
+    }
+
+    fn scan_over_writes(&self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
+        if scan.limit == 0 || scan.range.is_empty() {
+            return Ok(Vec::new());
+        }
+        let widened = self.writes.widened(space, scan);
+        let stored = self.snapshot.scan(space, &widened, self.version).map_err(|error| self.read_error(error))?;
+        let rows: vivarium_storage::Result<Vec<_>> = self.writes.merge(space, scan, stored).take(scan.limit).collect();
+        rows.map_err(|error| self.read_error(error))
+    }
+}
+
+/// Leaves of a scan's range what lies behind a row, in its direction.
+fn advance_past(scan: &mut Scan, last: &[u8]) {
+    if scan.reverse {
+        scan.range.end = last.into();
+    } else {
+        scan.range.start = successor(last);
+    }
+}
+
+/// The part of a scan's range that its rows vouch for: with a limit, up to the last row.
+fn scanned_range(scan: &Scan, rows: &[(Bytes, Cell)]) -> KeyRange {
+    let mut range = scan.range.clone();
+    if rows.len() >= scan.limit {
+        match rows.last() {
+            None => range.end = range.start.clone(),
+            Some((last, _)) if scan.reverse => range.start = (**last).into(),
+            Some((last, _)) => range.end = successor(last),
+        }
+    }
+    range
+}
