@@ -1,4 +1,4 @@
-//! Where the other nodes are, in memory: the directory as of what is applied here, and the way to each.
+//! Peer addresses in memory: the member table as applied locally, plus addresses learned from peers.
 
 use crate::state_machine::{MemberTable, stored_configuration};
 use crate::transport::Transport;
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{DataFolder, Error, Replacement, Snapshot};
 
-/// Nodes that are elsewhere than the directory says: more than a cluster has.
+/// Bound on learned addresses: more than a cluster has nodes.
 const LEARNED_MAX: usize = 16;
 
 /// The address book of a node.
@@ -18,36 +18,36 @@ pub(crate) struct AddressBook {
     network: Option<Network>,
 }
 
-/// The way to others.
+/// The part of the address book that only a clustered node has.
 struct Network {
     transport: Transport,
     folder: Arc<DataFolder>,
     own: u64,
-    /// Where nodes are that the directory here does not have yet, or has elsewhere.
+    /// Addresses that the local member table lacks or has out of date.
     learned: Mutex<BTreeMap<u64, LearnedAddress>>,
 }
 
-/// Where a node is, until the directory says something new.
+/// An address that overrides the member table until the member's row changes.
 struct LearnedAddress {
     address: String,
-    /// What the directory said then.
+    /// The member table's address at the time this one was learned.
     registered: Option<String>,
 }
 
 impl Network {
     fn learned(&self) -> MutexGuard<'_, BTreeMap<u64, LearnedAddress>> {
-        // Every change is whole before the lock is released, also when its holder panicked.
+        // Poisoning is harmless: no update leaves the state inconsistent.
         self.learned.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl AddressBook {
-    /// The book of a node that has no way to others.
+    /// The address book of a standalone node.
     pub fn alone() -> AddressBook {
         AddressBook { member_table: ArcSwap::default(), network: None }
     }
 
-    /// The book of a node of a cluster.
+    /// The address book of a clustered node.
     pub fn new(transport: Transport, folder: Arc<DataFolder>, own: u64) -> AddressBook {
         AddressBook {
             member_table: ArcSwap::default(),
@@ -55,21 +55,20 @@ impl AddressBook {
         }
     }
 
-    /// The directory as of what is applied here.
+    /// The member table as applied locally.
     pub fn member_table(&self) -> Arc<MemberTable> {
         self.member_table.load_full()
     }
 
-    /// The way to others, if there is one.
+    /// The transport; `None` on a standalone node.
     pub fn transport(&self) -> Option<&Transport> {
         self.network.as_ref().map(|network| &network.transport)
     }
 
-    /// Lets those be reached who were known at the last start, for a node that cannot read its directory. Returns
-    /// their numbers.
+    /// Connects to the peers saved in the data folder, for a node that cannot read its member table. Returns their ids.
     ///
     /// # Errors
-    /// Those of reading the note of them.
+    /// I/O errors on the saved peer list.
     pub fn load_saved(&self) -> Result<Vec<u64>> {
         let peers = self.others()?;
         let numbers = peers.keys().copied().collect();
@@ -79,10 +78,10 @@ impl AddressBook {
         Ok(numbers)
     }
 
-    /// Who else there is in the cluster, and where, by the note for the next start.
+    /// The peers and addresses saved in the data folder.
     ///
     /// # Errors
-    /// Those of reading the note.
+    /// I/O errors on the saved peer list.
     pub fn others(&self) -> Result<BTreeMap<u64, String>> {
         let Some(network) = &self.network else { return Ok(BTreeMap::new()) };
         let mut peers = network.folder.peers()?;
@@ -90,11 +89,11 @@ impl AddressBook {
         Ok(peers)
     }
 
-    /// Notes that this node cannot go on under its number: at its next start it gets another one, and learns everything anew.
-    /// False when there is nobody to give it one.
+    /// Marks this node for replacement: at its next start it obtains a new id and fetches all data again. False if no
+    /// peer is known that could assign one.
     ///
     /// # Errors
-    /// Those of writing the note.
+    /// I/O errors on the marker file.
     pub fn begin_replacement(&self, join_id: [u8; 16]) -> Result<bool> {
         let Some(network) = &self.network else { return Ok(false) };
         if self.others()?.is_empty() {
@@ -104,8 +103,8 @@ impl AddressBook {
         Ok(true)
     }
 
-    /// Lets a node be reached where it is, though the directory here does not have it yet, or has it elsewhere: a node that is
-    /// behind could not answer a leader that joined or moved meanwhile, and so never get any further.
+    /// Records an address that the local member table lacks or has out of date. Without it, a lagging node could not
+    /// respond to a leader that has since joined or moved, and would never catch up.
     pub fn learn(&self, node: u64, address: &str) {
         let Some(network) = self.network.as_ref().filter(|network| network.own != node) else { return };
         let member_table = self.member_table();
@@ -114,7 +113,7 @@ impl AddressBook {
         let mut learned = network.learned();
         let current = learned.get(&node).map_or(registered.as_deref(), |learned| Some(learned.address.as_str()));
         let is_known = current == Some(address);
-        // One that answers is where it was: another process may run under its number.
+        // Keep an address that works: the announcement may come from a second process with the same id.
         let is_settled = registered.is_some() && network.transport.is_connected(node);
         if is_known || is_settled || row.is_some_and(|row| row.removed) || learned.len() >= LEARNED_MAX {
             return;
@@ -128,10 +127,10 @@ impl AddressBook {
         network.transport.set_peers(peers);
     }
 
-    /// Takes over the directory of a snapshot. What a node knew before it had one stays known until it has.
+    /// Loads the member table from a snapshot. While the table is empty, the saved peers stay in effect.
     ///
     /// # Errors
-    /// Those of reading it, and of writing the peers down for the next start.
+    /// Storage errors from reading the table or saving the peer list.
     pub fn refresh(&self, snapshot: &Snapshot) -> Result<()> {
         let member_table = MemberTable::read(snapshot)?;
         if let Some(network) = &self.network {
@@ -139,7 +138,7 @@ impl AddressBook {
             let others = member_table.rows().filter(|(node, _)| *node != network.own);
             let (belong, gone): (Vec<_>, Vec<_>) =
                 others.partition(|(node, row)| row.belongs(configured.contains(node)));
-            // Who is gone hears so at once: perhaps nobody whom it knows is there any more when it asks.
+            // Notify removed nodes immediately; later there may be no peer left for them to ask.
             for (node, _) in gone {
                 network.transport.notify_removed(node);
             }
@@ -164,7 +163,7 @@ impl AddressBook {
     }
 }
 
-/// Who votes or follows, as of a snapshot; nobody while that never changed.
+/// The voters and learners as of a snapshot; empty if the configuration never changed.
 fn configured(snapshot: &Snapshot) -> Result<Vec<u64>> {
     let Some(configuration) = stored_configuration(snapshot)? else { return Ok(Vec::new()) };
     let (voters, learners) = raft::members_of(&configuration).map_err(|detail| {

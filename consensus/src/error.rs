@@ -1,4 +1,4 @@
-//! What can go wrong between a transaction and the log, one variant per reaction.
+//! The errors of this crate: one variant per way in which a caller reacts.
 
 use std::time::Duration;
 use vivarium_storage::Version;
@@ -6,7 +6,7 @@ use vivarium_storage::Version;
 /// The result of every fallible call of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// What can go wrong between a transaction and the log.
+/// An error between a transaction and the log.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Something that the transaction read was written by a later commit: run it again at a new snapshot.
@@ -18,13 +18,13 @@ pub enum Error {
         /// When another try may succeed.
         retry_after: Duration,
     },
-    /// The node was opened again meanwhile, to install a checkpoint. Nothing was written: run the transaction again.
+    /// The node reopened to install a snapshot. Nothing was written: retry the transaction.
     #[error("the node was opened again meanwhile")]
     Reopened,
-    /// The connection to the log broke after the commit was handed over: it may or may not be there.
+    /// The commit was submitted and no result arrived: it may or may not have been committed.
     #[error("the outcome of the commit is unknown")]
     UnknownOutcome,
-    /// The deadline passed before anything was handed over: nothing was written.
+    /// The deadline passed before the commit was submitted: nothing was written.
     #[error("the deadline passed")]
     DeadlineExceeded,
     /// The transaction writes more than one log entry takes.
@@ -32,13 +32,13 @@ pub enum Error {
     TooLarge {
         /// Bytes of its writes.
         bytes: usize,
-        /// The most that is taken.
+        /// The limit in bytes.
         limit: usize,
     },
     /// The transaction reads more than it may: see [`crate::ReadLimit`].
     #[error("the transaction reads more than {limit} rows")]
     ReadsTooMuch {
-        /// The most that it may read.
+        /// The limit in rows.
         limit: u64,
     },
     /// The version cannot be read: history is gone, or it lies in the future.
@@ -49,7 +49,7 @@ pub enum Error {
         /// The oldest version that can be read.
         oldest: Version,
     },
-    /// The cluster does not do what was asked of it, and nothing was changed.
+    /// The cluster refused the request; nothing was changed.
     #[error("{0}")]
     Refused(String),
     /// The node is closing or has stopped after a storage failure.
@@ -60,10 +60,10 @@ pub enum Error {
     Listen {
         /// `host:port` as it was given.
         address: String,
-        /// What the operating system says.
+        /// The operating system's error.
         reason: String,
     },
-    /// A node cannot be reached, or refuses the connection: surely nothing was asked of it.
+    /// A node is unreachable or refuses the connection: the request was definitely not delivered.
     #[error("the node at {address} cannot be reached: {reason}")]
     Peer {
         /// `host:port` as it was given.
@@ -71,7 +71,7 @@ pub enum Error {
         /// What went wrong, and what to do about it.
         reason: String,
     },
-    /// The disk.
+    /// A storage error.
     #[error(transparent)]
     Storage(#[from] vivarium_storage::Error),
 }

@@ -1,29 +1,29 @@
-//! What a node does that others build on, told to a simulator as it happens: votes, words about its disk, commits.
+//! Raft events that the simulator's safety checkers observe: votes, acknowledgements and commits.
 //!
-//! Outside simulation nobody listens, and nothing is looked up to be told.
+//! Outside simulation there is no listener, and events are not even constructed.
 
 #[cfg(madsim)]
 pub(crate) use listener::emit;
 #[cfg(madsim)]
 pub use listener::set_listener;
 
-/// One thing that a node does in its group.
+/// A safety-relevant action of a node.
 pub enum RaftEvent<'a> {
-    /// It says that `candidate` has its vote; it is the candidate itself when it asks others for theirs.
+    /// The node grants its vote to `candidate`, which is the node itself when it requests votes.
     Voted {
         /// The term of the election.
         term: u64,
-        /// Who has the vote.
+        /// The node voted for.
         candidate: u64,
     },
-    /// It says that it has all entries up to `index` on its disk.
+    /// The node acknowledges that all entries up to `index` are durable.
     Persisted {
-        /// The term of the leader that it says so to.
+        /// The term of the leader that receives the acknowledgement.
         term: u64,
         /// The last of the entries.
         index: u64,
     },
-    /// It begins to lead.
+    /// The node becomes leader.
     BecameLeader {
         /// The term.
         term: u64,
@@ -32,7 +32,7 @@ pub enum RaftEvent<'a> {
         /// Looks up the term of an entry of its log; `None` when the log does not have it, or not any more.
         term_of: &'a dyn Fn(u64) -> Option<u64>,
     },
-    /// As a leader, it counts all entries up to `index` as committed. May be told again and again.
+    /// The leader considers all entries up to `index` committed. May be emitted repeatedly.
     Committed {
         /// The term in which it leads.
         term: u64,
@@ -40,19 +40,19 @@ pub enum RaftEvent<'a> {
         index: u64,
         /// The term of that entry; `None` when it is purged.
         entry_term: Option<u64>,
-        /// Who votes, as far as it knows.
+        /// The voters in the leader's configuration.
         voters: Vec<u64>,
     },
-    /// It goes by another configuration from here on.
+    /// The node switches to a new configuration.
     Reconfigured {
-        /// Who voted.
+        /// The previous voters.
         before: Vec<u64>,
-        /// Who votes.
+        /// The new voters.
         after: Vec<u64>,
     },
-    /// It hands a committed entry on, to be applied.
+    /// The node passes a committed entry to the applier.
     Applied {
-        /// The place of the entry.
+        /// The index of the entry.
         index: u64,
         /// Its term.
         term: u64,
@@ -61,7 +61,7 @@ pub enum RaftEvent<'a> {
     },
 }
 
-/// Tells what a node does, if somebody listens.
+/// Emits an event to the listener, if there is one.
 #[cfg(not(madsim))]
 #[inline(always)]
 pub(crate) fn emit<'a>(_node: u64, _event: impl FnOnce() -> Option<RaftEvent<'a>>) {}
@@ -75,12 +75,12 @@ mod listener {
 
     static LISTENER: Mutex<Option<Arc<Listener>>> = Mutex::new(None);
 
-    /// From now on this closure hears what nodes of this process do: the number of the node, and the deed.
+    /// Installs the process-wide listener, which receives each event with the id of its node.
     pub fn set_listener(listener: impl Fn(u64, &RaftEvent<'_>) + Send + Sync + 'static) {
         *LISTENER.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(listener));
     }
 
-    /// Tells what a node does, if somebody listens.
+    /// Emits an event to the listener, if there is one.
     pub(crate) fn emit<'a>(node: u64, event: impl FnOnce() -> Option<RaftEvent<'a>>) {
         let listener = LISTENER.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some((listener, event)) = listener.zip(event()) {

@@ -1,6 +1,8 @@
-//! In which order, agreed by whom: transactions over a replicated log.
+//! Serializable transactions over a Raft log.
 //!
-//! A commit is one entry of the log. It is answered when a majority has it on disk and this node has applied it.
+//! A commit is one log entry. It is acknowledged once a majority has it on disk and this node has applied it. Each
+//! folder uses only those after it: `node`, `membership`, `transaction`, `running_node`, `rpc`, `recovery`,
+//! `raft_loop`, `state_transfer`, `state_machine`, `conflict_check`, `raft`, `transport`.
 
 mod address_book;
 mod conflict_check;

@@ -14,31 +14,31 @@ pub struct NodeOptions {
     pub store: StoreOptions,
     /// How its log is opened.
     pub wal: WalOptions,
-    /// Time and chance.
+    /// The clock and the source of randomness.
     pub runtime: Runtime,
-    /// How it meets others; `None` for a node that stays alone.
+    /// The cluster settings; `None` for a standalone node.
     pub cluster: Option<ClusterOptions>,
 }
 
-/// How a node meets the others of its cluster.
+/// The peer network settings of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterOptions {
     /// The address that it listens on for other nodes, as `host:port`.
     pub listen: String,
     /// The address under which the others reach it; where it listens unless given.
     pub advertise: Option<String>,
-    /// Where other nodes of the cluster listen now, for one that finds none where they were: all have moved.
+    /// Seed addresses of other members, for when all nodes have moved.
     pub others: Vec<String>,
     /// TLS between the nodes.
     pub tls: Option<PeerTls>,
-    /// Bytes a second, at most, that it sends of checkpoints, so that who is far behind does not slow down who is not. At
-    /// least [`CHECKPOINT_BYTES_PER_SECOND_MIN`].
+    /// The bandwidth limit for outgoing snapshots, so that a lagging node does not slow the others. At least
+    /// [`CHECKPOINT_BYTES_PER_SECOND_MIN`].
     pub checkpoint_bytes_per_second_max: u64,
 }
 
-/// Half of what a link of a gigabit carries: a store of 100 GiB in half an hour.
+/// Half of a gigabit link: a store of 100 GiB in half an hour.
 const CHECKPOINT_BYTES_PER_SECOND: u64 = 64 << 20;
-/// The slowest that checkpoints may be: the largest chunk, a document of 16 MiB, then takes no longer than two answers may.
+/// The lowest snapshot bandwidth: the largest chunk, a 16 MiB document, then fits within two response timeouts.
 pub const CHECKPOINT_BYTES_PER_SECOND_MIN: u64 = 1 << 20;
 
 impl ClusterOptions {

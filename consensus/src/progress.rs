@@ -1,6 +1,6 @@
-//! How far the node has applied its log, whether it still runs, and who waits for either.
+//! The node's applied position and run state, and the tasks that wait on them.
 //!
-//! Written by the applier and the driver, read by everybody. Positions only ever grow.
+//! Written by the applier and the driver, read throughout the node. Positions never decrease.
 
 use crate::{Error, Result};
 use std::collections::BTreeMap;
@@ -17,24 +17,24 @@ use vivarium_storage::runtime::{Instant, now, timeout};
 
 /// Requests that may wait for a position. More than any server admits at once.
 const WAITERS_MAX: usize = 1 << 16;
-/// When to try again what was refused because too much waits.
+/// The retry hint when a queue is full.
 pub(crate) const RETRY_WHEN_FULL: Duration = Duration::from_millis(20);
-/// When to try again what needs a leader: about as long as an election takes.
+/// The retry hint when there is no leader: about one election.
 pub(crate) const RETRY_WITHOUT_LEADER: Duration = Duration::from_millis(500);
-/// When to ask a node again that is being opened again: renaming two folders and opening them takes no longer.
+/// The retry hint while a node reopens: enough to rename and open two folders.
 pub(crate) const RETRY_WHILE_REOPENING: Duration = Duration::from_millis(500);
 
-/// How far the node is.
+/// The applied position and run state of a node.
 pub(crate) struct Progress {
     applied: AtomicU64,
     version: AtomicU64,
     checkpoint: AtomicU64,
     /// Bytes of entries that are committed and wait for the applier.
     queued_bytes: AtomicUsize,
-    /// The applied index that the driver wants to be woken at; the greatest number when none.
+    /// The applied index at which to wake the driver; `u64::MAX` for none.
     wake_driver_at: AtomicU64,
     lone_leader: AtomicBool,
-    /// Beside [`NodeState::Reopening`], for reads, which must not take a lock.
+    /// Mirrors [`NodeState::Reopening`] for reads, which must not take a lock.
     reopening: AtomicBool,
     waiting: Mutex<Waiters>,
 }
@@ -42,7 +42,7 @@ pub(crate) struct Progress {
 #[derive(Default)]
 struct Waiters {
     state: NodeState,
-    /// Whatever was acknowledged before this can be read here.
+    /// All commits acknowledged before this instant are readable locally.
     fresh: Option<Instant>,
     next_waiter_id: u64,
     indexes: BTreeMap<(u64, u64), oneshot::Sender<()>>,
@@ -59,16 +59,16 @@ enum NodeState {
     Stopped(String),
 }
 
-/// How a node's life ends other than by being closed.
+/// Why a running node ended, other than by being closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Termination {
     /// It stopped by itself, for this reason.
     Stopped(String),
-    /// It has to be opened again: a checkpoint is decided.
+    /// It must reopen to install a snapshot or repair its store.
     Reopening,
 }
 
-/// What is waited for.
+/// The position that a waiter waits for.
 #[derive(Clone, Copy, Debug)]
 enum Target {
     Index(u64),
@@ -106,10 +106,10 @@ impl Progress {
         self.checkpoint.load(Ordering::Acquire)
     }
 
-    /// The store is at `position` now, for all to read. True when the driver wants to know.
+    /// Publishes the applied position and wakes its waiters. True if the driver asked to be woken.
     pub fn advance(&self, position: Position) -> bool {
         self.version.store(position.version.0, Ordering::Release);
-        // In one order with `wake_driver_at`, or each could miss what the other just wrote.
+        // Sequentially consistent with `wake_driver_at`; otherwise each could miss the other's write.
         let before = self.applied.swap(position.index, Ordering::SeqCst);
         assert!(before <= position.index, "entries are applied in order");
         let mut waiting = self.waiting();
@@ -127,17 +127,17 @@ impl Progress {
         assert!(before <= index, "a checkpoint does not go back");
     }
 
-    /// Bytes of entries went to the applier.
+    /// Accounts for entries queued for the applier.
     pub fn queue(&self, bytes: usize) {
         self.queued_bytes.fetch_add(bytes, Ordering::AcqRel);
     }
 
-    /// The applier is done with bytes of entries.
+    /// Accounts for entries that the applier has finished.
     pub fn dequeue(&self, bytes: usize) {
         self.queued_bytes.fetch_sub(bytes, Ordering::AcqRel);
     }
 
-    /// How many wait until something is applied.
+    /// The number of tasks waiting for a position to be applied.
     pub fn waiting_count(&self) -> usize {
         let waiting = self.waiting();
         waiting.indexes.len() + waiting.versions.len()
@@ -158,26 +158,26 @@ impl Progress {
         false
     }
 
-    /// True while this node leads alone and has applied all that its predecessors left: then whatever was
-    /// acknowledged was acknowledged by this process, after it was applied here.
+    /// True while this node is the only member, leads, and has applied all entries of earlier terms. Every acknowledged
+    /// commit is then already applied locally.
     pub fn is_sole_leader(&self) -> bool {
         self.lone_leader.load(Ordering::Acquire)
     }
 
-    /// Says whether this node leads alone, see [`Progress::is_sole_leader`].
+    /// Sets [`Progress::is_sole_leader`].
     pub fn set_sole_leader(&self, alone: bool) {
         // Under the lock, so that a node that has stopped never leads again.
         let waiting = self.waiting();
         self.lone_leader.store(alone && matches!(waiting.state, NodeState::Running), Ordering::Release);
     }
 
-    /// Whatever was acknowledged before `asked` can be read here now.
+    /// Records that all commits acknowledged before `asked` are readable locally.
     pub fn caught_up(&self, asked: Instant) {
         let mut waiting = self.waiting();
         waiting.fresh = waiting.fresh.max(Some(asked));
     }
 
-    /// True when whatever was acknowledged `age` ago or earlier can be read here.
+    /// True if all commits acknowledged at least `age` ago are readable locally.
     pub fn is_fresh(&self, age: Duration) -> bool {
         self.is_sole_leader() || self.waiting().fresh.is_some_and(|fresh| fresh.elapsed() <= age)
     }
@@ -229,7 +229,7 @@ impl Progress {
         Ok(Some((Waiter { progress: self, target, waiter_id }, woken)))
     }
 
-    /// Stops the node: nothing is taken any more, whoever waits gets an error. The first reason counts.
+    /// Stops the node: new work is refused and all waiters fail. The first reason is kept.
     pub fn stop(&self, reason: String) {
         let mut waiting = self.waiting();
         self.lone_leader.store(false, Ordering::Release);
@@ -240,7 +240,7 @@ impl Progress {
         waiting.end();
     }
 
-    /// Refuses new work from here on.
+    /// Refuses new work from now on.
     pub fn begin_closing(&self) {
         let mut waiting = self.waiting();
         self.lone_leader.store(false, Ordering::Release);
@@ -249,7 +249,7 @@ impl Progress {
         }
     }
 
-    /// Refuses work and reads from here on, until the node is open again. A node that closes is not opened again.
+    /// Refuses work and reads from now on, until the node is open again. A node that closes does not reopen.
     pub fn begin_reopening(&self) {
         let mut waiting = self.waiting();
         self.lone_leader.store(false, Ordering::Release);
@@ -268,7 +268,7 @@ impl Progress {
         }
     }
 
-    /// The error of whatever is asked of a node that stopped or closes.
+    /// The error to return for calls on a stopped or closing node.
     pub fn stop_error(&self) -> Error {
         self.check().err().unwrap_or_else(|| Error::Stopped("a part of it ended".to_owned()))
     }
@@ -279,18 +279,18 @@ impl Progress {
         self.waiting().state.check()
     }
 
-    /// True when the node is about to be opened again.
+    /// True when the node is about to reopen.
     pub fn is_reopening(&self) -> bool {
         self.reopening.load(Ordering::Acquire)
     }
 
     /// # Errors
-    /// `Reopened` when the node is about to be opened again: what was read until then must be let go.
+    /// `Reopened` if the node is about to reopen: readers must release their snapshots.
     pub fn check_reads(&self) -> Result<()> {
         if self.is_reopening() { Err(Error::Reopened) } else { Ok(()) }
     }
 
-    /// Waits until the node has stopped by itself or is to be opened again, and says which.
+    /// Waits until the node has stopped by itself or is to reopen, and says which.
     pub async fn ended(&self) -> Termination {
         loop {
             let end = {
@@ -305,13 +305,12 @@ impl Progress {
                 waiting.ends.push(wake);
                 end
             };
-            // Either way the reason is looked up.
+            // The loop rechecks the state in either case.
             let _ = end.await;
         }
     }
 
-    /// The future's result, unless the node stops or is to be opened again first: whoever waits for somebody else
-    /// must not keep the store open.
+    /// Runs `future` unless the node stops or reopens first, so that waiting for a peer cannot keep the store open.
     pub async fn unless_terminated<F: Future>(&self, future: F) -> Option<F::Output> {
         let (mut future, mut ended) = (pin!(future), pin!(self.ended()));
         poll_fn(|context| match future.as_mut().poll(context) {
@@ -322,18 +321,18 @@ impl Progress {
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiters> {
-        // Whoever panicked left the lists whole: every step on them is one call.
+        // Poisoning is harmless: every update is a single call.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Waiters {
-    /// Wakes everybody: nothing more will be reached.
+    /// Wakes all waiters: no further position will be reached.
     fn end(&mut self) {
         self.indexes.clear();
         self.versions.clear();
         for end in self.ends.drain(..) {
-            // Whoever does not wait any more need not know.
+            // The receiver may be dropped.
             let _ = end.send(());
         }
     }
@@ -350,7 +349,7 @@ impl NodeState {
     }
 }
 
-/// A place in a list of waiters, given up when the wait ends.
+/// A registration in a waiter list, removed on drop.
 struct Waiter<'a> {
     progress: &'a Progress,
     target: Target,
@@ -369,7 +368,7 @@ impl Drop for Waiter<'_> {
 
 fn wake(waiting: &mut BTreeMap<(u64, u64), oneshot::Sender<()>>, reached: u64) {
     while let Some(first) = waiting.first_entry().filter(|first| first.key().0 <= reached) {
-        // Whoever gave up in between needs no waking.
+        // The receiver may be dropped.
         let _ = first.remove().send(());
     }
 }
@@ -379,7 +378,7 @@ pub(crate) async fn with_deadline<F: Future>(deadline: Instant, future: F) -> Op
     timeout(deadline.saturating_duration_since(now()), future).await.ok()
 }
 
-/// Stops the node when the task that owns it ends in any other way than by [`PanicGuard::disarm`]: by a panic.
+/// Stops the node if the owning task panics before [`PanicGuard::disarm`].
 pub(crate) struct PanicGuard {
     progress: std::sync::Arc<Progress>,
     task: &'static str,
@@ -387,12 +386,12 @@ pub(crate) struct PanicGuard {
 }
 
 impl PanicGuard {
-    /// Watches over the task of this name.
+    /// Guards the named task.
     pub fn new(progress: std::sync::Arc<Progress>, task: &'static str) -> PanicGuard {
         PanicGuard { progress, task, disarmed: false }
     }
 
-    /// The task ends as it should.
+    /// Marks a normal exit.
     pub fn disarm(mut self) {
         self.disarmed = true;
     }
@@ -400,7 +399,7 @@ impl PanicGuard {
 
 impl Drop for PanicGuard {
     fn drop(&mut self) {
-        // A task that is dropped at a suspension point went with its node; only a panic is news.
+        // A task dropped at an await point was cancelled with its node, which is not a failure.
         if !self.disarmed && std::thread::panicking() {
             self.progress.stop(format!("the {} met a broken invariant", self.task));
         }
@@ -422,7 +421,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_waits_is_woken_when_it_is_reached_and_not_before() {
+    async fn a_waiter_wakes_exactly_when_its_target_is_applied() {
         let progress = Arc::new(Progress::new(position(1, 10)));
         progress.wait_for_index(1, soon()).await.unwrap();
         progress.wait_for_version(Version(10), soon()).await.unwrap();
@@ -443,7 +442,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_gives_up_leaves_no_trace() {
+    async fn a_timed_out_waiter_is_deregistered() {
         let progress = Progress::new(position(1, 10));
         let late = progress.wait_for_index(2, now() + Duration::from_millis(5)).await;
         assert!(matches!(late, Err(Error::DeadlineExceeded)));
@@ -451,7 +450,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stop_wakes_everybody_and_the_first_reason_counts() {
+    async fn a_stop_fails_all_waiters_with_the_first_reason() {
         let progress = Arc::new(Progress::new(position(1, 10)));
         progress.set_sole_leader(true);
         let mut waiting = tokio::task::JoinSet::new();
@@ -475,7 +474,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_waits_when_the_node_is_opened_again_is_told_to_come_back() {
+    async fn reopening_fails_waiters_with_a_retryable_error() {
         let progress = Arc::new(Progress::new(position(1, 10)));
         let waiting = progress.clone();
         let waiting = tokio::task::JoinSet::from_iter([async move { waiting.wait_for_index(2, soon()).await }]);

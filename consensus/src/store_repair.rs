@@ -1,5 +1,5 @@
-//! A store that turns out to be damaged while its node runs: when the log or others have what it held, it is given up, and the
-//! node is opened again with one that is made of that. Otherwise the node goes on with what can be read.
+//! Handles store corruption found at run time. If the log or a peer has the data, the store is marked corrupt and the
+//! node reopens with a rebuilt one. Otherwise the node keeps serving what is readable.
 
 use crate::Result;
 use crate::address_book::AddressBook;
@@ -11,9 +11,9 @@ use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::wal::GROUP;
 use vivarium_storage::{Store, Wal};
 
-/// What gives a node's store up.
+/// Triggers the replacement of a corrupt store.
 pub(crate) struct StoreRepair {
-    /// Where the store is. The store itself must be free to close.
+    /// The store's path. Holding the store itself would keep it from closing.
     dir: PathBuf,
     address_book: Arc<AddressBook>,
     progress: Arc<Progress>,
@@ -34,8 +34,8 @@ impl StoreRepair {
         StoreRepair { dir, address_book, progress, driver_handle, wal, is_only_copy: Mutex::new(false) }
     }
 
-    /// Gives the store up if reads found it damaged and it can be replaced. True when the node is about to be opened
-    /// again, whatever for: then what was asked of it is asked again.
+    /// Starts a repair if reads found the store corrupt and it can be replaced. True if the node is about to reopen,
+    /// for any reason, in which case the caller should retry.
     pub fn repair_if_corrupt(&self, store: &Store) -> bool {
         self.progress.is_reopening() || store.damage().is_some_and(|damage| self.begin_repair(&damage))
     }
@@ -58,17 +58,16 @@ impl StoreRepair {
         }
         sometimes("a store that is damaged is given up");
         self.progress.begin_reopening();
-        // Whoever drives the group may sleep.
+        // The driver may be asleep.
         self.driver_handle.notify(DriverMessage::Applied);
         self.progress.is_reopening()
     }
 }
 
-/// Has a damaged store replaced at the next start, if the log or others have what it held. False when they have not: then it
-/// stays, since what can be read of it is all that there is.
+/// Marks the store for replacement at the next open, if the log or a peer has its data. False if it is the only copy.
 ///
 /// # Errors
-/// Those of noting it down.
+/// I/O errors on the marker file.
 pub(crate) fn mark_corrupt(store: &Path, address_book: &AddressBook, wal: &Wal, damage: &str) -> Result<bool> {
     if mutant("disk-10") {
         return Ok(false);
@@ -86,7 +85,7 @@ pub(crate) fn mark_corrupt(store: &Path, address_book: &AddressBook, wal: &Wal, 
     Ok(true)
 }
 
-/// True when a store can be built of the log alone. It is read from the disk: the next opening will find no more than that.
+/// True if the log alone can rebuild the store. Rereads the disk, because the next open will not have the cache.
 fn is_complete(wal: &Wal) -> bool {
     match wal.reread(GROUP) {
         Ok(log) => log.damage().is_empty() && log.recovered().first.0 == 0,
@@ -97,7 +96,7 @@ fn is_complete(wal: &Wal) -> bool {
     }
 }
 
-/// Gives the store up when damage is found, by whomever. Ends when the store is closed, and keeps nothing open until then.
+/// Starts a repair when any read finds corruption. Ends when the store closes, and does not keep it open.
 pub(crate) async fn watch(store_repair: Weak<StoreRepair>, damaged: impl Future<Output = Option<String>>) {
     if let (Some(damage), Some(store_repair)) = (damaged.await, store_repair.upgrade()) {
         store_repair.begin_repair(&damage);

@@ -1,16 +1,16 @@
-//! What a transaction looked at: keys and key ranges.
+//! The read set of a transaction: the keys and key ranges that it read.
 //!
-//! Invariant: it covers everything that was looked at. Past its bounds it covers more: coarser, never wrong.
+//! Invariant: it covers every read. Beyond its size bounds it over-approximates, which can only cause false conflicts.
 
 use serde::{Deserialize, Serialize};
 use vivarium_storage::key::successor;
 use vivarium_storage::{Key, KeyRange, Space};
 
-/// Keys that are kept one by one in a space. An import of 10,000 documents in one transaction stays exact.
+/// Individual keys tracked per space. An import of 10,000 documents in one transaction stays exact.
 const KEYS_MAX: usize = 1 << 16;
-/// Ranges that are kept apart in a space.
+/// Disjoint ranges tracked per space.
 const RANGES_MAX: usize = 1 << 12;
-/// So many neighbouring keys become one range when there are too many keys.
+/// Adjacent keys that are merged into one range when there are too many.
 const KEYS_WIDENED: usize = 32;
 
 /// How many spaces there are.
@@ -19,18 +19,18 @@ pub(crate) const SPACES: usize = 4;
 /// All spaces, in the order of [`space_index`].
 pub(crate) const SPACES_IN_ORDER: [Space; SPACES] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
 
-/// The place of a space in an array of all.
+/// The index of a space in a per-space array.
 pub(crate) fn space_index(space: Space) -> usize {
     space as usize - 1
 }
 
-/// What a transaction looked at, in every space.
+/// The reads of a transaction in all spaces.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ReadSet {
     spaces: [SpaceReads; SPACES],
 }
 
-/// What was looked at in one space.
+/// The reads in one space.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SpaceReads {
     /// Sorted and free of repeats once [`ReadSet::normalize`] has run.
@@ -40,7 +40,7 @@ pub(crate) struct SpaceReads {
 }
 
 impl ReadSet {
-    /// A key was looked up.
+    /// Records a point read.
     pub fn key(&mut self, space: Space, key: &Key) {
         let reads = &mut self.spaces[space_index(space)];
         if reads.keys.last() != Some(key) {
@@ -52,7 +52,7 @@ impl ReadSet {
         }
     }
 
-    /// All keys of a range were looked at.
+    /// Records a range read.
     pub fn range(&mut self, space: Space, range: KeyRange) {
         if range.is_empty() {
             return;
@@ -65,7 +65,7 @@ impl ReadSet {
         }
     }
 
-    /// Forgets that keys were looked up: a planted bug.
+    /// Drops point reads; used only by a planted bug.
     pub fn forget(&mut self, keys: &[(Space, Key)]) {
         for (space, key) in keys {
             self.spaces[space_index(*space)].keys.retain(|looked_up| looked_up != key);
@@ -77,7 +77,7 @@ impl ReadSet {
         self.spaces.iter_mut().for_each(SpaceReads::normalize);
     }
 
-    /// What was looked at, space by space, in the order of [`space_index`].
+    /// The reads per space, in the order of [`space_index`].
     pub fn spaces(&self) -> &[SpaceReads; SPACES] {
         &self.spaces
     }
@@ -89,22 +89,22 @@ impl SpaceReads {
         &self.keys
     }
 
-    /// The ranges that were looked at.
+    /// The scanned ranges.
     pub fn ranges(&self) -> &[KeyRange] {
         &self.ranges
     }
 
-    /// True when nothing was looked at.
+    /// True if nothing was read.
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty() && self.ranges.is_empty()
     }
 
-    /// True when `key` lies in a range that was looked at.
+    /// True if `key` lies in a scanned range.
     pub fn range_covers(&self, key: &[u8]) -> bool {
         self.range_over(key).is_some()
     }
 
-    /// The range that was looked at and `key` lies in.
+    /// The scanned range that contains `key`.
     pub fn range_over(&self, key: &[u8]) -> Option<&KeyRange> {
         let after = self.ranges.partition_point(|range| *range.start <= *key);
         after.checked_sub(1).map(|nearest| &self.ranges[nearest]).filter(|range| range.covers(key))
@@ -129,7 +129,7 @@ impl SpaceReads {
     }
 
     fn widen_keys(&mut self) {
-        // Half of the bound is kept free, so that settling stays cheap for each key that comes.
+        // Keeping half of the capacity free amortizes the cost of normalizing.
         if self.keys.len() <= KEYS_MAX / 2 {
             return;
         }
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn past_its_bounds_it_covers_everything_still() {
+    fn an_overflowing_read_set_still_covers_every_read() {
         let mut read_set = ReadSet::default();
         let numbers: Vec<u32> = (0..200_000).map(|n: u32| n.wrapping_mul(2_654_435_761)).collect();
         for number in &numbers {
@@ -187,7 +187,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn within_its_bounds_it_covers_exactly_what_was_looked_at(
+        fn a_small_read_set_is_exact(
             keys in prop::collection::vec(0u32..60, 0..10),
             ranges in prop::collection::vec((0u32..60, 0u32..60), 0..10),
         ) {

@@ -1,4 +1,4 @@
-//! A queue for each conflicting key: operations whose commit was refused run again one after the other.
+//! A FIFO queue per contended key range, so that conflicting operations retry one at a time.
 //!
 //! Invariant: while an operation is at the front, no other operation of the queue writes its keys. An operation that does not end in time
 //! loses the front to the next one.
@@ -12,13 +12,13 @@ use tokio::sync::oneshot;
 use vivarium_storage::runtime::{Instant, now, sometimes, timeout};
 use vivarium_storage::{Key, KeyRange, Space};
 
-/// How long an operation of this node may take before the next one is let in. Its end is noticed; this is for those that are slow.
+/// How long a local operation may hold the front. It releases the front when it ends, so this only bounds slow ones.
 const LOCAL_HOLD_TIME_MAX: Duration = Duration::from_secs(5);
-/// The same for an operation of another node, whose end is not noticed when it writes nothing or the node dies.
+/// The same for a remote operation, which sends no release if it writes nothing or its node dies.
 const REMOTE_HOLD_TIME_MAX: Duration = Duration::from_millis(250);
-/// Between two looks whether the front has had its time.
+/// How often a waiter checks whether the holder has timed out.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Queues at once. Beyond them operations are run again without order.
+/// Bound on queues. Beyond it, operations retry unordered.
 const QUEUES_MAX: usize = 1_000;
 
 /// An operation in a queue.
@@ -37,7 +37,7 @@ pub(crate) struct ContendedRange {
     pub range: KeyRange,
 }
 
-/// How an operation uses a place.
+/// How an operation accesses a contended range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum AccessMode {
     /// It only reads there: operations that read do not conflict with each other.
@@ -48,14 +48,14 @@ pub(crate) enum AccessMode {
 /// The queues of one node.
 #[derive(Default)]
 pub(crate) struct RetryQueues {
-    /// In the order of their places. Each has a front.
+    /// Sorted by range. Each has at least one holder.
     queues: Mutex<Vec<Queue>>,
     next_id: AtomicU64,
 }
 
 struct Queue {
     contended: ContendedRange,
-    /// One that writes, or several that read.
+    /// One writer, or several readers.
     holders: Vec<Contender>,
     until: Instant,
     waiting: VecDeque<Waiter>,
@@ -78,12 +78,12 @@ impl ContendedRange {
 }
 
 impl RetryQueues {
-    /// An operation of this node that may have to wait.
+    /// Allocates an identity for a local operation.
     pub fn contender(&self) -> Contender {
         Contender::Local(self.next_id.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// A place among the keys to write that another operation is at the front of.
+    /// A range that covers one of the `written` keys and is held by another operation.
     pub fn blocking_range(&self, contender: Contender, written: &[(Space, Key)]) -> Option<ContendedRange> {
         let queues = self.queues();
         let is_held = |queue: &&Queue| {
@@ -97,7 +97,7 @@ impl RetryQueues {
         self.queues().iter().any(|queue| queue.holders.contains(&contender))
     }
 
-    /// Waits until it is the claimant's turn, or the deadline.
+    /// Waits until `contender` reaches the front, or until the deadline.
     pub async fn wait(&self, contender: Contender, contended: ContendedRange, mode: AccessMode, deadline: Instant) {
         let Some(mut woken) = self.enqueue(contender, contended, mode) else { return };
         sometimes("an operation waits its turn to write what many write");
@@ -110,7 +110,7 @@ impl RetryQueues {
         }
     }
 
-    /// `None` when it is the claimant's turn at once.
+    /// `None` if `contender` need not wait.
     fn enqueue(
         &self,
         contender: Contender,
@@ -127,10 +127,10 @@ impl RetryQueues {
             None => ((contended.space, contended.range.start.clone()), false),
         };
         if held {
-            // A commit that does not queue was faster.
+            // The holder conflicted with a commit that bypasses the queues.
             return None;
         }
-        // An operation gives up the fronts that sort behind the queue it enters: two operations could wait for each other.
+        // Avoid deadlock: release all ranges that sort after the one being entered.
         leave(&mut queues, contender, |contended| (contended.space, &contended.range.start) > (order.0, &order.1));
         let Some(queue) = queues.iter_mut().find(|queue| queue.contended.overlaps(&contended)) else {
             if queues.len() < QUEUES_MAX {
@@ -147,12 +147,12 @@ impl RetryQueues {
         Some(woken)
     }
 
-    /// The claimant needs no turn any more.
+    /// Removes `contender` from all queues.
     pub fn leave(&self, contender: Contender) {
         leave(&mut self.queues(), contender, |_| true);
     }
 
-    /// Moves queues on whose front has had its time.
+    /// Advances the queues whose holders have timed out.
     fn expire_holders(&self) {
         let now = now();
         self.queues().retain_mut(|queue| queue.until > now || queue.admit_next());
@@ -176,7 +176,7 @@ fn leave(queues: &mut Vec<Queue>, contender: Contender, from: impl Fn(&Contended
 }
 
 impl Queue {
-    /// Lets the next one in, or all next ones that only read. False when the queue is empty.
+    /// Admits the next writer, or the next run of readers. False if the queue is empty.
     fn admit_next(&mut self) -> bool {
         self.holders.clear();
         let mut time = Duration::ZERO;
@@ -186,7 +186,7 @@ impl Queue {
                 break;
             }
             let next = self.waiting.pop_front().expect("it was looked at");
-            // An operation that gave up in between is passed over.
+            // Skip a waiter that has timed out.
             if next.wake.send(()).is_err() {
                 continue;
             }
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn those_that_wait_are_let_in_as_they_came() {
+    async fn waiters_are_admitted_in_fifo_order() {
         let retry_queues = Arc::new(RetryQueues::default());
         let first = retry_queues.contender();
         retry_queues.wait(first, contended(1), AccessMode::Writes, soon()).await;
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn those_that_only_read_are_let_in_together() {
+    async fn readers_are_admitted_together() {
         let retry_queues = Arc::new(RetryQueues::default());
         let writer = retry_queues.contender();
         retry_queues.wait(writer, contended(1), AccessMode::Writes, soon()).await;
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_holder_that_is_silent_is_passed_over_and_who_gave_up_too() {
+    async fn expired_holders_and_timed_out_waiters_are_skipped() {
         let retry_queues = Arc::new(RetryQueues::default());
         retry_queues.wait(Contender::Remote(2), contended(1), AccessMode::Writes, soon()).await;
         let gives_up = retry_queues.contender();
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn two_that_need_two_queues_do_not_wait_for_each_other() {
+    async fn two_operations_on_two_queues_do_not_deadlock() {
         let retry_queues = Arc::new(RetryQueues::default());
         let (one, other) = (retry_queues.contender(), retry_queues.contender());
         retry_queues.wait(one, contended(1), AccessMode::Writes, soon()).await;

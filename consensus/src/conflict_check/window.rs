@@ -1,6 +1,6 @@
-//! The conflict window: which keys were written lately, by which commit, applied or not.
+//! The conflict window: which keys were written recently, by which commit, applied or not.
 //!
-//! Invariant: it knows every write after its floor. Whoever read before the floor is refused.
+//! Invariant: it holds every write after its floor. A transaction whose snapshot is below the floor is rejected.
 
 use super::read_set::{ReadSet, SPACES, SPACES_IN_ORDER, SpaceReads, space_index};
 use super::retry_queue::ContendedRange;
@@ -13,15 +13,15 @@ use vivarium_storage::{Key, KeyRange, Space, Version};
 const WINDOW_MICROS: u64 = 5 * 60 * 1_000_000;
 /// Memory for remembered writes: some six seconds of importing 10,000 documents of five keys a second.
 const WINDOW_BYTES_MAX: usize = 32 << 20;
-/// What a remembered key costs beside its bytes: two pointers to it, its counts, its version, its share of a tree.
+/// Memory per key beyond its bytes: two pointers, reference counts, the version and a share of a tree node.
 const KEY_OVERHEAD_BYTES: usize = 96;
 
 /// Why a transaction cannot commit.
 #[derive(Debug)]
 pub(crate) struct Conflict {
-    /// A commit that it has not seen.
+    /// The conflicting commit.
     pub version: Version,
-    /// What it looked at and that commit wrote, where that is known.
+    /// The key or range that the transaction read and that commit wrote, if known.
     pub contended: Option<ContendedRange>,
 }
 
@@ -59,7 +59,8 @@ impl ConflictWindow {
         }
     }
 
-    /// Something that was looked at and written after `snapshot`. `None` when there is nothing, for certain. The footprint is settled.
+    /// Finds a read that was overwritten after `snapshot`; `None` guarantees that there is none. The read set must be
+    /// normalized.
     pub fn find_conflict(&self, snapshot: Version, read_set: &ReadSet) -> Option<Conflict> {
         if snapshot < self.floor {
             return Some(Conflict { version: self.floor, contended: None });
@@ -107,7 +108,7 @@ impl ConflictWindow {
         })
     }
 
-    /// Looks at the keys of each range or, where fewer, at those that were written since the snapshot.
+    /// Checks the keys within each range, or the keys written since the snapshot if those are fewer.
     fn range_written(
         &self,
         space: Space,
@@ -231,7 +232,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_refuses_exactly_what_was_written_since(case in case()) {
+        fn exactly_the_overwritten_reads_conflict(case in case()) {
             let window = filled(&case, ConflictWindow::new(Version(0)));
             prop_assert_eq!(window.admits(Version(case.snapshot), &read_set(&case)), !conflicts(&case));
         }

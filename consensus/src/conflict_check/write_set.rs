@@ -1,4 +1,4 @@
-//! Writes that are not in the store yet, over what is: of a transaction, or of entries that are being applied.
+//! Buffered writes layered over a snapshot: those of a transaction, or of a batch of entries being applied.
 //!
 //! A read through it sees what it would see if the writes had been made.
 
@@ -23,7 +23,7 @@ pub(crate) struct WriteSet {
 type Rows<'a> = btree_map::Range<'a, Key, Option<Vec<u8>>>;
 
 impl WriteSet {
-    /// Writes, over an earlier write of the same key, which is returned.
+    /// Buffers a write, and returns the earlier write of the same key.
     pub fn write(&mut self, space: Space, key: Key, value: Option<Vec<u8>>) -> Option<Option<Vec<u8>>> {
         self.bytes += key.len() + size(&value);
         let key_bytes = key.len();
@@ -83,7 +83,7 @@ impl WriteSet {
         all.flat_map(|(space, writes)| writes.into_keys().map(move |key| (space, key))).collect()
     }
 
-    /// The scan of the store that finds enough rows for `scan`: every write may hide one.
+    /// Raises the limit of `scan` so that the store yields enough rows even if every buffered write hides one.
     pub fn widened(&self, space: Space, scan: &Scan) -> Scan {
         let hidden = self.range(space, &scan.range).count();
         Scan { limit: scan.limit.saturating_add(hidden), ..scan.clone() }
@@ -99,7 +99,7 @@ impl WriteSet {
 
     fn range(&self, space: Space, range: &KeyRange) -> Rows<'_> {
         let writes = &self.spaces[space_index(space)];
-        // A range that ends before it starts is empty to us and a panic to the map.
+        // An inverted range counts as empty, but `BTreeMap::range` would panic on it.
         let end = range.end.as_ref().max(&*range.start);
         writes.range::<[u8], _>((Bound::Included(&*range.start), Bound::Excluded(end)))
     }
@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_restored_leaves_no_trace() {
+    fn undone_writes_leave_no_trace() {
         let key = |name: &str| Key::from(name.as_bytes());
         let mut write_set = WriteSet::default();
         write_set.write(Space::Document, key("a"), Some(vec![1, 2]));

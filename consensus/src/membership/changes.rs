@@ -11,15 +11,15 @@ use vivarium_storage::runtime::Instant;
 
 /// A host name has at most 253 bytes; a port follows.
 const ADDRESS_BYTES_MAX: usize = 260;
-/// What a node is told, or finds out, that was removed.
+/// The stop reason of a removed node. Peers compare this text, so it is part of the protocol.
 pub(crate) const REMOVED: &str = "this node was removed from its cluster";
-/// Nodes of a cluster. Every commit waits for a majority of them.
+/// The maximum cluster size. Every commit waits for a majority.
 pub const NODES_MAX: usize = 7;
 
-/// Gives a node its number, the one that it got before when it asks again.
+/// Assigns an id to a joining node. A retry with the same join id gets the same node id.
 ///
 /// # Errors
-/// `Refused` when the cluster is full or the node was told to go; those of a transaction.
+/// `Refused` if the cluster is full or the node was removed; transaction errors.
 pub(crate) async fn admit_member(
     node: &Arc<RunningNode>,
     join_id: JoinId,
@@ -44,11 +44,11 @@ pub(crate) async fn admit_member(
     .await
 }
 
-/// Gives a node that lost its log another number, the one that it got before when it asks again. In the same commit the
-/// old one is told to go.
+/// Assigns a new id to a node that lost its log, and marks the old id removed in the same commit. Idempotent per join
+/// id.
 ///
 /// # Errors
-/// `Refused` when the node, or the one that took its place, was told to go; those of a transaction.
+/// `Refused` if the node or its replacement was removed; transaction errors.
 pub(crate) async fn replace_member(
     node: &Arc<RunningNode>,
     old: u64,
@@ -84,8 +84,8 @@ fn check_address(address: &str) -> Result<()> {
     Ok(())
 }
 
-/// Fails when a node, this one or another, was removed and the group does without it. As that is final, every node that
-/// has applied it may say so. It must: perhaps nobody leads who could, or will while anybody is there who can be asked.
+/// Fails if a node is marked removed and has left the Raft configuration. Removal is final, so any node that has
+/// applied it may report it. That is necessary, because the removed node may never reach a leader again.
 ///
 /// # Errors
 /// `Refused`.
@@ -96,10 +96,10 @@ pub(crate) fn check_not_removed(node: &RunningNode, number: u64) -> Result<()> {
     }
 }
 
-/// Says where a node is reached now.
+/// Records the current address of a node.
 ///
 /// # Errors
-/// `Refused` when it was told to go; those of a transaction.
+/// `Refused` if it was removed; transaction errors.
 pub(crate) async fn update_address(
     node: &Arc<RunningNode>,
     number: u64,
@@ -108,7 +108,7 @@ pub(crate) async fn update_address(
 ) -> Result<()> {
     check_not_removed(node, number)?;
     let announced = change(node, None, deadline, |member_table| match member_table.get(number) {
-        // Until the group does without it, its vote may be needed: also for that.
+        // Its vote may be needed until it has left the configuration, even to commit that change.
         Some(row) if row.removed && node.raft_status.load().has(number) => {
             Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })
         }
@@ -120,15 +120,15 @@ pub(crate) async fn update_address(
     announced.await.map(|_| ())
 }
 
-/// Tells a node to go.
+/// Marks a member as removed.
 ///
 /// # Errors
-/// `Refused` when there is no such node; those of a transaction.
+/// `Refused` if there is no such node; transaction errors.
 pub(crate) async fn mark_removed(node: &Arc<RunningNode>, number: u64, deadline: Instant) -> Result<()> {
     let removed = change(node, None, deadline, |member_table| match member_table.get(number) {
         None => Err(Error::Refused(format!("the cluster has no node {number}"))),
         Some(row) if row.removed => Ok((number, Vec::new())),
-        // Whoever was asked about it may not have known yet who else is to go.
+        // The leader's check may have missed a concurrent removal.
         Some(_) if member_table.present().count() == 1 => Err(Error::Refused(format!(
             "node {number} is the only one that stays in its cluster and cannot be removed"
         ))),
@@ -137,7 +137,8 @@ pub(crate) async fn mark_removed(node: &Arc<RunningNode>, number: u64, deadline:
     removed.await.map(|_| ())
 }
 
-/// Reads the directory, decides, and writes what is to be written, again and again while others do the same.
+/// Runs a read-modify-write transaction on the member table, retrying on conflict. `new_member_level` is recorded for
+/// the node that `decide` returns.
 async fn change(
     node: &Arc<RunningNode>,
     new_member_level: Option<FeatureLevel>,
@@ -161,7 +162,7 @@ async fn change(
         }
         match transaction.commit(CommitOptions::default(), deadline).await {
             Ok(_) => return Ok(number),
-            // Whether an unknown commit is there shows when the directory is read again.
+            // Reading the table again resolves an unknown outcome.
             Err(Error::Conflict | Error::UnknownOutcome) => {}
             Err(error) => return Err(error),
         }

@@ -1,12 +1,12 @@
-//! Nodes that are not where the directory has them: this one, which makes sure that no other process runs under its number before
-//! it says where it is, and all of them at once, which meet at addresses that the operator names.
+//! Probes addresses when the member table is out of date: to detect a second process with this node's id before
+//! announcing a new address, and to find peers at seed addresses after all nodes have moved.
 
 use crate::running_node::RunningNode;
 use crate::transport::Endpoint;
 use vivarium_storage::runtime::sometimes;
 
-/// Finds out whether another process runs under this node's number, where the directory has the node. `known` is the address that
-/// was asked last: an address is asked once.
+/// Checks whether another process with this node's id runs at its registered address, and returns the reason to stop if
+/// so. `known` is the last address probed; each is probed once.
 pub(crate) async fn find_duplicate(node: &RunningNode, address: &str, known: &mut Option<String>) -> Option<String> {
     let registered = node.address_book.member_table().get(node.identity.node).map(|row| row.address.clone())?;
     if registered == address || known.as_ref() == Some(&registered) {
@@ -17,8 +17,8 @@ pub(crate) async fn find_duplicate(node: &RunningNode, address: &str, known: &mu
     (found == Ok(Endpoint::Node(node.identity.node))).then(|| duplicate(node.identity.node, &registered))
 }
 
-/// Looks for the others at addresses that the operator named, while no leader is known. Says so when one of them is a process under
-/// this node's number.
+/// Probes the operator's seed addresses for peers while no leader is known. Returns the reason to stop if one of them
+/// has this node's id.
 pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> Option<String> {
     let transport = node.address_book.transport()?;
     for address in addresses {

@@ -1,4 +1,4 @@
-//! Nodes of a cluster, for tests that look inside.
+//! Cluster fixtures for white-box tests.
 
 use crate::{ClusterOptions, MemberState, Node, NodeOptions, Token, initialise, join};
 use std::net::TcpListener;
@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use vivarium_storage::runtime::{Runtime, now, sleep};
 use vivarium_storage::{StoreOptions, WalOptions};
 
-/// An address on this machine that nobody listens at.
+/// A loopback address that is currently unused.
 pub(super) fn free_address() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     listener.local_addr().expect("it listens").to_string()
@@ -24,7 +24,7 @@ pub(super) fn options(dir: &TempDir, number: u64, listen: &str) -> NodeOptions {
     }
 }
 
-/// Three nodes that vote, and how they were opened.
+/// Three voters, with their options and the join token.
 pub(super) async fn three_voters(dir: &TempDir) -> (Vec<Node>, Vec<NodeOptions>, Token) {
     let soon = || now() + Duration::from_secs(30);
     let token = initialise(&dir.path().join("1"), &Runtime::seeded(1)).unwrap();

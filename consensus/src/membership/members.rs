@@ -1,4 +1,4 @@
-//! Who belongs to the cluster, and what an operator does about it.
+//! Lists and removes members on behalf of an operator.
 
 use super::changes::mark_removed;
 use crate::rpc::Request;
@@ -13,51 +13,51 @@ use vivarium_storage::runtime::{self, Instant, now};
 /// A node of a cluster, as another one sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Member {
-    /// Its number.
+    /// The node id.
     pub node: u64,
-    /// Where the others reach it; `None` for a node that never met another.
+    /// Its peer address; `None` for a node that was never clustered.
     pub address: Option<String>,
-    /// What it does in the group.
+    /// Its membership state.
     pub part: MemberState,
-    /// The node whose place it took, whose log was lost.
+    /// The node that it replaced after a log loss.
     pub replaces: Option<u64>,
     /// The last entry that the leader knows it to have on disk. Only a leader knows.
     pub matched_index: Option<u64>,
-    /// Whether the leader heard from it lately. Only a leader knows.
+    /// Whether the leader heard from it recently. Only a leader knows.
     pub active: Option<bool>,
-    /// How this node's connection to it stands; `None` for this node itself.
+    /// This node's connection to it; `None` for this node itself.
     pub connection: Option<Connection>,
 }
 
-/// How a connection to another node stands.
+/// The state of the connection to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Connection {
-    /// Whether it is there.
+    /// Whether the connection is established.
     pub connected: bool,
-    /// Since when it is, or is not, there: microseconds since 1970.
+    /// When `connected` last changed, in microseconds since 1970.
     pub since_micros: u64,
     /// Why the newest attempt failed, or the newest connection ended.
     pub last_error: Option<String>,
-    /// Bytes that wait for it.
+    /// Bytes queued for sending.
     pub queued_bytes: usize,
-    /// Raft messages that were dropped here, ever; Raft repeats them.
+    /// Total Raft messages dropped locally; Raft retransmits them.
     pub dropped_messages: u64,
 }
 
-/// What a member does in the group.
+/// The stage of a node's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum MemberState {
-    /// It was given a number; the leader has not taken it in yet.
+    /// It has an id, but is not yet in the Raft configuration.
     Pending,
     /// It follows the log and catches up, or was asked not to vote.
     Learner,
     /// It votes.
     Voter,
-    /// It was told to go; the leader has not let it go yet.
+    /// It is marked removed, but is still in the Raft configuration.
     Leaving,
 }
 
-/// Between two looks whether a node has gone.
+/// How often a removal is polled for completion.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// All nodes of the cluster, in ascending order.
@@ -98,10 +98,10 @@ pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
     numbers.into_iter().map(member).collect()
 }
 
-/// Lets a node go for good, see [`crate::Node::remove_member`].
+/// See [`crate::Node::remove_member`].
 ///
 /// # Errors
-/// Those of [`crate::Node::remove_member`].
+/// As [`crate::Node::remove_member`].
 pub(crate) async fn remove(node: &Arc<RunningNode>, number: u64, deadline: Instant) -> Result<()> {
     node.leader.call_leader(&Request::Remove(number), deadline).await?;
     mark_removed(node, number, deadline).await?;

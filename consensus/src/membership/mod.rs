@@ -1,6 +1,6 @@
-//! How nodes form a cluster: who belongs to it, how one joins, what they ask of each other.
+//! Cluster membership: joining, removal, replacement, feature negotiation, forced recovery and restore.
 //!
-//! The directory in the store says who belongs to it and where; the leader makes Raft's configuration follow it.
+//! The member table in the store is authoritative; the leader reconciles the Raft configuration with it.
 
 mod changes;
 mod discovery;

@@ -1,4 +1,4 @@
-//! What a node needs to join: the cluster's id and its secret, as one word that can be copied.
+//! The join token: the cluster's id and secret in one copyable string.
 
 use crate::transport::Secret;
 use base64::Engine;
@@ -8,10 +8,10 @@ use std::str::FromStr;
 use uuid::Uuid;
 
 const PREFIX: &str = "vivarium-";
-/// Cluster, secret, and a checksum over both against slips in copying.
+/// Cluster id, secret, and a checksum that catches copying mistakes.
 const BYTES: usize = 16 + 32 + 4;
 
-/// A cluster's id and its secret. Whoever has it may join: keep it as you keep a password.
+/// A cluster's id and secret. It grants membership: treat it like a password.
 #[derive(Clone)]
 pub struct Token {
     pub(crate) cluster: Uuid,
@@ -19,7 +19,7 @@ pub struct Token {
 }
 
 impl Token {
-    /// The cluster that it lets one join.
+    /// The cluster's id.
     pub fn cluster(&self) -> Uuid {
         self.cluster
     }
@@ -31,7 +31,7 @@ impl fmt::Debug for Token {
     }
 }
 
-/// The word itself, secret and all.
+/// The full token, including the secret.
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut bytes = [&self.cluster.as_bytes()[..], &self.secret.0[..]].concat();
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_survives_being_copied_and_a_slip_is_noticed() {
+    fn a_token_round_trips_and_a_typo_is_detected() {
         let token = Token { cluster: Uuid::from_u128(9), secret: Secret([3; 32]) };
         let text = token.to_string();
         assert_eq!(text.parse::<Token>().unwrap().to_string(), text);

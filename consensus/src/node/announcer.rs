@@ -10,19 +10,19 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use vivarium_storage::runtime::{self, now, sometimes};
 
-/// The longest try to tell the others where this node is, and the pause before the next.
+/// The timeout of one announcement, and the interval between announcements.
 const ANNOUNCE_TIME_MAX: Duration = Duration::from_secs(5);
 const ANNOUNCE_EVERY: Duration = Duration::from_secs(1);
 
-/// Sees that the directory says where this node is, for as long as the node lives, and stops a node that was
-/// removed: nobody else tells it. While no leader is known it also looks for the others at `others`.
+/// Keeps this node's address current in the member table, and stops the node if it turns out to have been removed.
+/// While no leader is known, also probes the seed addresses in `others`.
 pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others: Vec<String>) {
     let mut asked = None;
     let mut levels = LevelRecorder::default();
     loop {
         match lifecycle.upgrade().map(|lifecycle| lifecycle.running()) {
             None | Some(Err(Error::Stopped(_))) => return,
-            // It is opened again.
+            // The node is reopening.
             Some(Err(_)) => {}
             Some(Ok(node)) => {
                 if matches!(node.progress.check(), Err(Error::Stopped(_))) {
@@ -52,7 +52,7 @@ pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others:
     }
 }
 
-/// Followers of this node that it is connected to and hears nothing from: perhaps they do not know where it is.
+/// Connected followers that send nothing, possibly because they lack this leader's address.
 fn silent_followers(node: &RunningNode) -> Vec<u64> {
     let raft_status = node.raft_status.load();
     let peers = node.address_book.transport().map(Transport::peers).unwrap_or_default();
@@ -68,7 +68,7 @@ async fn announce_once(node: &Arc<RunningNode>, address: &str) -> Result<()> {
     node.leader.notify_peers(&silent_followers(node), &Request::Announce(address.to_owned())).await;
     let is_known = member_table.get(number).is_some_and(|row| row.address == address);
     match node.leader.location() {
-        // A leader that does not know this address cannot make itself known, nor does one that let this node go.
+        // The leader may lack this address, or may have removed this node; either way it will not make contact.
         LeaderLocation::Unknown => {
             let request = Request::Announce(address.to_owned());
             node.leader.call_any_peer(&request, deadline).await.map(|_| ())

@@ -1,7 +1,6 @@
-//! What stays of a node while what it is made of is closed and opened again: the folder, the options, the task
-//! that does it.
+//! The part of a node that outlives reopening: the data folder, the options and the supervisor task.
 //!
-//! At any time a node is open, being opened again, or stopped. Only one of closing and opening again happens at once.
+//! A node is open, reopening or stopped. Closing and reopening exclude each other.
 
 use crate::membership::Token;
 use crate::options::NodeOptions;
@@ -15,49 +14,49 @@ use std::sync::{Arc, Weak};
 use tokio::sync::{Mutex, watch};
 use vivarium_storage::{DataFolder, Identity};
 
-/// A node's outside.
+/// Owns the [`RunningNode`], and replaces it on reopening.
 pub(crate) struct NodeLifecycle {
     folder: Arc<DataFolder>,
     pub options: NodeOptions,
     access: ClusterAccess,
     identity: Identity,
     state: watch::Sender<State>,
-    /// Somebody waits for the node to close.
+    /// Set once closing has been requested.
     closing: watch::Sender<bool>,
-    /// Held while the node closes or opens again.
+    /// Held while the node closes or reopens.
     transition: Mutex<()>,
 }
 
 #[derive(Clone)]
 enum State {
     Open(Arc<RunningNode>),
-    /// With what was last known of it.
+    /// With the last known status.
     Reopening(Box<Status>),
     Stopped(Box<Status>, String),
 }
 
 impl NodeLifecycle {
-    /// Opens what lies in a data folder.
+    /// Opens the node in a data folder.
     ///
     /// # Errors
-    /// Those of storage.
+    /// Storage errors.
     pub async fn open(
         folder: Arc<DataFolder>,
         identity: Identity,
         options: NodeOptions,
         access: ClusterAccess,
     ) -> Result<Arc<NodeLifecycle>> {
-        // Whoever does not wait for the opening any more drops it.
+        // The caller cancels by dropping this future.
         let running = RunningNode::open_or_repair(&folder, identity, &options, &access, pending()).await?;
         let state = watch::Sender::new(State::Open(Arc::new(running)));
         let closing = watch::Sender::new(false);
         Ok(Arc::new(NodeLifecycle { folder, options, access, identity, state, closing, transition: Mutex::new(()) }))
     }
 
-    /// What the node is made of now.
+    /// The current running node.
     ///
     /// # Errors
-    /// `Reopened` while it is opened again, `Stopped` when that failed.
+    /// `Reopened` while it reopens, `Stopped` when that failed.
     pub fn running(&self) -> Result<Arc<RunningNode>> {
         match &*self.state.borrow() {
             State::Open(running) => Ok(running.clone()),
@@ -66,13 +65,13 @@ impl NodeLifecycle {
         }
     }
 
-    /// As [`NodeLifecycle::running`], once the node is not being opened again.
+    /// As [`NodeLifecycle::running`], once the node is not reopening.
     ///
     /// # Errors
     /// `Stopped`.
     pub async fn wait_running(&self) -> Result<Arc<RunningNode>> {
         let mut states = self.state.subscribe();
-        // The sender is this shell's own, so waiting cannot fail.
+        // `self` owns the sender, so waiting cannot fail.
         let _ = states.wait_for(|state| !matches!(state, State::Reopening(_))).await;
         self.running()
     }
@@ -80,13 +79,13 @@ impl NodeLifecycle {
     /// See [`super::Node::token`].
     ///
     /// # Errors
-    /// Those of [`super::Node::token`].
+    /// As [`super::Node::token`].
     pub fn token(&self) -> Result<Option<Token>> {
         let Some(secret) = self.folder.secret()? else { return Ok(None) };
         Ok(Some(Token { cluster: self.identity.cluster, secret: Secret(secret) }))
     }
 
-    /// What the node knows of itself, or last knew.
+    /// The node's status; while it reopens, the last known one.
     pub fn status(&self) -> Status {
         match &*self.state.borrow() {
             State::Open(running) => running.status(),
@@ -103,7 +102,7 @@ impl NodeLifecycle {
                 State::Stopped(_, reason) => return reason,
                 State::Reopening(_) => {}
                 State::Open(running) => {
-                    // Whoever waits here for ever must not keep the store open.
+                    // This wait is unbounded and must not keep the store open.
                     let progress = running.progress.clone();
                     drop(running);
                     if let Termination::Stopped(reason) = progress.ended().await {
@@ -111,7 +110,7 @@ impl NodeLifecycle {
                     }
                 }
             }
-            // As above: the sender is this shell's own.
+            // `self` owns the sender, so waiting cannot fail.
             let _ = states.changed().await;
         }
     }
@@ -119,17 +118,17 @@ impl NodeLifecycle {
     /// Closes what is open, see [`super::Node::close`].
     ///
     /// # Errors
-    /// Those of [`super::Node::close`].
+    /// As [`super::Node::close`].
     pub async fn close(&self) -> Result<()> {
         self.closing.send_replace(true);
         let _transition = self.transition.lock().await;
         self.running()?.close().await
     }
 
-    /// Resolves when somebody waits for the node to close.
+    /// Resolves once closing has been requested.
     async fn close_requested(&self) {
         let mut closing = self.closing.subscribe();
-        // The sender is this shell's own, so waiting cannot fail.
+        // `self` owns the sender, so waiting cannot fail.
         let _ = closing.wait_for(|closing| *closing).await;
     }
 
@@ -137,11 +136,11 @@ impl NodeLifecycle {
         self.running().ok().map(|running| running.progress.clone())
     }
 
-    /// Closes and opens the node again. Returns false when there is nothing left to watch over.
+    /// Closes and reopens the node. False if it was closed or has stopped.
     async fn reopen(&self) -> bool {
         let _transition = self.transition.lock().await;
         let Ok(running) = self.running() else { return false };
-        // Taken: the node was closed in between.
+        // The tasks are gone if the node was closed concurrently.
         let Some(tasks) = running.take_tasks() else { return false };
         let status = running.status();
         self.state.send_replace(State::Reopening(Box::new(status.clone().without_role())));
@@ -183,7 +182,7 @@ impl Status {
     }
 }
 
-/// Opens the node again whenever it asks for it. Keeps neither the node nor its folder from going.
+/// Reopens the node on demand. Holds only a weak reference, so it keeps neither the node nor its folder lock alive.
 pub(super) async fn supervise(lifecycle: Weak<NodeLifecycle>) {
     while let Some(progress) = lifecycle.upgrade().and_then(|lifecycle| lifecycle.progress()) {
         if progress.ended().await != Termination::Reopening {

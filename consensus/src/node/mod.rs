@@ -1,4 +1,4 @@
-//! One node of a cluster: it owns the store, the log, the driver and the applier.
+//! The public handle of a node: opening and closing, transactions and cluster administration.
 
 mod announcer;
 mod lifecycle;
@@ -28,7 +28,7 @@ use vivarium_storage::{DataFolder, Identity, Store};
 
 /// The longest replay: a log of five segments is applied in seconds, on a slow disk in minutes.
 const OPEN_TIME_MAX: Duration = Duration::from_secs(30 * 60);
-/// Between two looks whether a node that was opened again meanwhile has caught up.
+/// The pause before retrying a call that was interrupted by reopening.
 const REOPEN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// One node of a cluster. Cheap to clone; the last clone does not close it, [`Node::close`] does.
@@ -39,17 +39,17 @@ pub struct Node {
 
 struct Handle {
     lifecycle: Arc<NodeLifecycle>,
-    /// Opens the node again when a checkpoint is to be installed. Ends with the last clone.
+    /// Reopens the node to install a snapshot. Ends with the last clone.
     _supervisor: Task,
 }
 
 impl Node {
-    /// Opens the data folder, replays the log into the store, and starts the driver and the applier.
-    /// A new folder becomes a cluster of one, unless the node is to meet others: then it has to be a node already. Returns
-    /// when the store has everything that was acknowledged.
+    /// Opens the data folder, replays the log into the store, and starts the driver and the applier. A new folder
+    /// becomes a single-node cluster; with cluster options, the folder must already be initialized or joined. Returns
+    /// once every acknowledged commit is applied.
     ///
     /// # Errors
-    /// Those of storage: locked, foreign or corrupt folder, and what the operating system refuses; `Refused` for an empty
+    /// Storage errors: locked, foreign or corrupt folder, and what the operating system refuses; `Refused` for an empty
     /// folder where a node of a cluster is expected.
     pub async fn open(options: NodeOptions) -> Result<Node> {
         if options.cluster.is_some() {
@@ -61,7 +61,7 @@ impl Node {
             return Node::open_with(folder, identity, options, ClusterAccess::none()).await;
         };
         let token = membership::prepare(&folder, &identity, &options.runtime)?;
-        // One that was begun before a crash.
+        // Resume a replacement that a crash interrupted.
         let identity = membership::replace(&folder, identity, &cluster, &token, &options.runtime).await?;
         match Node::open_member(&folder, identity, &options, &cluster, &token).await {
             Err(Error::Storage(vivarium_storage::Error::Corrupt { .. }))
@@ -74,7 +74,7 @@ impl Node {
         }
     }
 
-    /// Opens a node that meets others.
+    /// Opens a clustered node.
     async fn open_member(
         folder: &Arc<DataFolder>,
         identity: Identity,
@@ -122,7 +122,7 @@ impl Node {
         Node::open_and_attach(folder, identity, options, access, |_| {}).await
     }
 
-    /// Opens a node. Before it waits for what others must tell it, `reachable` lets them reach it.
+    /// Opens a node. `reachable` attaches it to the network before it waits to catch up.
     async fn open_and_attach(
         folder: Arc<DataFolder>,
         identity: Identity,
@@ -142,19 +142,19 @@ impl Node {
     async fn caught_up(&self, deadline: Instant) -> Result<()> {
         loop {
             match self.handle.lifecycle.wait_running().await?.catch_up(deadline).await {
-                // A checkpoint came in between. Whoever opens the node again for it must get its turn.
+                // A snapshot arrived: yield to the supervisor, which reopens the node.
                 Err(Error::Reopened) if runtime::now() < deadline => runtime::sleep(REOPEN_POLL_INTERVAL).await,
                 caught_up => return caught_up,
             }
         }
     }
 
-    /// What the node is made of now.
+    /// The current running node.
     pub(crate) fn running(&self) -> Result<Arc<RunningNode>> {
         self.handle.lifecycle.running()
     }
 
-    /// As [`Node::running`], once the node is not being opened again.
+    /// As [`Node::running`], once the node is not reopening.
     ///
     /// # Errors
     /// `DeadlineExceeded`, `Stopped`.
@@ -164,7 +164,7 @@ impl Node {
     }
 
     /// Begins a transaction at the newest version (strong: no older than any commit acknowledged before). Waits while
-    /// the node is opened again.
+    /// the node reopens.
     ///
     /// # Errors
     /// `Unavailable`, `DeadlineExceeded`, `VersionGone`, `Stopped`.
@@ -177,7 +177,7 @@ impl Node {
         }
     }
 
-    /// Lets those go on that are about to open the node again.
+    /// Yields to the supervisor, which is about to reopen the node.
     async fn pause_for_reopen(&self, deadline: Instant) -> Result<()> {
         if runtime::now() + REOPEN_POLL_INTERVAL >= deadline {
             return Err(Error::DeadlineExceeded);
@@ -189,7 +189,7 @@ impl Node {
     /// All nodes of the cluster, as this one knows them, in ascending order.
     ///
     /// # Errors
-    /// `Reopened` while the node is opened again, `Stopped`.
+    /// `Reopened` while the node reopens, `Stopped`.
     pub fn members(&self) -> Result<Vec<Member>> {
         Ok(membership::members(&*self.running()?))
     }
@@ -205,29 +205,29 @@ impl Node {
         membership::outdated_members(&self.running()?).await
     }
 
-    /// What another node needs to join this node's cluster; `None` for a node that stays alone.
+    /// The cluster's join token; `None` for a standalone node.
     ///
     /// # Errors
-    /// Those of reading the data folder.
+    /// Data folder errors.
     pub fn token(&self) -> Result<Option<Token>> {
         self.handle.lifecycle.token()
     }
 
-    /// Whether what it says to other nodes is kept private by certificates.
+    /// Whether peer connections use TLS.
     pub fn has_peer_tls(&self) -> bool {
         self.handle.lifecycle.options.cluster.as_ref().is_some_and(|cluster| cluster.tls.is_some())
     }
 
-    /// Lets a node go for good, and returns when the group does without it. Its number is never used again.
+    /// Removes a member permanently, and returns once it has left the Raft configuration. Its id is never reused.
     ///
     /// # Errors
-    /// `Refused` when there is no such node, or when the rest could commit nothing; `Unavailable`,
-    /// `DeadlineExceeded` (it may go later all the same).
+    /// `Refused` if there is no such node or the rest would lack a quorum; `Unavailable`; `DeadlineExceeded`, after
+    /// which the removal may still complete.
     pub async fn remove_member(&self, number: u64, deadline: Instant) -> Result<()> {
         membership::remove(&self.running()?, number, deadline).await
     }
 
-    /// Has another voter lead: this one, or the one that is closest behind. Returns when it does.
+    /// Transfers leadership to the voter `to`, or by default to the most up-to-date one, and waits for the transfer.
     ///
     /// # Errors
     /// `Refused` when it is no voter or does not take over in time, `Unavailable`.
@@ -235,7 +235,7 @@ impl Node {
         self.running()?.leader.transfer_leadership(to, deadline).await
     }
 
-    /// What became of the mutation with this key, if it committed and is still remembered.
+    /// The outcome of the mutation with this key, if it committed and has not expired.
     ///
     /// # Errors
     /// As [`Node::begin`] with strong consistency.
@@ -250,25 +250,25 @@ impl Node {
                     return Ok(record.map(|record| record.outcome));
                 }
             }
-            // While somebody holds it, it cannot be opened again.
+            // Holding the running node would block reopening.
             drop(running);
             self.pause_for_reopen(deadline).await?;
         }
     }
 
-    /// As [`Node::outcome`], as far as this node has applied the log: none does not mean that there is none.
+    /// As [`Node::outcome`], but from the local store only: `None` is not conclusive.
     ///
     /// # Errors
-    /// `Reopened` while the node is opened again, `Stopped`, `Storage`.
+    /// `Reopened` while the node reopens, `Stopped`, `Storage`.
     pub fn local_outcome(&self, key: &IdempotencyKey) -> Result<Option<Outcome>> {
         let record = idempotency::find(&self.running()?.store.snapshot(), key)?;
         Ok(record.map(|record| record.outcome))
     }
 
-    /// What waits in this node now.
+    /// The current queue depths.
     ///
     /// # Errors
-    /// `Reopened` while the node is opened again, `Stopped`, `DeadlineExceeded`.
+    /// `Reopened` while the node reopens, `Stopped`, `DeadlineExceeded`.
     pub async fn queues(&self, deadline: Instant) -> Result<QueueDepths> {
         let running = self.running()?;
         let (client, counted) = oneshot::channel();
@@ -279,7 +279,7 @@ impl Node {
             .map_err(|_| running.progress.stop_error())
     }
 
-    /// What this node knows of itself, or last knew while it is opened again.
+    /// The node's status; while it reopens, the last known one.
     pub fn status(&self) -> Status {
         self.handle.lifecycle.status()
     }
@@ -289,25 +289,24 @@ impl Node {
         self.handle.lifecycle.stopped().await
     }
 
-    /// The store, for status, verification and export. Let go of it soon: while somebody holds it, no checkpoint
-    /// can be installed.
+    /// The store, for status, verification and export. Drop it soon: no snapshot can be installed while it is held.
     ///
     /// # Errors
-    /// `Reopened` while the node is opened again, `Stopped` when that failed.
+    /// `Reopened` while the node reopens, `Stopped` when that failed.
     pub fn store(&self) -> Result<Store> {
         Ok(self.running()?.store.clone())
     }
 
-    /// The time and chance that it was opened with.
+    /// The clock and the source of randomness.
     pub fn runtime(&self) -> &Runtime {
         &self.handle.lifecycle.options.runtime
     }
 
-    /// Refuses new work, finishes what is under way, makes everything durable and closes. A node that is
-    /// closed already has nothing left to do. The folder stays locked until the last clone is dropped.
+    /// Refuses new work, finishes what is in flight, makes everything durable and closes. A node that is closed already
+    /// has nothing left to do. The folder stays locked until the last clone is dropped.
     ///
     /// # Errors
-    /// Those of the last fsyncs; `Stopped` when the node had stopped by itself.
+    /// Errors of the final fsyncs; `Stopped` if the node had already failed.
     pub async fn close(&self) -> Result<()> {
         self.handle.lifecycle.close().await
     }

@@ -1,4 +1,4 @@
-//! Where what other nodes say arrives: Raft messages go to the driver, questions are answered.
+//! Handles inbound peer traffic: passes Raft messages to the driver, and serves requests.
 
 use super::lifecycle::NodeLifecycle;
 use crate::conflict_check::Contender;
@@ -17,21 +17,21 @@ use std::time::Duration;
 use vivarium_storage::runtime::{self, Instant, now, sometimes};
 use vivarium_storage::wal::GroupId;
 
-/// The longest that a question is worked on, however long its asker waits.
+/// The server-side cap on a request's timeout.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(120);
-/// Between two looks whether a node has gone.
+/// How often the member table is polled while a join waits.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Where what other nodes say arrives. Until a node sits behind it, nothing is taken.
+/// The handler of inbound peer traffic. Drops messages and fails requests until a node is attached.
 pub(crate) struct RpcServer {
     number: u64,
     lifecycle: Mutex<Weak<NodeLifecycle>>,
-    /// How fast checkpoints go out.
+    /// Limits the bandwidth of outgoing snapshots.
     limiter: Arc<RateLimiter>,
 }
 
 impl RpcServer {
-    /// The desk of node `number`, over which checkpoints go out at so many bytes a second.
+    /// The server of node `number`, with the given snapshot bandwidth.
     pub fn new(number: u64, checkpoint_bytes_per_second_max: u64) -> RpcServer {
         RpcServer {
             number,
@@ -40,7 +40,7 @@ impl RpcServer {
         }
     }
 
-    /// The node that answers from here on.
+    /// Attaches the node that serves requests.
     pub fn attach(&self, lifecycle: &Weak<NodeLifecycle>) {
         *self.lifecycle.lock().unwrap_or_else(PoisonError::into_inner) = lifecycle.clone();
     }
@@ -54,7 +54,7 @@ impl RpcServer {
     }
 }
 
-/// The node that answers now.
+/// The current running node.
 fn running(lifecycle: &Weak<NodeLifecycle>) -> Result<Arc<RunningNode>> {
     lifecycle.upgrade().ok_or(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })?.running()
 }
@@ -71,7 +71,7 @@ impl InboundHandler for RpcServer {
     }
 
     fn removed(&self, by: u64) {
-        // One that is just being opened again asks when it is there.
+        // A reopening node learns of its removal from its next announcement.
         let Ok(node) = self.node() else { return };
         sometimes("a node is told that it was removed as it happens");
         tracing::warn!(by, "another node says that this one was removed");
@@ -83,7 +83,7 @@ impl InboundHandler for RpcServer {
         Box::pin(async move {
             let response = match (node, Request::decode(&body)) {
                 (Ok(node), Ok((Request::Snapshot(body), wait))) => {
-                    // Who waits for his turn keeps no store open.
+                    // Do not keep the store open while waiting for bandwidth.
                     drop(node);
                     serve_snapshot(&lifecycle, &limiter, &body, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
@@ -101,7 +101,7 @@ impl InboundHandler for RpcServer {
     }
 }
 
-/// Answers who pulls a checkpoint, when it is his turn.
+/// Serves a snapshot request once the rate limiter admits it.
 async fn serve_snapshot(
     lifecycle: &Weak<NodeLifecycle>,
     limiter: &RateLimiter,
@@ -146,7 +146,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
     }
 }
 
-/// A node's number, and where the others are: also those that are to go and whose votes it may need.
+/// The response to a join. It includes leaving members, whose votes the new node may need.
 fn assignment(node: &RunningNode, number: u64) -> Response {
     let (member_table, raft_status) = (node.address_book.member_table(), node.raft_status.load());
     let others = member_table.rows().filter(|(other, row)| *other != number && row.belongs(raft_status.has(*other)));
@@ -155,9 +155,9 @@ fn assignment(node: &RunningNode, number: u64) -> Response {
     Response::Assigned { node: number, epoch, peers: others.map(|(other, row)| (other, row.address.clone())).collect() }
 }
 
-/// Waits until the directory says where this node and its leader are: who joins reaches nobody else at first, and a
-/// node that just started has yet to write it down. Being told to go is no reason to let nobody in: the last voter
-/// goes only when somebody has come.
+/// Waits until the member table has the addresses of this node and the leader: a joining node depends on them, and a
+/// node that has just started may not have registered yet. A leaving node still admits members, because the last voter
+/// can leave only after a successor has joined.
 async fn wait_until_registered(node: &RunningNode, deadline: Instant) -> Result<()> {
     loop {
         let (member_table, raft_status) = (node.address_book.member_table(), node.raft_status.load());

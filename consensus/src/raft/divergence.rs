@@ -1,31 +1,31 @@
-//! What a leader says about the past and this node's log contradicts. Raft rules that out, unless an older copy of a data folder
-//! was put in its place: its node no longer knows what it acknowledged.
+//! Detects messages that contradict the local log. Raft rules this out unless a data folder was replaced by an older
+//! copy, so that its node has lost entries that it acknowledged.
 
 use super::group::Group;
 use super::message::Message;
 use raft::eraftpb::MessageType;
 use std::iter::once;
 
-/// How the past of a node and that of its leader differ.
+/// How a node's history differs from its cluster's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Divergence {
     /// This node acknowledged entries up to `acknowledged`, but its log ends at `last`.
     LostEntries { last: u64, acknowledged: u64 },
     /// The entry at `index` is committed here, and the leader has another one there.
     ConflictingEntry { leader: u64, index: u64 },
-    /// This node decides alone and never met another, and `peer` speaks to it as to a member of its cluster.
+    /// This node is a sole voter, yet `peer`, which never joined it, addresses it as a fellow member.
     UnknownPeer { peer: u64 },
 }
 
 impl Group {
-    /// The contradiction in a message, if there is one: then the message must not be taken, for raft-rs would panic, or count
-    /// this node among those that have what the leader has.
+    /// Checks a message against the local log. A contradicting message must not be stepped: raft-rs would panic, or
+    /// wrongly count this node as matching the leader.
     pub fn divergence(&self, Message(message): &Message) -> Option<Divergence> {
         if message.term < self.term() {
             return None;
         }
         match message.get_msg_type() {
-            // A leader names at most what this node has acknowledged to it.
+            // A heartbeat's commit index never exceeds what this node acknowledged.
             MessageType::MsgHeartbeat if message.commit > self.last_index() => {
                 Some(Divergence::LostEntries { last: self.last_index(), acknowledged: message.commit })
             }
@@ -42,8 +42,8 @@ impl Group {
             _ => None,
         }
     }
-    /// That a node speaks to one that decides alone and never had it join. `knows` says which nodes the directory has, as of
-    /// the whole log.
+    /// Detects a message to a sole voter from a node that never joined. `knows` looks a node up in the member table as
+    /// of the end of the log.
     pub fn unknown_peer(&self, Message(message): &Message, knows: impl FnOnce(u64) -> bool) -> Option<Divergence> {
         (self.is_lone_voter() && !knows(message.from)).then_some(Divergence::UnknownPeer { peer: message.from })
     }

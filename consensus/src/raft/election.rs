@@ -1,16 +1,16 @@
-//! How long a follower waits before it wants to lead: a pure function, since raft-rs draws from real entropy.
+//! The election timeout as a pure function, because raft-rs would draw it from real entropy.
 
 use super::role::Role;
 use vivarium_storage::wal::GroupId;
 
-/// Ticks without word from a leader before an election, at least: longer than a slow fsync takes.
+/// The minimum election timeout: longer than a slow fsync.
 pub(super) const ELECTION_TICKS_MIN: usize = 10;
-/// Ticks without word from a leader before an election, less than this.
+/// The exclusive maximum of the election timeout.
 pub(super) const ELECTION_TICKS_MAX: usize = 20;
 /// Ticks between two heartbeats of a leader.
 pub(super) const HEARTBEAT_TICKS: usize = 2;
 
-/// What the wait depends on: it changes with every election, and differs between nodes and groups.
+/// The inputs of the timeout, chosen so that it differs between elections, nodes and groups.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ElectionInput {
     pub seed: u64,
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wait_is_a_pure_function_within_its_bounds() {
+    fn the_timeout_is_deterministic_and_within_bounds() {
         for node in 1..50 {
             for term in 0..50 {
                 let ticks = at(node, term).election_ticks();
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn two_nodes_seldom_wait_equally_long_for_ever() {
+    fn two_nodes_rarely_get_the_same_timeout() {
         let equal = (0..1000).filter(|term| at(1, *term).election_ticks() == at(2, *term).election_ticks()).count();
         assert!(equal < 160, "{equal} of 1000 terms would split the vote");
     }

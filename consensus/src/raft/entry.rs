@@ -1,17 +1,17 @@
-//! What an entry of the log carries, between raft-rs's words, ours, and the bytes that the log keeps.
+//! Converts entry payloads between the types of raft-rs, this crate's types and the log's bytes.
 //!
-//! The first byte of a payload says what it is: docs/format.md.
+//! The first byte of a payload is its tag: docs/format.md.
 
 use raft::eraftpb::{Entry, EntryType};
 
-/// What a committed entry asks the applier to do.
+/// The content of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Payload {
-    /// Nothing: a leader opened its term.
+    /// The no-op that a new leader appends.
     Nothing,
-    /// A command of ours, in its encoded bytes.
+    /// An encoded state machine command.
     Command(Vec<u8>),
-    /// The voters from here on, as [`super::Group`] encodes them.
+    /// The voters from now on, as [`super::Group`] encodes them.
     Configuration(Vec<u8>),
 }
 
@@ -24,7 +24,7 @@ pub(crate) struct Committed {
 }
 
 impl Payload {
-    /// The bytes that the log keeps of it.
+    /// The encoding in the log.
     pub fn to_log(&self) -> Vec<u8> {
         match self {
             Payload::Nothing => Vec::new(),
@@ -34,10 +34,10 @@ impl Payload {
     }
 }
 
-/// The tag of a change of voters. Commands begin with their format, which is another number.
+/// The tag of a configuration change. Commands begin with their format byte, which differs.
 const CONFIGURATION: u8 = 2;
 
-/// The bytes that the log keeps of an entry.
+/// The encoding in the log.
 pub(super) fn to_log(entry: &Entry) -> Vec<u8> {
     match entry.get_entry_type() {
         EntryType::EntryNormal => entry.data.to_vec(),
@@ -62,12 +62,12 @@ pub(super) fn from_log(index: u64, term: u64, mut payload: Vec<u8>) -> Entry {
     entry
 }
 
-/// True for the bytes of an entry that changes who votes or follows.
+/// True if the encoded entry is a configuration change.
 pub(crate) fn changes_configuration(bytes: &[u8]) -> bool {
     bytes.first() == Some(&CONFIGURATION)
 }
 
-/// What the entry with these bytes of the log asks for.
+/// Decodes the payload of an entry in the log.
 pub(crate) fn payload(mut bytes: Vec<u8>) -> Payload {
     match bytes.first() {
         None => Payload::Nothing,
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_an_entry_asks_for_is_in_its_first_byte() {
+    fn the_first_byte_tags_the_payload() {
         assert_eq!(payload(vec![]), Payload::Nothing);
         assert_eq!(payload(vec![1, 0, 7]), Payload::Command(vec![1, 0, 7]));
         assert_eq!(payload(vec![CONFIGURATION, 9]), Payload::Configuration(vec![9]));
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_survive_the_log() {
+    fn entries_round_trip() {
         let mut change = Entry { index: 3, term: 2, data: vec![9, 9].into(), ..Entry::default() };
         change.set_entry_type(EntryType::EntryConfChangeV2);
         let entries = [

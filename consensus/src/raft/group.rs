@@ -1,7 +1,7 @@
-//! One Raft group on this node: takes events, returns effects, touches neither clock, disk nor network.
+//! One Raft group on this node: takes an [`Input`], yields a [`Ready`], and uses no clock, disk write or network.
 //!
-//! Nothing is applied before it is durable here, and no promise leaves before what it promises is durable.
-//! A broken invariant inside raft-rs breaks the group for good, and only the group.
+//! No entry is applied before it is durable locally, and no vote or acknowledgement is sent before it is durable. A
+//! panic inside raft-rs fails the group permanently, but not the process.
 
 use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, HEARTBEAT_TICKS};
 use super::liveness::Liveness;
@@ -22,7 +22,7 @@ use vivarium_storage::{Store, Wal};
 
 /// Bytes of entries in one message to a follower: some 10 ms of a slow link.
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
-/// Messages with entries on their way to a follower.
+/// Appends in flight per follower.
 const MESSAGES_IN_FLIGHT_MAX: usize = 256;
 /// Bytes of committed entries that one [`Ready`] carries: the unit in which a restart replays.
 const COMMITTED_BYTES_MAX: u64 = 4 << 20;
@@ -32,46 +32,46 @@ pub(crate) struct GroupOptions {
     pub id: GroupId,
     /// This node's Raft id.
     pub node: u64,
-    /// Makes election timeouts differ between runs, and be the same for equal runs.
+    /// Seeds the election timeouts.
     pub seed: u64,
-    /// Drawn anew whenever the node starts: an answer to a question of an earlier life must not pass for one of
-    /// this life.
+    /// Random per start, so that a read index response meant for an earlier incarnation is not accepted.
     pub incarnation: u64,
     /// Bytes proposed and not yet committed. More is refused: a leader without its majority must not fill memory.
     pub uncommitted_bytes_max: usize,
     /// The voters of a new group.
     pub initial_voters: Vec<u64>,
-    /// The configuration as of the last entry that the store has, as [`Group::reconfigure`] gave it, unless it is still that of the founders.
+    /// The configuration at the store's position, as [`Group::reconfigure`] encoded it; `None` if it is still the
+    /// initial one.
     pub configuration: Option<Vec<u8>>,
 }
 
-/// What happens to a group.
+/// An input to a group.
 #[derive(Debug)]
 pub(crate) enum Input {
-    /// Time passed.
+    /// One tick of the logical clock.
     Tick,
-    /// Lead without waiting for a timeout.
+    /// Start an election without waiting for the timeout.
     Campaign,
-    /// A peer says something.
+    /// A message from a peer.
     Message(Message),
-    /// Says that all of this number's records, and of those before, are durable.
+    /// The records of the `Ready` with this number, and of all earlier ones, are durable.
     Persisted(u64),
-    /// Says up to where the store has the entries.
+    /// Entries up to this index are applied.
     Applied(u64),
-    /// Asks for an index that is no older than any commit acknowledged before, under a number of the caller's.
+    /// Requests a read index, tagged with a number that the caller chooses.
     ReadIndex(u64),
     /// Hand leadership to this voter when it has the whole log.
     Transfer(u64),
 }
 
-/// Where a proposal went in the log, unless another leader overwrites it.
+/// The index and term of a proposal. Another leader may still overwrite it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EntryId {
     pub index: u64,
     pub term: u64,
 }
 
-/// A broken invariant: the group does nothing any more.
+/// An invariant was violated; the group accepts no further input.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("raft group {group}: {reason}")]
 pub(crate) struct GroupFailed {
@@ -79,7 +79,7 @@ pub(crate) struct GroupFailed {
     reason: String,
 }
 
-/// Records that are on their way to the disk, and what may be said when they are there.
+/// A [`Ready`] whose records are not yet durable, with the messages that wait for them.
 pub(super) struct UnsyncedReady {
     pub number: u64,
     pub writes: bool,
@@ -91,15 +91,15 @@ pub(crate) struct Group {
     pub(super) options: GroupOptions,
     pub(super) raw: RawNode<RaftStorage>,
     pub(super) unsynced: VecDeque<UnsyncedReady>,
-    /// What raft-rs gave out and has not been told of yet: between [`Group::ready`] and [`Group::advance`].
+    /// The raft-rs `Ready` that is held between [`Group::ready`] and [`Group::advance`].
     pub(super) taken: Option<TakenReady>,
-    /// A hard state that differs from the written one in its commit index only, also where the store knew of more than the
-    /// log. It costs no fsync of its own.
+    /// A hard state that differs from the logged one only in its commit index, for instance because the store was ahead
+    /// of it. It is written with the next records, so it needs no fsync of its own.
     pub(super) unsaved: Option<HardState>,
-    /// A leader's word that has not been taken from here yet.
+    /// A snapshot notice from the leader that the driver has not yet taken.
     pub(super) required: Option<SnapshotRequired>,
     pub(super) liveness: Liveness,
-    /// For how many ticks followers that need a checkpoint have not been heard to have one.
+    /// Ticks since each lagging follower was sent a snapshot notice.
     pub(super) snapshot_wait_ticks: BTreeMap<u64, u32>,
     failure: Option<GroupFailed>,
 }
@@ -112,7 +112,7 @@ pub(super) struct TakenReady {
 }
 
 impl Group {
-    /// Opens a group on what it left in the log.
+    /// Opens a group from its recovered log state.
     ///
     /// # Errors
     /// [`GroupFailed`] when the log's hard state, the configuration or the store's position contradict each other.
@@ -131,10 +131,10 @@ impl Group {
             max_election_tick: ELECTION_TICKS_MAX,
             heartbeat_tick: HEARTBEAT_TICKS,
             applied,
-            // A planted bug shows where entries come one by one.
+            // The planted bug only shows when entries are replicated one at a time.
             max_size_per_msg: if mutant("raft-04") { 0 } else { MESSAGE_BYTES_MAX },
             max_inflight_msgs: MESSAGES_IN_FLIGHT_MAX,
-            // Planted bugs: a leader that nobody answers goes on, and whoever hears of no leader disturbs the others.
+            // Planted bugs: a leader without a quorum stays in office, and a partitioned node disrupts the others.
             check_quorum: !mutant("live-01") && !mutant("raft-09"),
             pre_vote: !mutant("raft-09"),
             max_uncommitted_size: options.uncommitted_bytes_max as u64,
@@ -164,7 +164,7 @@ impl Group {
         Ok(group)
     }
 
-    /// Takes an event. Returns messages that waited for it and may be sent now.
+    /// Processes an input. Returns the messages that it releases for sending.
     ///
     /// # Errors
     /// [`GroupFailed`].
@@ -219,7 +219,7 @@ impl Group {
         })
     }
 
-    /// What is to be done now; `None` when nothing is. Afterwards call [`Group::advance`].
+    /// The pending output, if any. Must be followed by [`Group::advance`].
     ///
     /// # Errors
     /// [`GroupFailed`].
@@ -234,12 +234,12 @@ impl Group {
         })
     }
 
-    /// Leaves committed entries out of what is to be done next, or no more: whoever applies them has enough to do.
+    /// Pauses or resumes the delivery of committed entries, as backpressure from the applier.
     pub fn pause_apply(&mut self, paused: bool) {
         self.raw.mut_store().apply_paused = paused;
     }
 
-    /// Says that the records of the last effects are queued in the log, where they can be read back.
+    /// Confirms that the records of the last [`Ready`] are queued in the log and can be read back.
     ///
     /// # Errors
     /// [`GroupFailed`].
@@ -260,14 +260,14 @@ impl Group {
         })
     }
 
-    /// Says that entries up to and including `index` are gone from the log. Returns its term.
+    /// Records that the log is purged up to and including `index`. Returns that entry's term.
     pub fn purged(&mut self, index: u64) -> u64 {
         let term = self.raw.raft.raft_log.term(index).expect("an entry that is purged was in the log");
         self.raw.mut_store().first = (index, term);
         term
     }
 
-    /// This node's number.
+    /// This node's id.
     pub fn node(&self) -> u64 {
         self.options.node
     }
@@ -291,9 +291,9 @@ impl Group {
         Some(self.raw.raft.leader_id).filter(|leader| *leader != 0)
     }
 
-    /// True when [`Input::ReadIndex`] has somebody to answer it. raft-rs drops the others silently (its #569). A leader that has
-    /// lost its vote answers none: raft-rs 0.7.0 asks nobody when a single voter is left, not even when that is another node,
-    /// which may lead long since.
+    /// True if an [`Input::ReadIndex`] can be served; raft-rs silently drops it otherwise (raft-rs #569). A leader that
+    /// is no longer a voter must serve none: with one voter left, raft-rs 0.7.0 skips the quorum check even if that
+    /// voter is another node, which may already be leader.
     pub fn can_read_index(&self) -> bool {
         match self.role() {
             Role::Leader => self.is_voter() && self.raw.raft.commit_to_current_term(),
@@ -302,7 +302,7 @@ impl Group {
         }
     }
 
-    /// The last entry that is gone from the log.
+    /// The last purged entry.
     pub fn first_index(&self) -> u64 {
         self.raw.store().first.0
     }
@@ -322,25 +322,25 @@ impl Group {
         self.raw.raft.raft_log.committed
     }
 
-    /// The name of a read index of this life of this node. Leaders tell the questions of several nodes apart by it.
+    /// The context of a read index request, unique across nodes and incarnations.
     fn read_context(&self, number: u64) -> Vec<u8> {
         [self.options.node, self.options.incarnation, number].map(u64::to_le_bytes).concat()
     }
 
-    /// The number of a question that this life of this node asked.
+    /// The number in a read index context, if this incarnation issued it.
     pub(super) fn own_read_number(&self, name: &[u8]) -> Option<u64> {
         let number = u64::from_le_bytes(*name.last_chunk()?);
         (name == self.read_context(number)).then_some(number)
     }
 
-    /// Lets time pass. The time for an election may come while committed entries are not applied: then it waits for them.
-    /// raft-rs 0.7.0 would read them all at once (its #530), and whoever leads has to apply them before it can answer.
+    /// Advances the clock, but defers an election while committed entries are unapplied: raft-rs 0.7.0 would read them
+    /// all at once (raft-rs #530), and a new leader must apply them before serving anyway.
     fn tick(&mut self) {
         let raft = &mut self.raw.raft;
         let is_due = raft.state != StateRole::Leader && raft.election_elapsed + 1 >= raft.randomized_election_timeout();
         if is_due && raft.raft_log.applied < raft.raft_log.committed {
             sometimes("an election waits for the applier");
-            // The lease of a leader that is gone ends all the same.
+            // The old leader's lease must still expire.
             raft.election_elapsed += 1;
         } else {
             self.raw.tick();
@@ -348,7 +348,7 @@ impl Group {
     }
 
     fn campaign(&mut self) {
-        // As in `tick`. And who needs no other vote leads at once, for which raft-rs wants the whole log to be durable.
+        // As in `tick`. Also, a sole voter wins immediately, for which raft-rs requires a fully durable log.
         let log = &self.raw.raft.raft_log;
         if log.applied == log.committed
             && log.persisted == log.last_index()
@@ -363,7 +363,7 @@ impl Group {
         if message.get_msg_type() == MessageType::MsgPropose {
             return;
         }
-        // As in `can_read_index`, for those who follow it.
+        // As in `can_read_index`, for requests from followers.
         if message.get_msg_type() == MessageType::MsgReadIndex && self.role() == Role::Leader && !self.is_voter() {
             sometimes("a leader without a vote answers no reads");
             return;

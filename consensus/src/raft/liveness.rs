@@ -1,24 +1,25 @@
-//! Who was heard of lately, in ticks: what raft-rs calls active is only who answered since it last looked.
+//! Tracks which peers were heard from recently. The `recent_active` flag of raft-rs is unsuitable, since each quorum
+//! check resets it.
 
 use std::collections::BTreeMap;
 
-/// Ticks for which a node counts as there after its last message: a second. A leader asks each ten times meanwhile.
+/// How long a peer counts as live after its last message: one second, or ten heartbeats.
 const LIVE_TICKS: u32 = 20;
 
-/// When other nodes were heard last.
+/// The time since each peer's last message.
 #[derive(Default)]
 pub(super) struct Liveness {
-    /// Ticks since then, for those that are there.
+    /// Ticks of silence, for live peers only.
     silent: BTreeMap<u64, u32>,
 }
 
 impl Liveness {
-    /// A message of a node came.
+    /// Records a message from `node`.
     pub fn record_message(&mut self, node: u64) {
         self.silent.insert(node, 0);
     }
 
-    /// Time passed.
+    /// Advances the logical clock by one tick.
     pub fn tick(&mut self) {
         self.silent.retain(|_, ticks| {
             *ticks += 1;
@@ -37,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_there_for_a_second_after_each_message() {
+    fn a_peer_is_live_for_a_second_after_each_message() {
         let mut liveness = Liveness::default();
         assert!(!liveness.has(2));
         for _ in 0..3 {

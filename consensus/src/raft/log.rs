@@ -1,4 +1,4 @@
-//! The node's log as raft-rs reads it. Writing goes another way: through the effects of a group.
+//! The `Storage` implementation through which raft-rs reads the log. Writes go through [`super::Ready`].
 //!
 //! Invariant: the log has every entry of `first.0 + 1..=last.0`, those on their way to the disk included.
 
@@ -13,35 +13,35 @@ use vivarium_storage::{Position, Store, Wal};
 /// Bytes of a hard state: format, term, vote, commit.
 const HARD_STATE_BYTES: usize = 25;
 const HARD_STATE_FORMAT: u8 = 1;
-/// Bytes of entries that are read at once to see of what kind they are.
+/// Bytes of entries read at once when only their types are needed.
 const HEADER_SCAN_BYTES_MAX: u64 = 1 << 20;
 
 /// One group's entries in the node's log.
 pub(super) struct RaftStorage {
     wal: Wal,
     group: GroupId,
-    /// The last entry that is gone, as (index, term).
+    /// The last purged entry, as (index, term).
     pub first: (u64, u64),
-    /// The last entry that is there, as (index, term).
+    /// The last entry, as (index, term).
     pub last: (u64, u64),
     hard_state: HardState,
-    /// False where the log itself knows of less that is committed, or of more than it has.
+    /// False if the logged commit index had to be corrected on opening.
     is_written: bool,
     /// The configuration as of the last entry that the store had when it was opened.
     initial_voters: ConfState,
     /// The configuration now.
     voters: ConfState,
-    /// True while nothing more is to be applied.
+    /// True while committed entries are withheld from the applier.
     pub apply_paused: bool,
     store: Store,
 }
 
 impl RaftStorage {
-    /// What the group left in the log. What the store has is known to be committed, whatever the hard state says:
-    /// a commit index is written only along with something else, and when its node closes.
+    /// Builds the storage from the recovered log. Applied entries count as committed regardless of the hard state,
+    /// since the commit index is written only with other records or on close.
     ///
     /// # Errors
-    /// What is wrong with the hard state.
+    /// The hard state is malformed.
     pub fn new(
         wal: Wal,
         store: Store,
@@ -74,22 +74,22 @@ impl RaftStorage {
         })
     }
 
-    /// The hard state that the group begins with, where the log says something else.
+    /// The initial hard state, if it differs from the logged one.
     pub fn unsaved(&self) -> Option<HardState> {
         (!self.is_written).then(|| self.hard_state.clone())
     }
 
-    /// The configuration that counts while the store holds none.
+    /// The configuration that applies while the store holds none.
     pub fn configuration(&self) -> Vec<u8> {
         self.initial_voters.write_to_bytes().expect("a configuration is encoded in memory")
     }
 
-    /// The configuration from here on.
+    /// Sets the current configuration.
     pub fn set_voters(&mut self, voters: ConfState) {
         self.voters = voters;
     }
 
-    /// What waits for the disk.
+    /// The fill level of the log's write queue.
     pub fn backlog(&self) -> Backlog {
         self.wal.backlog()
     }
@@ -100,7 +100,7 @@ impl RaftStorage {
         Ok(entries.into_iter().map(|(index, term, payload)| entry::from_log(index, term, payload)).collect())
     }
 
-    /// The entries of `low..high`, without what commands carry.
+    /// The entries of `low..high`, without command payloads.
     fn entry_headers(&self, low: u64, high: u64) -> Result<Vec<Entry>, vivarium_storage::Error> {
         let mut entry_headers: Vec<Entry> = Vec::new();
         let mut next = low;
@@ -134,10 +134,11 @@ impl Storage for RaftStorage {
         }
         assert!(high <= self.last.0 + 1, "entries up to {high} are asked for, the last is {}", self.last.0);
         let entries = match max_size.into() {
-            // Those for messages could come later; raft-rs 0.7.0 gives the others out to be applied.
+            // In raft-rs 0.7.0, reads for replication are async-capable; the other bounded reads fetch entries to
+            // apply.
             Some(_) if self.apply_paused && !context.can_async() => Ok(Vec::new()),
             Some(bytes_max) => self.read(low, high, bytes_max),
-            // raft-rs 0.7.0 wants all at once only to see whether one changes the voters, before an election.
+            // raft-rs 0.7.0 reads without a bound only to find configuration changes before an election.
             None => self.entry_headers(low, high),
         };
         entries.map_err(|error| StorageError::Other(Box::new(error)).into())
@@ -161,8 +162,8 @@ impl Storage for RaftStorage {
         Ok(self.last.0)
     }
 
-    /// Only a word: how far the store is now, without its data. Who needs it pulls it, with the configuration that belongs to
-    /// it. Nothing is read from the store, which may be waiting for its disk.
+    /// Returns metadata only: the follower pulls the data and the matching configuration itself. Reads nothing from the
+    /// store, which may be blocked on its disk.
     fn snapshot(&self, _request_index: u64, _to: u64) -> raft::Result<Snapshot> {
         let position = self.store.position();
         if position.index == 0 {
@@ -172,10 +173,10 @@ impl Storage for RaftStorage {
     }
 }
 
-/// What raft-rs must know of a checkpoint.
+/// Converts snapshot metadata for raft-rs.
 ///
 /// # Errors
-/// What is wrong with its configuration.
+/// The configuration is malformed.
 pub(super) fn snapshot(meta: &SnapshotMeta) -> Result<Snapshot, String> {
     let voters = ConfState::parse_from_bytes(&meta.configuration).map_err(|error| error.to_string())?;
     Ok(snapshot_at(meta.position, voters))
@@ -199,10 +200,10 @@ pub(super) fn encode_hard_state(state: &HardState) -> Vec<u8> {
     bytes
 }
 
-/// The bytes of a hard state that knows of a checkpoint, whatever was known before. A vote of an earlier term ends.
+/// Encodes a hard state advanced to at least `term` and `commit`. A vote from an earlier term is cleared.
 ///
 /// # Errors
-/// What is wrong with the hard state before.
+/// The hard state is malformed.
 pub(crate) fn advance_hard_state(before: Option<&[u8]>, term: u64, commit: u64) -> Result<Vec<u8>, String> {
     let mut state = before.map_or(Ok(HardState::default()), decode_hard_state)?;
     if state.term < term {
@@ -215,15 +216,15 @@ pub(crate) fn advance_hard_state(before: Option<&[u8]>, term: u64, commit: u64) 
 /// The term of a hard state; 0 before the first.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The bytes are malformed.
 pub(crate) fn term_of(hard_state: Option<&[u8]>) -> Result<u64, String> {
     Ok(hard_state.map_or(Ok(HardState::default()), decode_hard_state)?.term)
 }
 
-/// The voters and the learners of a configuration, in ascending order. While it changes, all that vote before or after.
+/// The voters and learners of a configuration, in ascending order. A joint configuration includes both sides.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The bytes are malformed.
 pub(crate) fn members_of(configuration: &[u8]) -> Result<(Vec<u64>, Vec<u64>), String> {
     let state = ConfState::parse_from_bytes(configuration).map_err(|error| error.to_string())?;
     let ascending = |mut nodes: Vec<u64>| {
@@ -236,7 +237,7 @@ pub(crate) fn members_of(configuration: &[u8]) -> Result<(Vec<u64>, Vec<u64>), S
     Ok((ascending(voters), ascending(learners)))
 }
 
-/// The configuration in which these nodes vote and nobody else belongs to the group.
+/// Encodes a configuration with these voters and no learners.
 pub(crate) fn configuration_of(voters: Vec<u64>) -> Vec<u8> {
     ConfState::from((voters, vec![])).write_to_bytes().expect("a configuration is encoded in memory")
 }
@@ -254,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hard_state_survives_and_its_bytes_are_on_record() {
+    fn the_hard_state_encoding_is_stable() {
         let state = HardState { term: 3, vote: 1, commit: 0x0102, ..HardState::default() };
         let bytes = encode_hard_state(&state);
         assert_eq!(bytes, [1, 3, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 1, 0, 0, 0, 0, 0, 0]);
@@ -263,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_checkpoint_raises_what_is_known_and_forgets_no_vote_of_its_own_term() {
+    fn advancing_the_hard_state_keeps_a_vote_of_the_same_term() {
         let state = HardState { term: 3, vote: 1, commit: 9, ..HardState::default() };
         let advance_hard_state = |term, commit| {
             decode_hard_state(&advance_hard_state(Some(&encode_hard_state(&state)), term, commit).unwrap())

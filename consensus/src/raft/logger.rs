@@ -1,4 +1,4 @@
-//! raft-rs logs through slog; here its words go on to `tracing`, under the target `raft`.
+//! Forwards the slog output of raft-rs to `tracing`, under the target `raft`.
 
 use slog::{Drain, KV, Level, Never, OwnedKVList, Record, Serializer};
 use std::fmt::{Arguments, Write};
@@ -14,7 +14,7 @@ impl Drain for Bridge {
     type Ok = ();
     type Err = Never;
     fn log(&self, record: &Record<'_>, values: &OwnedKVList) -> Result<(), Never> {
-        // Formatting an entry costs more than a commit does, so ask first.
+        // Formatting an entry costs more than a commit, so check the level first.
         macro_rules! pass {
             ($level:ident) => {
                 if tracing::enabled!(target: "raft", tracing::Level::$level) {
@@ -26,7 +26,7 @@ impl Drain for Bridge {
         match record.level() {
             Level::Critical | Level::Error => pass!(ERROR),
             Level::Warning => pass!(WARN),
-            // An election is news in a log of debugging, not in that of a user with one node.
+            // Elections are debug detail, especially on a single node.
             Level::Info => pass!(DEBUG),
             Level::Debug | Level::Trace => pass!(TRACE),
         }

@@ -1,4 +1,4 @@
-//! Who votes and who follows: what a leader knows of the others, and how the configuration changes, one node at a time.
+//! The Raft configuration: voters, learners, follower progress and single-node membership changes.
 
 use super::group::{EntryId, Group, GroupFailed};
 use super::role::Role;
@@ -12,18 +12,18 @@ use vivarium_storage::runtime::mutant;
 /// One step of a change of the configuration. Each is safe on its own: its quorums overlap with those before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MembershipChange {
-    /// The node follows and does not vote.
+    /// Adds a non-voting member.
     AddLearner(u64),
-    /// A learner votes from here on.
+    /// Makes a learner a voter.
     Promote(u64),
-    /// The node does neither any more.
+    /// Removes a voter or learner.
     Remove(u64),
 }
 
-/// What a leader knows of another node.
+/// The leader's view of a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Follower {
-    /// Its number.
+    /// The node id.
     pub node: u64,
     /// Whether it votes.
     pub voter: bool,
@@ -36,7 +36,7 @@ pub struct Follower {
 /// Voters and learners, in ascending order, after an entry that changes them.
 ///
 /// # Errors
-/// What is wrong with the entry.
+/// The bytes are malformed.
 pub(crate) fn apply_change(
     change: &[u8],
     voters: Vec<u64>,
@@ -66,14 +66,14 @@ pub(crate) fn promotion_of(node: u64) -> Vec<u8> {
 }
 
 impl Group {
-    /// Proposes a change of the configuration. `None` when this node does not lead or another change is under way.
+    /// Proposes a change of the configuration. `None` when this node does not lead or another change is in flight.
     ///
     /// # Errors
     /// [`GroupFailed`].
     pub fn propose_change(&mut self, change: MembershipChange) -> Result<Option<EntryId>, GroupFailed> {
         self.catch_panic(|group| {
             let raft = &group.raw.raft;
-            // raft-rs would put an empty entry in the place of a second change, and not say so.
+            // raft-rs would silently replace a second pending change with an empty entry.
             if raft.state != StateRole::Leader || raft.has_pending_conf() {
                 return None;
             }
@@ -85,7 +85,7 @@ impl Group {
             let mut single = ConfChangeSingle { node_id: node, ..ConfChangeSingle::default() };
             single.set_change_type(kind);
             let mut changes = vec![single];
-            // A planted bug: all that learn are promoted at once, so that quorums before and after need not overlap.
+            // A planted bug: all learners are promoted at once, so the old and new quorums need not overlap.
             if kind == ConfChangeType::AddNode && mutant("raft-08") {
                 let others = group.learners().into_iter().filter(|learner| *learner != node);
                 changes.extend(others.map(|node_id| ConfChangeSingle { node_id, ..ConfChangeSingle::default() }));
@@ -121,7 +121,7 @@ impl Group {
         })
     }
 
-    /// The configuration that counts while the store holds none.
+    /// The configuration that applies while the store holds none.
     pub fn initial_voters(&self) -> Vec<u8> {
         self.raw.store().configuration()
     }
@@ -134,14 +134,14 @@ impl Group {
         voters
     }
 
-    /// All nodes that follow and do not vote, in ascending order.
+    /// All learners, in ascending order.
     pub fn learners(&self) -> Vec<u64> {
         let mut learners: Vec<u64> = self.raw.raft.prs().conf().learners().iter().copied().collect();
         learners.sort_unstable();
         learners
     }
 
-    /// What this node, as a leader, knows of the others, in ascending order. Empty when it does not lead.
+    /// The progress of all followers, in ascending order. Empty unless this node leads.
     pub fn followers(&self) -> Vec<Follower> {
         if self.role() != Role::Leader {
             return Vec::new();
@@ -161,12 +161,12 @@ impl Group {
         followers
     }
 
-    /// True when this node alone decides.
+    /// True if this node is the only voter.
     pub fn is_lone_voter(&self) -> bool {
         self.raw.raft.prs().is_singleton() && self.is_voter()
     }
 
-    /// True when this node alone decides and nobody follows it either.
+    /// True if this node is the only voter and there are no learners.
     pub fn is_alone(&self) -> bool {
         self.is_lone_voter() && self.raw.raft.prs().iter().all(|(node, _)| *node == self.options.node)
     }

@@ -1,20 +1,20 @@
-//! What one node says to another about a group, as raft-rs words it and as the wire carries it.
+//! Raft messages and their wire encoding.
 
 use protobuf::Message as _;
 use raft::eraftpb::MessageType;
 
-/// What one node says to another.
+/// A Raft message.
 #[derive(Debug)]
 pub(crate) struct Message(pub(super) raft::eraftpb::Message);
 
 impl Message {
-    /// The node that it is for.
+    /// The recipient.
     pub fn to(&self) -> u64 {
         self.0.to
     }
 
-    /// True when it counts on what its sender has on disk: votes, the wish for some, and what was appended. That a node follows
-    /// and where its log ends is true without that.
+    /// True if the message depends on durable state: votes, vote requests and append acknowledgements. Heartbeat
+    /// responses and rejections do not.
     pub(super) fn requires_sync(&self) -> bool {
         match self.0.get_msg_type() {
             MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex => false,
@@ -23,7 +23,7 @@ impl Message {
         }
     }
 
-    /// Its bytes for the wire.
+    /// Encodes it for the wire.
     pub fn encode(&self) -> Vec<u8> {
         self.0.write_to_bytes().expect("a message is encoded in memory")
     }
@@ -31,10 +31,10 @@ impl Message {
     /// Reads what [`Message::encode`] wrote, when it is from `from` and for `to`.
     ///
     /// # Errors
-    /// What is wrong with the bytes.
+    /// The bytes are malformed.
     pub fn decode(bytes: &[u8], from: u64, to: u64) -> Result<Message, String> {
         let message = raft::eraftpb::Message::parse_from_bytes(bytes).map_err(|error| error.to_string())?;
-        // A follower hands a question for an index on to its leader, in the name of the node that asked.
+        // A follower forwards a read index request to its leader with the original sender.
         let has_valid_sender = message.from == from || message.get_msg_type() == MessageType::MsgReadIndex;
         if message.to != to || !has_valid_sender {
             return Err(format!("a message of node {} to node {} came from node {from}", message.from, message.to));
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_speaks_for_itself_except_where_it_hands_a_question_on() {
+    fn only_read_index_requests_may_be_forwarded() {
         let kinds = [
             (MessageType::MsgReadIndex, true),
             (MessageType::MsgAppendResponse, false),

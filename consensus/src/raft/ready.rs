@@ -1,4 +1,4 @@
-//! What raft-rs wants done, in our words: what goes to the log, what may be said now and what only once that is durable.
+//! The output of a group: records to log, entries to apply, and messages to send now or once the records are durable.
 
 use super::entry::{self, Committed, Payload};
 use super::group::{Group, TakenReady, UnsyncedReady};
@@ -9,25 +9,26 @@ use raft::Ready as RawReady;
 use raft::eraftpb::{Entry, EntryType};
 use vivarium_storage::wal::Record;
 
-/// What the driver does next for a group.
+/// A batch of work for the driver.
 #[derive(Debug, Default)]
 pub(crate) struct Ready {
-    /// Names the records when they are durable, for [`Input::Persisted`].
+    /// Identifies this batch in [`Input::Persisted`].
     pub number: u64,
-    /// What goes to the log, in order. They must be queued there before [`Group::advance`].
+    /// Records for the log, in order. They must be queued before [`Group::advance`].
     pub records: Vec<Record>,
-    /// What may be sent at once.
+    /// Messages that may be sent immediately.
     pub messages: Vec<Message>,
-    /// A checkpoint is decided once the records are durable. Nothing else may be done with the group afterwards.
+    /// The records include a checkpoint record, which commits a snapshot installation. The group must not be used
+    /// afterwards.
     pub checkpoint: bool,
-    /// What may be applied, in order.
+    /// Entries to apply, in order.
     pub committed: Vec<Committed>,
     /// Answers to [`Input::ReadIndex`], as (number, index).
     pub reads: Vec<(u64, u64)>,
 }
 
 impl Ready {
-    /// True when there is nothing to do: entries that are held back are all that raft-rs has.
+    /// True if there is no work, as when raft-rs has only withheld entries.
     pub fn is_idle(&self) -> bool {
         let quiet = self.records.is_empty() && self.messages.is_empty() && !self.checkpoint;
         quiet && self.committed.is_empty() && self.reads.is_empty()
@@ -35,7 +36,7 @@ impl Ready {
 }
 
 impl Group {
-    /// What raft-rs's effects are in our words.
+    /// Converts a raft-rs `Ready`.
     pub(super) fn take(&mut self, mut raw: RawReady) -> Ready {
         let mut ready = Ready { number: raw.number(), ..Ready::default() };
         let mut last_logged = self.raw.store().last.0;
@@ -51,7 +52,7 @@ impl Group {
         if let Some(state) = raw.hs() {
             self.unsaved = Some(state.clone());
         }
-        // Whoever follows a configuration must know it after a crash too: the leader that committed it may be gone.
+        // A configuration in use must survive a crash: the leader that committed it may be gone.
         let reconfigures = raw.committed_entries().iter().any(|entry| entry.entry_type != EntryType::EntryNormal);
         if raw.must_sync() || reconfigures {
             ready.records.extend(self.take_unsaved_hard_state());
@@ -75,7 +76,8 @@ impl Group {
             .collect();
 
         let writes = !ready.records.is_empty();
-        // raft-rs holds back whatever a follower says. A leader must hear that it is there while its disk is slow.
+        // raft-rs delays all follower messages until the fsync, but the leader must hear from a follower with a slow
+        // disk.
         let (requires_sync, immediate): (Vec<Message>, Vec<Message>) =
             raw.take_persisted_messages().into_iter().map(Message).partition(Message::requires_sync);
         ready.messages.extend(immediate);
@@ -90,7 +92,7 @@ impl Group {
         ready
     }
 
-    /// What the group knows and has not written: how far its log is committed, and what goes to the log with that.
+    /// Takes the hard state that has not been logged yet, as a record.
     pub fn take_unsaved_hard_state(&mut self) -> Option<Record> {
         let state = self.unsaved.take()?;
         Some(Record::HardState { payload: log::encode_hard_state(&state) })

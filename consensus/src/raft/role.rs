@@ -2,13 +2,13 @@
 
 use serde::Serialize;
 
-/// What a node does in its group.
+/// The role of a node in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Role {
     /// Orders commits.
     Leader,
     /// Applies what a leader orders.
     Follower,
-    /// Wants to lead.
+    /// Is campaigning for leadership.
     Candidate,
 }

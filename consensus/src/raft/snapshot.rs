@@ -1,6 +1,6 @@
-//! Followers that the log left behind: the leader's word that they need a checkpoint, and what comes of it.
+//! Raft's side of snapshot transfer. The leader's snapshot message is only a notice; the follower pulls the data.
 //!
-//! raft-rs sends a follower nothing from its word until it hears what became of it, so it is made to look again.
+//! raft-rs pauses replication to that follower until it receives a snapshot status, so a timeout reports one.
 
 use super::group::{Group, GroupFailed};
 use super::log;
@@ -10,43 +10,43 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use vivarium_storage::Position;
 
-/// Ticks after which a follower that needs a checkpoint is told so again: the word, or the answer, may be lost.
+/// Ticks after which a snapshot notice is repeated, since it or its response may be lost.
 const SNAPSHOT_TICKS_MAX: u32 = 100;
 
-/// What Raft must know of a checkpoint.
+/// The Raft metadata of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotMeta {
-    /// The last entry that is in it.
+    /// The last entry that the snapshot includes.
     pub position: Position,
     /// The configuration as of that entry, as [`crate::raft::Group::reconfigure`] gives it.
     pub configuration: Vec<u8>,
 }
 
-/// A leader's word that this node needs a checkpoint: the log that it has begins too late.
+/// A leader's notice that its log no longer reaches back to this node, which needs a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotRequired {
-    /// Who says so.
+    /// The leader.
     pub from: u64,
-    /// In which term it leads.
+    /// The leader's term.
     pub term: u64,
-    /// The checkpoint has this entry, or a later one.
+    /// The snapshot must include this entry.
     pub at_least: u64,
 }
 
 impl Group {
-    /// A leader's word that this node needs a checkpoint, unless it was taken already.
+    /// Takes the pending snapshot notice, if any.
     pub fn take_snapshot_required(&mut self) -> Option<SnapshotRequired> {
         self.required.take()
     }
 
-    /// Offers a checkpoint in the name of the leader that asked for it. True when it is taken: then it is among
-    /// the next effects.
+    /// Offers a fetched snapshot to Raft on behalf of the leader that required it. If accepted, it appears in the next
+    /// `Ready`.
     ///
     /// # Errors
     /// [`GroupFailed`].
     pub fn offer_snapshot(&mut self, required: SnapshotRequired, meta: &SnapshotMeta) -> Result<bool, GroupFailed> {
         self.catch_panic(|group| {
-            // A leader that was replaced. In raft-rs's words term 0 would even be this node itself.
+            // The notice is from a deposed leader. raft-rs would even treat term 0 as a local message.
             if required.term < group.term() {
                 return false;
             }
@@ -68,8 +68,8 @@ impl Group {
         })
     }
 
-    /// True for a leader's word that this node needs a checkpoint, which is noted. What this node has already is
-    /// answered by raft-rs at once, so that the leader goes on from there. Otherwise the data must come first.
+    /// Records a snapshot notice and returns true, because the data must be fetched first. If this node already has the
+    /// entry, returns false, so that raft-rs responds and replication continues.
     pub(super) fn intercept_snapshot(&mut self, message: &Message) -> bool {
         let is_snapshot = message.get_msg_type() == MessageType::MsgSnapshot && message.term >= self.term();
         if !is_snapshot || self.has(message.get_snapshot()) {
@@ -80,7 +80,8 @@ impl Group {
         true
     }
 
-    /// A follower may take a checkpoint that is older than the one that raft-rs waits for. Then the log goes on.
+    /// Resumes replication to followers that installed an older snapshot than raft-rs expects, if the log reaches back
+    /// to it.
     pub(super) fn resume_replication(&mut self) {
         let first = self.raw.store().first.0;
         for id in self.awaiting_snapshot(|progress| progress.matched >= first) {
@@ -93,14 +94,13 @@ impl Group {
         metadata.index <= log.committed || log.match_term(metadata.index, metadata.term)
     }
 
-    /// The followers that raft-rs sends nothing until it hears that they have a checkpoint, those of a kind.
+    /// The followers that are paused for a snapshot and match `kind`.
     fn awaiting_snapshot(&self, kind: impl Fn(&Progress) -> bool) -> BTreeSet<u64> {
         let waits = |progress: &Progress| progress.state == ProgressState::Snapshot && kind(progress);
         self.raw.raft.prs().iter().filter(|(_, progress)| waits(progress)).map(|(id, _)| *id).collect()
     }
 
-    /// Lets raft-rs look again at followers that were told long ago that they need a checkpoint: it sends them
-    /// nothing until it hears what became of it.
+    /// Reports a snapshot failure for followers that have been paused too long, so that raft-rs probes them again.
     pub(super) fn retry_snapshots(&mut self) {
         let lagging = self.awaiting_snapshot(|_| true);
         self.snapshot_wait_ticks.retain(|id, _| lagging.contains(id));

@@ -1,4 +1,4 @@
-//! What a group does that others build on, for a simulator that listens. Outside simulation none of this does anything.
+//! Emits a group's [`RaftEvent`]s for the simulator. A no-op outside simulation.
 
 use super::entry::Committed;
 use super::group::Group;
@@ -7,7 +7,7 @@ use crate::events::{self, RaftEvent};
 use raft::eraftpb::MessageType;
 
 impl Group {
-    /// Tells what these messages promise of this node's disk, when they are about to be sent.
+    /// Emits the votes and acknowledgements in messages that are about to be sent.
     pub fn trace_messages(&self, messages: &[Message]) {
         for Message(message) in messages {
             events::emit(self.options.node, || match message.get_msg_type() {
@@ -23,7 +23,7 @@ impl Group {
         }
     }
 
-    /// Tells that this node begins to lead.
+    /// Emits [`RaftEvent::BecameLeader`].
     pub fn trace_became_leader(&self) {
         let term_of = |index| self.term_of(index);
         events::emit(self.options.node, || {
@@ -31,7 +31,7 @@ impl Group {
         });
     }
 
-    /// Tells up to where this node, as a leader, counts entries as committed.
+    /// Emits the leader's commit index.
     pub fn trace_committed(&self) {
         events::emit(self.options.node, || {
             let index = self.committed_index();
@@ -40,14 +40,14 @@ impl Group {
         });
     }
 
-    /// Tells that others vote now than those before.
+    /// Emits [`RaftEvent::Reconfigured`].
     pub(super) fn trace_reconfigured(&self, before: &[u64]) {
         events::emit(self.options.node, || {
             Some(RaftEvent::Reconfigured { before: before.to_vec(), after: self.voters() })
         });
     }
 
-    /// Tells that a committed entry is handed on.
+    /// Emits [`RaftEvent::Applied`].
     pub fn trace_applied(&self, entry: &Committed) {
         events::emit(self.options.node, || {
             let Committed { index, term, payload } = entry;

@@ -1,7 +1,6 @@
-//! The task that applies committed entries to the store, in order, all that queued in one batch. It waits for the store's disk,
-//! and so has a thread of its own.
+//! The task that feeds committed entries to the state machine in batches, and publishes the results.
 //!
-//! What it writes is a function of the log alone: every node's store goes through the same states.
+//! It blocks on the store's disk, so it has a dedicated thread.
 
 use super::message::{DriverHandle, DriverMessage};
 use super::proposal::CommitResponder;
@@ -22,26 +21,26 @@ use vivarium_storage::engine::{Apply, Position};
 use vivarium_storage::runtime::{DiskWriter, Instant, buggify, disk_latency, mutant, now, sleep, sometimes, timeout};
 use vivarium_storage::{Error, Mutation, Snapshot, Space, Store, Wal};
 
-/// Bytes of entries that one batch of the store takes: what the store's journal writes at once.
+/// Bytes of entries per store batch, which is one write to the store's journal.
 const BATCH_BYTES_MAX: usize = 8 << 20;
-/// Full segments of log that a store may be behind with what is durable in it.
+/// Full log segments by which the durable store may lag.
 const LOG_SEGMENTS_MAX: u64 = 4;
-/// How long a simulated applier hesitates: a few heartbeats.
+/// The delay of a simulated slow applier: a few heartbeats.
 const SLOW_APPLY: Duration = Duration::from_millis(200);
-/// How old the size of the store may be that others see.
+/// How often the reported store size is refreshed.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 
-/// A committed entry on its way into the store.
+/// A committed entry queued for the applier.
 pub(crate) struct ApplyTask {
     pub index: u64,
     pub term: u64,
-    /// A change of voters carries the voters that it leads to.
+    /// For a configuration change, the resulting configuration.
     pub payload: Payload,
     pub responder: Option<CommitResponder>,
 }
 
 impl ApplyTask {
-    /// What it weighs in the queue.
+    /// Its size, for queue accounting.
     pub fn bytes(&self) -> usize {
         size_of::<ApplyTask>()
             + match &self.payload {
@@ -51,7 +50,7 @@ impl ApplyTask {
     }
 }
 
-/// What an applier is made of.
+/// The dependencies of an [`Applier`].
 pub(crate) struct ApplierConfig {
     pub store: Store,
     pub wal: Wal,
@@ -67,7 +66,7 @@ pub(crate) struct ApplierConfig {
     pub maintains: bool,
 }
 
-/// The task that applies.
+/// The apply task.
 pub(crate) struct Applier {
     config: ApplierConfig,
     position: Position,
@@ -84,14 +83,14 @@ struct Prepared {
 }
 
 impl Applier {
-    /// An applier that goes on where the store is.
+    /// An applier that resumes at the store's position.
     pub fn new(config: ApplierConfig) -> Applier {
         let position = config.store.position();
-        // A log that was left long is looked at after the first batch.
+        // Check after the first batch whether the log is already too long.
         Applier { config, position, bytes_since_checkpoint: u64::MAX, measure_at: now() + MEASURE_EVERY }
     }
 
-    /// Runs until the driver has ended and all that it handed over is applied, or until an apply fails.
+    /// Runs until the driver has ended and the queue is drained, or until an apply fails.
     pub async fn run(mut self) {
         let panic_guard = PanicGuard::new(self.config.progress.clone(), "applier");
         while let Some(first) = self.next().await {
@@ -134,7 +133,7 @@ impl Applier {
     /// Applies entries that no driver handed over.
     ///
     /// # Errors
-    /// Those of the store; `Corrupt` for an entry that is no command.
+    /// Storage errors; `Corrupt` for an entry that is no command.
     pub fn replay(mut self, tasks: Vec<ApplyTask>) -> Result<()> {
         let bytes = tasks.iter().map(ApplyTask::bytes).sum();
         self.config.progress.queue(bytes);
@@ -159,7 +158,7 @@ impl Applier {
         self.config.store.apply(&applies)?;
         if prepared.iter().flat_map(|entry| &entry.mutations).any(changes_members) {
             self.config.address_book.refresh(&self.config.store.snapshot())?;
-            // A leader of one sleeps until somebody comes.
+            // A sole leader does not tick, so it must be woken when a member joins.
             self.config.driver_handle.notify(DriverMessage::Applied);
         }
         self.config.progress.dequeue(bytes);
@@ -181,7 +180,7 @@ impl Applier {
         assert!(index == self.position.index + 1, "entry {index} follows {}", self.position.index);
         let mut position = Position { index, term, version: self.position.version };
         let (mutations, outcome) = match payload {
-            // A planted bug: a new leader, and all others with it, know nothing of earlier outcomes.
+            // A planted bug: a leader change erases all idempotency records.
             Payload::Nothing if mutant("txn-07") => (idempotency::forget_all(snapshot, outcomes)?, None),
             Payload::Nothing => (Vec::new(), None),
             Payload::Configuration(voters) => (vec![configuration_mutation(&voters)], None),
@@ -190,12 +189,12 @@ impl Applier {
                     self.config.store.set_watermark(oldest);
                     (Vec::new(), None)
                 }
-                // A planted bug: what nobody waits for is replayed, and counts for nothing.
+                // A planted bug: replayed commits are skipped.
                 Command::Commit(commit) if responder.is_none() && has_documents(&commit) && mutant("disk-08") => {
                     (Vec::new(), None)
                 }
                 Command::Commit(mut commit) => {
-                    // A planted bug: what nobody waits for is replayed, and the store is taken to have it already.
+                    // A planted bug: the store is assumed to contain replayed commits already.
                     if responder.is_none() && mutant("disk-07") {
                         commit.mutations.retain(|mutation| mutation.space == Space::Meta);
                     }
@@ -212,11 +211,11 @@ impl Applier {
         Ok(Prepared { position, mutations, answer: responder.zip(outcome) })
     }
 
-    /// Makes the store durable and lets the log forget what it has, once the log is long.
+    /// Once the log is long, makes the store durable and requests a log purge.
     fn checkpoint_if_due(&mut self, bytes: u64) -> Result<()> {
         self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_add(bytes);
         let long = (LOG_SEGMENTS_MAX + 1).max(u64::from(self.config.segments_kept) + 2) * self.config.segment_bytes;
-        // The log keeps whole segments, so it may stay long after a purge: then more must come first.
+        // Only whole segments are deleted, so the log may stay long after a purge: wait for another segment of entries.
         let is_due = self.bytes_since_checkpoint >= self.config.segment_bytes && self.config.wal.disk_bytes() >= long;
         if !is_due && !buggify("buggify: the store is made durable early") {
             return Ok(());
@@ -229,7 +228,7 @@ impl Applier {
     }
 }
 
-/// The writes of a commit, those that remember its outcome included; none when it is a repetition.
+/// The writes of a commit, including its idempotency record; none for a duplicate.
 fn commit_mutations(commit: Commit, snapshot: &Snapshot, outcomes: &mut WriteSet) -> Result<(Vec<Mutation>, Outcome)> {
     let Commit { version, mut mutations, idempotency, .. } = commit;
     let Some((key, answer)) = idempotency else { return Ok((mutations, Outcome { version, answer: Vec::new() })) };
@@ -247,7 +246,7 @@ fn commit_mutations(commit: Commit, snapshot: &Snapshot, outcomes: &mut WriteSet
     }
 }
 
-/// True when it writes documents, for a planted bug: without its schema a database would not open at all.
+/// Restricts a planted bug to document writes: without its schema a database would not open at all.
 fn has_documents(commit: &Commit) -> bool {
     commit.mutations.iter().any(|mutation| mutation.space == Space::Document)
 }
@@ -356,7 +355,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn every_node_remembers_the_same_however_its_batches_fall(
+        fn the_state_is_independent_of_batch_boundaries(
             case in prop::collection::vec((prop::option::weighted(0.8, 0u8..12), 0u8..30), 1..40),
             sizes in prop::collection::vec(1usize..9, 40),
         ) {
@@ -377,7 +376,7 @@ mod tests {
         }
 
         #[test]
-        fn an_entry_is_left_out_exactly_while_the_first_of_its_key_is_remembered(
+        fn a_duplicate_is_skipped_exactly_until_its_record_expires(
             case in prop::collection::vec((prop::option::weighted(0.9, 0u8..4), 0u8..16), 1..30),
         ) {
             let mut fixture = fixture();
@@ -416,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_is_found_again() {
+    fn an_applied_configuration_is_stored() {
         let mut fixture = fixture();
         assert_eq!(stored_configuration(&fixture.applier.config.store.snapshot()).unwrap(), None);
         let payload = Payload::Configuration(vec![8, 1]);
@@ -426,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_that_is_no_command_is_named() {
+    fn a_malformed_entry_is_reported_with_its_index() {
         let mut fixture = fixture();
         let payload = Payload::Command(vec![1, 9, 0, 0, 0, 0, 0, 0, 0, 0]);
         let error = fixture.apply(vec![ApplyTask { index: 1, term: 1, payload, responder: None }]).unwrap_err();

@@ -1,10 +1,10 @@
-//! The end of a node whose past is not that of its leader, and what is to be done then.
+//! Stops a node whose history has diverged from its cluster's, with advice for the operator.
 
 use super::replica::{FatalError, ReplicaContext};
 use crate::raft::{Divergence, Group, Message};
 use vivarium_storage::runtime::{mutant, sometimes};
 
-/// What a message says about the past that this node's log contradicts.
+/// Checks a message for a contradiction with local state.
 pub(super) fn find(group: &Group, message: &Message, context: &ReplicaContext) -> Option<Divergence> {
     // A planted bug: a node restored from an older copy takes part as if it remembered.
     if mutant("raft-11") {
@@ -15,8 +15,8 @@ pub(super) fn find(group: &Group, message: &Message, context: &ReplicaContext) -
     group.unknown_peer(message, knows).or_else(|| group.divergence(message))
 }
 
-/// Why a node stops. One that forgot what it had acknowledged begins anew at its next start; one that knows more than its leader
-/// keeps all that it has.
+/// The reason to stop. A node that lost acknowledged entries is marked for replacement; a node that has entries which
+/// its leader lacks keeps its data.
 pub(super) fn stop_reason(divergence: Divergence, own: u64, context: &ReplicaContext) -> FatalError {
     sometimes("a node learns that its past is not that of its cluster");
     match divergence {

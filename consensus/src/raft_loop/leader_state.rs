@@ -1,4 +1,4 @@
-//! What a leader knows beside the log, for as long as it leads: the newest version, the window, the watermark.
+//! The volatile state of a leader for one term: the newest version, the conflict window and the watermark schedule.
 
 use crate::conflict_check::ConflictWindow;
 use std::collections::VecDeque;
@@ -10,30 +10,31 @@ use vivarium_storage::runtime::{Instant, Runtime, mutant, sometimes};
 const HISTORY: Duration = Duration::from_secs(15 * 60);
 /// How often the watermark moves. History is kept for two of these longer than promised, at most.
 const WATERMARK_EVERY: Duration = Duration::from_secs(60);
-/// When a new leader first moves it: a node that never runs for long must not keep history for ever.
+/// When a new leader first moves it: a node that never runs for long must not keep history forever.
 const WATERMARK_FIRST: Duration = Duration::from_secs(1);
-/// How far the newest version may be ahead of the clock before that is worth a word: clocks of a cluster differ a little.
+/// How far the newest version may be ahead of the clock before a warning; small skew is normal.
 const AHEAD_MICROS_MAX: u64 = 60 * 1_000_000;
 
-/// A leader's term.
+/// The state of a leader for one term.
 pub(super) struct LeaderState {
-    /// The first entry of its term: once that is applied, all that its predecessors left is.
+    /// The first entry of this term. Once it is applied, so are all entries of earlier terms.
     pub since: u64,
-    /// The entry that was known to be committed when nobody followed any more: others may have answered reads of those up to
-    /// it. `None` while somebody follows.
+    /// The commit index when the last follower left; followers may have served reads up to it. `None` while there are
+    /// followers.
     pub alone_since: Option<u64>,
     /// The newest version in the log.
     last: Version,
     window: ConflictWindow,
     watermark_due: Instant,
-    /// The newest version at each look at the watermark, by the steady clock; the first is the last one that is old enough.
+    /// The newest version at each watermark check, by the monotonic clock. The front is the latest sample that is old
+    /// enough.
     samples: VecDeque<(Instant, Version)>,
-    /// The log says once in a term that versions are ahead.
+    /// The clock skew warning is logged once per term.
     should_warn_of_skew: bool,
 }
 
 impl LeaderState {
-    /// Begins with what the log says.
+    /// Starts a term at entry `since`, with `last` as the newest version in the log.
     pub fn new(since: u64, last: Version, now: Instant) -> LeaderState {
         // A planted bug: a leader that trusts its empty window.
         let floor = if mutant("txn-11") { Version(0) } else { last };
@@ -53,7 +54,7 @@ impl LeaderState {
         self.last
     }
 
-    /// What is known of recent writes.
+    /// The conflict window.
     pub fn window(&self) -> &ConflictWindow {
         &self.window
     }
@@ -66,22 +67,22 @@ impl LeaderState {
         Version(runtime.now_micros().max(self.last.0 + 1))
     }
 
-    /// A commit went into the log.
+    /// Records a commit that was appended to the log.
     pub fn record_commit(&mut self, version: Version, keys: Vec<(vivarium_storage::Space, vivarium_storage::Key)>) {
         self.window.add(version, keys);
         self.last = version;
     }
 
-    /// When the watermark is to be looked at again.
+    /// When the next watermark check is due.
     pub fn watermark_due(&self) -> Instant {
         self.watermark_due
     }
 
-    /// The watermark that is due, and the time of the next. It stays at or below what is applied, so that the
-    /// newest snapshot can always be read, however long ago the last commit was.
+    /// Computes the next watermark and schedules the following check. It never exceeds `applied`, so the newest
+    /// snapshot stays readable however old the last commit is.
     ///
-    /// A version says when it was written only if the clock was right then and is right now. So the leader goes by what it saw
-    /// itself, and by the clock only in the first minutes of its term, about what was there before.
+    /// A version gives its commit's age only if the wall clock was and is correct. The leader therefore uses its own
+    /// monotonic samples, and the wall clock only early in its term, for older commits.
     pub fn next_watermark(&mut self, now: Instant, micros: u64, applied: Version) -> Version {
         self.watermark_due = now + WATERMARK_EVERY;
         self.warn_of_clock_skew(micros);
@@ -150,7 +151,7 @@ mod tests {
             leader_state.record_commit(Version(version), Vec::new());
             versions.push(version);
             let next = leader_state.next_watermark(began + WATERMARK_EVERY * minute as u32, micros, Version(version));
-            // How many minutes ago the oldest version was the newest that can still be read.
+            // The minutes of history that are still readable.
             let readable = versions.iter().filter(|version| **version >= next.0).count() as u64 - 1;
             (minute, readable)
         };
@@ -166,7 +167,7 @@ mod tests {
             assert!(readable >= minute.min(15), "{readable} minutes can be read at minute {minute}");
             assert!(readable <= 17, "{readable} minutes are kept at minute {minute}");
         }
-        // What was written before this term, with a clock that was ahead, goes as soon.
+        // History from an earlier term with a fast clock expires just as soon.
         let began = now();
         let mut leader_state = LeaderState::new(1, Version(YEAR), began);
         assert_eq!(leader_state.next_watermark(began + HISTORY / 2, HISTORY_MICROS, Version(YEAR)), Version(0));

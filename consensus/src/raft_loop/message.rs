@@ -1,5 +1,5 @@
-//! The driver's one mailbox. What comes from outside the node is bounded and refused past the bound; what the
-//! node tells itself is bounded by what it does at once and must never be lost, nor block the log's thread.
+//! The driver's message channel. Client requests are bounded and refused on overflow. Internal notifications are
+//! bounded by the work in flight; they are never dropped and never block the log's thread.
 
 use super::proposal::Proposal;
 use crate::progress::RETRY_WHEN_FULL;
@@ -16,34 +16,34 @@ use vivarium_storage::wal::GroupId;
 
 /// Requests that may wait for the driver: some 20 ms of its work.
 const REQUESTS_MAX: usize = 4096;
-/// Letters that one turn of the driver takes: a fair share before effects are due.
+/// Messages handled per iteration before Raft's output is processed.
 const BATCH_MESSAGES_MAX: usize = 1024;
 
-/// Something for the driver to do.
+/// A message to the driver.
 pub(crate) enum DriverMessage {
-    /// A transaction wants to commit.
+    /// Commit a transaction.
     Commit(Box<Proposal>),
-    /// A reader wants an index that is no older than any commit acknowledged before.
+    /// Obtain a read index that covers every acknowledged commit.
     ReadIndex(oneshot::Sender<Result<u64>>),
-    /// A reader wants every version up to this one to be decided.
+    /// Ensure that no future commit gets this version or a lower one.
     CloseVersion(Version, oneshot::Sender<Result<()>>),
-    /// Somebody wants this voter to lead.
+    /// Transfer leadership to this voter.
     Transfer(u64, oneshot::Sender<Result<()>>),
-    /// A peer says something. Its connection bounds how much of that is on the way.
+    /// A Raft message. Its connection bounds how many are in flight.
     Message(GroupId, Message),
-    /// The checkpoint that was needed came, or could not be fetched.
+    /// A snapshot fetch has succeeded or failed.
     SnapshotFetched(GroupId, SnapshotRequired, std::result::Result<FetchedSnapshot, String>),
-    /// The log has the records of this number, and those before, on disk.
+    /// The records of the `Ready` with this number, and of all earlier ones, are durable.
     Persisted(GroupId, u64),
-    /// The log lost what it was given, or may have.
+    /// A log write failed; its records may be lost.
     LogFailed(String),
     /// The applier reached what the driver waits for, or failed.
     Applied,
     /// The store is durable up to this index, and the log is long.
     Purge(u64),
-    /// Somebody wants to know what waits.
+    /// Report the queue depths.
     QueueDepths(oneshot::Sender<QueueDepths>),
-    /// Finish what is under way, then end.
+    /// Finish pending commits, then exit.
     Close,
 }
 
@@ -59,16 +59,16 @@ impl DriverMessage {
     }
 }
 
-/// What waits in a node. Nothing does when nobody asks anything of it.
+/// The queue depths of a node. All are zero when it is idle.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QueueDepths {
-    /// Requests that the driver has not looked at.
+    /// Requests that the driver has not yet received.
     pub requests: usize,
     /// Readers that wait for an index.
     pub readers: usize,
     /// Commits that wait for their entries.
     pub commits: usize,
-    /// Those who wait until something is applied.
+    /// The number of tasks waiting for a position to be applied.
     pub waiting: usize,
     /// Bytes of entries that wait to be applied.
     pub unapplied_bytes: usize,
@@ -89,7 +89,7 @@ pub(crate) struct DriverReceiver {
     requests: Arc<AtomicUsize>,
 }
 
-/// Makes a mailbox.
+/// Creates the driver's channel.
 pub(crate) fn driver_channel() -> (DriverHandle, DriverReceiver) {
     let (sender, receiver) = mpsc::unbounded_channel();
     let requests = Arc::new(AtomicUsize::new(0));
@@ -97,7 +97,7 @@ pub(crate) fn driver_channel() -> (DriverHandle, DriverReceiver) {
 }
 
 impl DriverHandle {
-    /// Asks something of the driver.
+    /// Submits a client request to the driver.
     ///
     /// # Errors
     /// `Unavailable` when too many requests wait, `Stopped` when the driver has ended.
@@ -110,7 +110,7 @@ impl DriverHandle {
         self.messages.send(message).map_err(|_| Error::Stopped("its driver has ended".to_owned()))
     }
 
-    /// Tells the driver what another part of the node did. A driver that has ended need not know.
+    /// Sends an internal notification. It is ignored if the driver has exited.
     pub fn notify(&self, message: DriverMessage) {
         debug_assert!(!message.is_client_request(), "requests are bounded");
         let _ = self.messages.send(message);
@@ -118,7 +118,7 @@ impl DriverHandle {
 }
 
 impl DriverReceiver {
-    /// Waits for letters, at most so long, and takes those that are there.
+    /// Waits up to `wait` for a message, and returns a batch of those that are queued.
     pub async fn take(&mut self, wait: Duration) -> Vec<DriverMessage> {
         let mut messages = Vec::new();
         let first = match self.messages.try_recv() {
@@ -131,7 +131,7 @@ impl DriverReceiver {
         {
             messages.push(message);
         }
-        // A planted bug: who reads is counted for ever.
+        // A planted bug: read requests are never subtracted from the count.
         let forgotten = |message: &DriverMessage| mutant("res-04") && matches!(message, DriverMessage::ReadIndex(_));
         let taken = |message: &&DriverMessage| message.is_client_request() && !forgotten(message);
         let requests = messages.iter().filter(taken).count();
@@ -139,7 +139,7 @@ impl DriverReceiver {
         messages
     }
 
-    /// Requests that were made and not taken.
+    /// Requests that the driver has not yet received.
     pub fn requests(&self) -> usize {
         self.requests.load(Ordering::Acquire)
     }
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn requests_are_bounded_and_what_the_node_tells_itself_is_not() {
+    async fn requests_are_bounded_and_notifications_are_not() {
         let (driver_handle, mut receiver) = driver_channel();
         for _ in 0..REQUESTS_MAX {
             request(&driver_handle).unwrap();
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_driver_that_has_ended_takes_nothing() {
+    async fn requests_fail_after_the_driver_exits() {
         let (driver_handle, receiver) = driver_channel();
         drop(receiver);
         assert!(matches!(request(&driver_handle), Err(Error::Stopped(_))));

@@ -1,7 +1,7 @@
-//! One task that owns all Raft groups of a node: takes letters, steps the groups, performs their effects.
+//! The Raft loop: the driver task receives messages, steps the node's Raft groups and handles their output.
 //!
-//! Whatever waits while an fsync runs goes into the log together, in the next write. The task never waits for a disk, nor for a
-//! lock that is held during an fsync: others count on its heartbeats.
+//! Entries that arrive during an fsync are written together in the next one. The driver never blocks on a disk, or on a
+//! lock held during an fsync, because peers depend on its heartbeats.
 
 mod applier;
 mod divergence;
@@ -38,14 +38,14 @@ use vivarium_storage::runtime::{DiskWriter, Instant, Runtime, disk_latency, muta
 use vivarium_storage::wal::{GROUP, GroupId};
 use vivarium_storage::{Store, Wal};
 
-/// How often time passes for groups of several voters. Elections take 10 to 20 of these, heartbeats 2.
+/// The Raft tick. An election timeout is 10 to 20 ticks, the heartbeat interval 2.
 const TICK: Duration = Duration::from_millis(50);
-/// The longest sleep of a node that waits for nothing.
+/// The longest sleep of an idle driver.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 /// How long closing waits for a majority that may never answer.
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// What a driver is made of.
+/// The dependencies of a [`Driver`].
 pub(crate) struct DriverConfig {
     pub group: Group,
     pub wal: Wal,
@@ -57,9 +57,9 @@ pub(crate) struct DriverConfig {
     pub applier: mpsc::UnboundedSender<Vec<ApplyTask>>,
     pub sink: Arc<dyn MessageSink>,
     pub address_book: Arc<AddressBook>,
-    /// Serves checkpoints.
+    /// Serves snapshots to lagging peers.
     pub snapshot_sender: Arc<SnapshotSender>,
-    /// Fetches checkpoints, when there is a way to ask for them.
+    /// Fetches snapshots; `None` on a standalone node.
     pub fetcher: Option<SnapshotFetcher>,
 }
 
@@ -70,7 +70,7 @@ pub(crate) struct Driver {
     receiver: DriverReceiver,
     raft_status: Arc<ArcSwap<RaftStatus>>,
     next_tick: Instant,
-    /// When a node that closes gives up on what is under way.
+    /// When a closing node abandons its pending commits.
     close_by: Option<Instant>,
 }
 
@@ -108,12 +108,12 @@ impl Driver {
         Driver { replicas, progress, receiver, raft_status, next_tick: now() + TICK, close_by: None }
     }
 
-    /// What the driver publishes of its group.
+    /// The Raft status that the driver publishes.
     pub fn raft_status(&self) -> Arc<ArcSwap<RaftStatus>> {
         self.raft_status.clone()
     }
 
-    /// Runs until the node closes, is opened again or must stop. Who waits for an entry then finds that nobody knows its outcome.
+    /// Runs until the node closes, reopens or fails. Commits still pending then have an unknown outcome.
     pub async fn run(mut self) {
         let panic_guard = PanicGuard::new(self.progress.clone(), "driver");
         let mut iteration = self.process_ready();
@@ -169,7 +169,7 @@ impl Driver {
             DriverMessage::Purge(index) => self.replica(GROUP).purge(index),
             DriverMessage::QueueDepths(caller) => {
                 let requests = self.receiver.requests();
-                // Whoever gave up in between hears nothing.
+                // The receiver may be dropped.
                 let _ = caller.send(QueueDepths { requests, ..self.replica(GROUP).queues() });
                 Ok(())
             }
@@ -185,7 +185,7 @@ impl Driver {
         if now < self.next_tick {
             return Ok(());
         }
-        // A late driver does not make up for lost time: it would see timeouts that nobody else saw.
+        // Missed ticks are skipped; catching up would cause spurious timeouts.
         self.next_tick = now + TICK;
         self.replicas.values_mut().filter(|replica| replica.needs_ticks()).try_for_each(Replica::tick)
     }

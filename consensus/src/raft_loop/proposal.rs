@@ -1,4 +1,4 @@
-//! A transaction's way into the log: what is proposed, who waits for it, and whether it was handed over.
+//! A commit proposal, and the handshake that decides whether the driver took it or its caller abandoned it.
 
 use crate::conflict_check::{AccessMode, Conflict, ReadSet};
 use crate::state_machine::{EncodedCommit, Outcome};
@@ -8,23 +8,23 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use tokio::sync::oneshot;
 use vivarium_storage::{Key, Space, Version};
 
-/// What a transaction asks of the leader.
+/// A commit submitted to the leader.
 pub(crate) struct Proposal {
-    /// What it read.
+    /// The version at which the transaction read.
     pub snapshot: Version,
-    /// What it looked at, settled.
+    /// The normalized read set.
     pub read_set: ReadSet,
     /// The keys that it writes, each once.
     pub written: Vec<(Space, Key)>,
     /// Its command.
     pub encoded: EncodedCommit,
-    /// Whom to answer.
+    /// Receives the result.
     pub responder: CommitResponder,
 }
 
-/// Why nothing came of a proposal.
+/// Why a proposal was not committed.
 pub(crate) enum Rejection {
-    /// A commit wrote what it had read, and whether it writes there itself.
+    /// A conflict, and how the rejected transaction accesses the contended range.
     Conflict(Conflict, AccessMode),
     Failed(Error),
 }
@@ -33,20 +33,20 @@ const WAITING: u8 = 0;
 const TAKEN: u8 = 1;
 const ABANDONED: u8 = 2;
 
-/// The driver's half of a proposal's fate. Dropped without an answer, the outcome is unknown.
+/// The driver's end of a commit. Dropping it without responding makes the outcome unknown.
 pub(crate) struct CommitResponder {
     state: Arc<AtomicU8>,
     answer: oneshot::Sender<CommitResult>,
 }
 
-/// The committer's half.
+/// The caller's end of a commit.
 pub(crate) struct CommitWaiter {
     state: Arc<AtomicU8>,
 }
 
 type CommitResult = std::result::Result<Outcome, Rejection>;
 
-/// A new proposal's two halves, and where the answer comes.
+/// Creates both ends of a commit, and the receiver of its result.
 pub(crate) fn commit_channel() -> (CommitResponder, CommitWaiter, oneshot::Receiver<CommitResult>) {
     let state = Arc::new(AtomicU8::new(WAITING));
     let (answer, receiver) = oneshot::channel();
@@ -54,24 +54,24 @@ pub(crate) fn commit_channel() -> (CommitResponder, CommitWaiter, oneshot::Recei
 }
 
 impl CommitResponder {
-    /// Takes the proposal over. False when the committer gave up before.
+    /// Claims the proposal. False if the caller has abandoned it.
     pub fn take(&self) -> bool {
         self.state.compare_exchange(WAITING, TAKEN, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
 
-    /// Answers. Whoever gave up in between hears nothing.
+    /// Sends the result. The receiver may be dropped.
     pub fn respond(self, outcome: Result<Outcome>) {
         let _ = self.answer.send(outcome.map_err(Rejection::Failed));
     }
 
-    /// Says what stands in the way.
+    /// Rejects the proposal.
     pub fn reject(self, rejection: Rejection) {
         let _ = self.answer.send(Err(rejection));
     }
 }
 
 impl CommitWaiter {
-    /// Gives up. True when nobody had taken the proposal over, so that nothing will be written.
+    /// Abandons the proposal. True if the driver had not claimed it, so nothing will be written.
     pub fn abandon(&self) -> bool {
         self.state.compare_exchange(WAITING, ABANDONED, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }

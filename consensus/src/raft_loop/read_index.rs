@@ -1,4 +1,4 @@
-//! Readers that wait for a read index: one round for all that came since the last.
+//! Batches linearizable reads: one read index round serves all readers that arrived since the previous one.
 
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::{Group, GroupFailed, Input};
@@ -12,9 +12,9 @@ type Reader = oneshot::Sender<Result<u64>>;
 /// Readers that may wait for an answer. More than any server admits at once.
 const READERS_MAX: usize = 1 << 16;
 
-/// Ticks after which a round that nobody answered is asked again: messages may be lost, leaders change.
+/// Ticks after which an unanswered round is retried: messages get lost, and leaders change.
 const ROUND_TICKS_MAX: u64 = 4;
-/// Ticks that a reader waits for somebody to lead: two elections. Then it is told to come again.
+/// Ticks that a reader waits for a leader before it gets `Unavailable`: two elections.
 const LEADER_TICKS_MAX: u64 = 40;
 
 /// The readers of one group.
@@ -28,7 +28,7 @@ pub(super) struct PendingReads {
 
 struct WaitingRead {
     reader: Reader,
-    /// The tick that it came at.
+    /// The tick of its arrival.
     since: u64,
 }
 
@@ -38,22 +38,22 @@ struct Round {
 }
 
 impl PendingReads {
-    /// A reader comes.
+    /// Queues a reader for the next read index round.
     pub fn add(&mut self, reader: Reader) {
         if self.waiting.len() < READERS_MAX {
             self.waiting.push(WaitingRead { reader, since: self.ticks });
         } else {
-            // Whoever gave up in between hears nothing.
+            // The receiver may be dropped.
             let _ = reader.send(Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL }));
         }
     }
 
-    /// How many wait.
+    /// The number of pending readers.
     pub fn len(&self) -> usize {
         self.waiting.len() + self.rounds.values().map(|round| round.readers.len()).sum::<usize>()
     }
 
-    /// Time passed.
+    /// Advances the logical clock by one tick.
     pub fn tick(&mut self) {
         self.ticks += 1;
         let late: Vec<u64> = self
@@ -69,7 +69,7 @@ impl PendingReads {
         self.waiting.retain(|waiting| !waiting.reader.is_closed());
     }
 
-    /// Asks for an index on behalf of all who wait, when somebody can answer. True when it did.
+    /// Starts a round for all waiting readers if a leader can serve it. True if one was started.
     ///
     /// # Errors
     /// [`GroupFailed`].
@@ -87,7 +87,7 @@ impl PendingReads {
         self.next_round += 1;
         let round = Round { readers: std::mem::take(&mut self.waiting), began: self.ticks };
         self.rounds.insert(self.next_round, round);
-        // A planted bug: nobody is asked whether another node leads by now.
+        // A planted bug: leadership is not confirmed with a quorum.
         if mutant("raft-06") {
             self.answer(self.next_round, group.committed_index());
             return Ok(true);
@@ -96,10 +96,10 @@ impl PendingReads {
         Ok(true)
     }
 
-    /// A round has its index.
+    /// Completes a round with its read index.
     pub fn answer(&mut self, number: u64, index: u64) {
         for waiting in self.rounds.remove(&number).into_iter().flat_map(|round| round.readers) {
-            // Whoever gave up in between hears nothing.
+            // The receiver may be dropped.
             let _ = waiting.reader.send(Ok(index));
         }
     }

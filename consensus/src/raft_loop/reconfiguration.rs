@@ -1,25 +1,25 @@
-//! How the configuration follows the directory: what the leader does next.
+//! Chooses the leader's next step in reconciling the Raft configuration with the member table.
 //!
-//! One step at a time, each safe on its own; whoever leads after a failure goes on where the other one stopped.
+//! Each step is safe on its own, so a new leader continues where the previous one stopped.
 
 use crate::raft::{Follower, Group, MembershipChange, Role};
 use crate::state_machine::MemberTable;
 use vivarium_storage::runtime::mutant;
 
-/// Entries that a learner may be behind with and still be promoted: what it catches up with in a moment.
+/// The maximum lag, in entries, at which a learner is promoted.
 const BEHIND_MAX: u64 = 256;
 
-/// What a leader does about the configuration.
+/// A reconfiguration step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NextStep {
     /// Propose this.
     Change(MembershipChange),
-    /// This node is to go: another one must lead first.
+    /// The leader is being removed, and must transfer leadership first.
     TransferLeadership(u64),
 }
 
-/// What is to be done now. `None` when the configuration is as the directory says, when this node does not lead,
-/// or when the step would have to wait for nodes that cannot be reached.
+/// The next step. `None` if the configuration matches the member table, this node does not lead, or the step depends on
+/// unreachable nodes.
 pub(super) fn next_step(group: &Group, member_table: &MemberTable) -> Option<NextStep> {
     if group.role() != Role::Leader || member_table.is_empty() {
         return None;
@@ -49,7 +49,7 @@ impl GroupView<'_> {
     }
 
     fn next_removal(&self, member_table: &MemberTable) -> Option<NextStep> {
-        // A planted bug: a member is let go only when it answers, which one that is gone never does.
+        // A planted bug: only responsive members are removed, so a dead one never is.
         let is_removable = |follower: &&Follower| follower.active || !mutant("live-02");
         let gone = self.followers.iter().filter(is_removable).find(|follower| member_table.is_removed(follower.node));
         if let Some(gone) = gone
@@ -69,7 +69,7 @@ impl GroupView<'_> {
 
     fn next_promotion(&self, member_table: &MemberTable) -> Option<NextStep> {
         let ready = self.followers.iter().find(|follower| {
-            // A node that is new to a leader counts as active: whether it is there shows in what it has.
+            // `active` alone is not enough: the learner must also have acknowledged entries.
             !follower.voter
                 && follower.active
                 && follower.matched > 0
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_node_learns_first_and_votes_when_it_has_caught_up() {
+    fn a_new_node_is_a_learner_until_it_catches_up() {
         let member_table = MemberTable::of(&[(1, false), (2, false)]);
         assert_eq!(step(&[1], &[], &member_table), Some(NextStep::Change(MembershipChange::AddLearner(2))));
         assert_eq!(step(&[1], &[follower(2, false, 10, true)], &member_table), None);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_goes_only_when_the_majority_stays() {
+    fn a_voter_is_removed_only_if_a_quorum_remains() {
         let member_table = MemberTable::of(&[(1, false), (2, true), (3, false)]);
         let gone = Some(NextStep::Change(MembershipChange::Remove(2)));
         let both = [follower(2, true, 990, false), follower(3, true, 990, true)];
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_is_to_go_hands_over_to_the_closest() {
+    fn a_leaving_leader_transfers_to_the_most_up_to_date_voter() {
         let member_table = MemberTable::of(&[(1, true), (2, false), (3, false)]);
         let others = [follower(2, true, 990, true), follower(3, true, 999, true)];
         assert_eq!(step(&[1, 2, 3], &others, &member_table), Some(NextStep::TransferLeadership(3)));

@@ -1,6 +1,6 @@
-//! A checkpoint on its way into this node: the leader's word, the task that fetches, what came and waits for Raft.
+//! Receives a snapshot: tracks the leader's notice, runs the fetch and offers the result to Raft.
 //!
-//! At most one is fetched or waits at a time. What Raft does not take is removed.
+//! At most one snapshot is in progress. One that Raft rejects is deleted.
 
 use super::message::{DriverHandle, DriverMessage};
 use crate::raft::{Group, GroupFailed, SnapshotRequired};
@@ -10,27 +10,27 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use vivarium_storage::runtime::{self, Task};
 use vivarium_storage::wal::GroupId;
 
-/// Ticks for which what came waits for a leader's word that is as new: several elections.
+/// Ticks that a fetched snapshot waits for a notice from a sufficiently recent term: several elections.
 const WAIT_TICKS_MAX: u32 = 600;
 
-/// A checkpoint on its way into this node.
+/// The state of an incoming snapshot.
 pub(super) struct SnapshotInstaller {
     id: GroupId,
-    /// `None` when there is no way to ask anybody.
+    /// `None` on a standalone node.
     fetcher: Option<SnapshotFetcher>,
     driver_handle: DriverHandle,
-    /// The newest word, and who gave it.
+    /// The latest snapshot notice; `newest` shares its sender with the fetch task.
     required: Option<SnapshotRequired>,
     newest: Arc<AtomicU64>,
     fetching: Option<Task>,
-    /// What came, and for how many ticks it has waited.
+    /// The fetched snapshot, and the ticks that it has waited.
     completed: Option<(FetchedSnapshot, u32)>,
-    /// Raft took what came: nobody touches it any more.
+    /// Raft has accepted the snapshot, so its files must stay untouched.
     taken: bool,
 }
 
 impl SnapshotInstaller {
-    /// Nothing is on its way.
+    /// An idle installer.
     pub fn new(id: GroupId, fetcher: Option<SnapshotFetcher>, driver_handle: DriverHandle) -> SnapshotInstaller {
         SnapshotInstaller {
             id,
@@ -44,7 +44,7 @@ impl SnapshotInstaller {
         }
     }
 
-    /// A leader says that a checkpoint is needed.
+    /// Handles a leader's snapshot notice.
     ///
     /// # Errors
     /// [`GroupFailed`].
@@ -66,14 +66,14 @@ impl SnapshotInstaller {
         let (id, driver_handle, newest) = (self.id, self.driver_handle.clone(), self.newest.clone());
         let fetching = async move {
             let fetched = fetcher.fetch(required, &newest).await;
-            // Before the driver hears of it: whoever opens the folder next must find it free.
+            // Release the folder lock before notifying the driver, so that the next open finds it free.
             drop(fetcher);
             driver_handle.notify(DriverMessage::SnapshotFetched(id, required, fetched));
         };
         self.fetching = Some(runtime::spawn_dedicated("checkpoint", fetching));
     }
 
-    /// The task that fetched has ended.
+    /// Handles the result of a snapshot fetch.
     ///
     /// # Errors
     /// [`GroupFailed`].
@@ -91,7 +91,7 @@ impl SnapshotInstaller {
             }
             Err(reason) => {
                 tracing::warn!(%reason, from = required.from, "a checkpoint could not be fetched");
-                // The same one will say it again, when it still is so. Another one has said so already.
+                // The same leader will repeat its notice if necessary; a new leader's notice is already pending.
                 if let Some(newest) = self.required.filter(|newest| newest.from != required.from) {
                     self.fetch(newest);
                 }
@@ -100,7 +100,7 @@ impl SnapshotInstaller {
         }
     }
 
-    /// Time passed.
+    /// Advances the logical clock by one tick.
     pub fn tick(&mut self) {
         let Some((_, waited)) = self.completed.as_mut() else { return };
         *waited += 1;
@@ -109,15 +109,15 @@ impl SnapshotInstaller {
         }
     }
 
-    /// Ends the task that fetches, and waits until it is gone.
+    /// Cancels the fetch task and waits for it to exit.
     pub async fn end(self) {
         if let Some(fetching) = self.fetching {
             fetching.end().await;
         }
     }
 
-    /// Offers what came to Raft, in the name of the leader that asked for it. Its log has all of it, if it leads in
-    /// the term in which that was known to be committed, or a later one.
+    /// Offers the fetched snapshot to Raft on behalf of the leader that required it. That leader is guaranteed to have
+    /// the snapshot's entries only if its term is at least the one in which they were known to be committed.
     fn offer_snapshot(&mut self, group: &mut Group) -> Result<(), GroupFailed> {
         let (Some((fetched, _)), Some(required)) = (&self.completed, self.required) else { return Ok(()) };
         if required.term < fetched.term.max(group.term()) {
@@ -158,7 +158,7 @@ mod tests {
 
     const GROUP: GroupId = GroupId(1);
 
-    /// Node 2 of three, which has nothing, and a leader's word that this is so.
+    /// An empty node 2 of three.
     fn node(dir: &TempDir) -> (SnapshotInstaller, Group, Arc<DataFolder>) {
         let folder = Arc::new(DataFolder::open(&dir.path().join("data")).unwrap());
         let wal = WalOptions { segment_bytes: 1 << 16, ..WalOptions::default() };
@@ -181,7 +181,7 @@ mod tests {
         (SnapshotInstaller::new(GROUP, Some(fetcher), driver_channel().0), group, folder)
     }
 
-    /// A checkpoint that came, held for committed in this term.
+    /// A fetched snapshot, known to be committed in `term`.
     fn completed(folder: &DataFolder, group: &Group, term: u64) -> FetchedSnapshot {
         std::fs::create_dir(folder.incoming()).unwrap();
         let position = Position { index: 9, term: 1, version: Version(5) };
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_came_waits_for_a_leader_that_must_have_it_but_not_for_ever() {
+    async fn a_fetched_snapshot_waits_a_bounded_time_for_a_recent_leader() {
         let dir = TempDir::new().unwrap();
         let (mut installer, mut group, folder) = node(&dir);
         let required = SnapshotRequired { from: 1, term: 1, at_least: 5 };
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_raft_took_is_left_alone_and_what_it_did_not_is_removed() {
+    async fn an_accepted_snapshot_is_kept_and_a_rejected_one_is_deleted() {
         let dir = TempDir::new().unwrap();
         let (mut installer, mut group, folder) = node(&dir);
         let required = SnapshotRequired { from: 1, term: 1, at_least: 5 };

@@ -2,7 +2,7 @@
 
 use crate::raft::{Follower, Group, Role};
 
-/// What the driver last knew of its group, for status.
+/// The Raft status that the driver publishes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RaftStatus {
     pub role: Role,
@@ -10,14 +10,14 @@ pub(crate) struct RaftStatus {
     pub leader: Option<u64>,
     pub voters: Vec<u64>,
     pub learners: Vec<u64>,
-    /// What a leader knows of the others.
+    /// The leader's view of its followers' progress.
     pub followers: Vec<Follower>,
     pub last_index: u64,
     pub committed_index: u64,
 }
 
 impl RaftStatus {
-    /// True when the node votes or follows.
+    /// True if `node` is a voter or learner.
     pub fn has(&self, node: u64) -> bool {
         self.voters.contains(&node) || self.learners.contains(&node)
     }

@@ -1,6 +1,7 @@
-//! A store that cannot be used and that the log cannot rebuild: a peer's takes its place, before Raft starts.
+//! Replaces an unusable store that the log cannot rebuild with a peer's snapshot, before Raft starts.
 //!
-//! The log keeps what this node promised; a checkpoint record in it, synced, is the decision, as in docs/decisions/0007.
+//! The log, with this node's votes and acknowledgements, is kept. A synced checkpoint record is the commit point:
+//! docs/decisions/0007.
 
 use super::log_loss::missing_log;
 use crate::options::NodeOptions;
@@ -15,16 +16,16 @@ use vivarium_storage::runtime::{now, sleep, sometimes};
 use vivarium_storage::wal::{GROUP, Record};
 use vivarium_storage::{DataFolder, Error as StorageError, Store, StoreOptions, Wal};
 
-/// How long peers are asked: others may be starting at the same time, and a large store takes its time.
+/// How long to keep trying: peers may be starting too, and a large store takes time.
 const REPAIR_TIME_MAX: Duration = Duration::from_secs(30 * 60);
-/// Between two rounds of asking all of them.
+/// The pause between rounds over all peers.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Fetches what the store lacks from one of `peers`, so that opening the folder installs it. False when the store
-/// lacks nothing that the log has not, or when there is nobody to ask.
+/// Fetches a snapshot from one of `peers`, for the next open to install. False if the log suffices or there are no
+/// peers.
 ///
 /// # Errors
-/// Those of storage; `Stopped` when no peer gave a checkpoint.
+/// Storage errors; `Stopped` if no peer supplied a snapshot.
 pub(crate) async fn fetch_store(fetcher: &SnapshotFetcher, options: &NodeOptions, peers: &[u64]) -> Result<bool> {
     let folder = &fetcher.folder;
     if peers.is_empty() {
@@ -40,7 +41,7 @@ pub(crate) async fn fetch_store(fetcher: &SnapshotFetcher, options: &NodeOptions
     Ok(true)
 }
 
-/// The entry that a checkpoint must have, and why, when the store cannot be used with this log.
+/// The index that a snapshot must reach, and why, if the store is unusable with this log.
 fn required_snapshot(folder: &Arc<DataFolder>, options: &NodeOptions) -> Result<Option<(u64, String)>> {
     if missing_log(folder)?.is_some() {
         // Opening it would make a new one, and hide that it is lost.
@@ -86,7 +87,7 @@ async fn fetch(fetcher: &SnapshotFetcher, peers: &[u64], at_least: u64, reason: 
     Err(Error::Stopped(format!("{reason}; no peer gave a checkpoint in its place, the last being {last}")))
 }
 
-/// Decides what came, and sets a store aside that cannot be read.
+/// Sets an unreadable store aside, and commits to the fetched snapshot with a checkpoint record.
 async fn adopt(folder: &Arc<DataFolder>, options: &NodeOptions, fetched: FetchedSnapshot) -> Result<()> {
     if let Some(Err(StorageError::Corrupt { .. })) = open_store(folder, &options.store) {
         let aside = Store::set_aside(&folder.store())?;
@@ -102,7 +103,7 @@ async fn adopt(folder: &Arc<DataFolder>, options: &NodeOptions, fetched: Fetched
         Record::HardState { payload: hard_state },
     ];
     let (done, durable) = oneshot::channel();
-    // Whoever does not wait any more is gone, and the next start finds what is there.
+    // The receiver may be dropped; the next start then recovers from what is on disk.
     wal.append(GROUP, records, Box::new(move |written| drop(done.send(written))));
     let written = durable.await;
     wal.close();

@@ -1,4 +1,4 @@
-//! What is damaged in a data folder before a start repairs it, or refuses it.
+//! Reports damage in a data folder that a start would repair or refuse.
 
 use super::log_loss::lost_log;
 use crate::Result;
@@ -6,11 +6,11 @@ use crate::options::NodeOptions;
 use vivarium_storage::wal::GROUP;
 use vivarium_storage::{DataFolder, Error, Store, Wal};
 
-/// Says what is damaged in a data folder that no process has open, a sentence each. Tables are not read in full: see
-/// [`vivarium_storage::Snapshot::verify`]. What a start cuts off after a crash is cut off here too.
+/// Lists the damage in a closed data folder, one sentence each. Tables are not read in full: see
+/// [`vivarium_storage::Snapshot::verify`]. Torn tails are truncated, as on startup.
 ///
 /// # Errors
-/// Those of the folder, other than damage.
+/// Data folder errors, other than damage.
 pub fn inspect(options: &NodeOptions) -> Result<Vec<String>> {
     let folder = DataFolder::open(&options.dir)?;
     let (log, store) = (folder.log(), folder.store());

@@ -1,7 +1,7 @@
-//! A log that cannot be read, or that ends before what its store has: its node may have voted for and acknowledged what it
-//! no longer knows.
+//! Detects a log that is missing, unreadable or behind its store. Its node may have lost votes and acknowledged
+//! entries.
 //!
-//! Nothing is changed here. What follows from it: docs/decisions/0009.
+//! Detection only; the consequences are in docs/decisions/0009.
 
 use super::{FIRST_NODE, mismatch};
 use crate::Result;
@@ -10,10 +10,10 @@ use vivarium_storage::runtime::mutant;
 use vivarium_storage::wal::GROUP;
 use vivarium_storage::{DataFolder, Error, Identity, Store, Wal};
 
-/// Why the folder's log is not all that its node once had; `None` when nothing speaks against it.
+/// Why the log is considered lost; `None` if it appears intact.
 ///
 /// # Errors
-/// Those of storage, other than that the log is damaged.
+/// Storage errors, other than that the log is damaged.
 pub(crate) fn lost_log(folder: &DataFolder, options: &NodeOptions) -> Result<Option<String>> {
     let (log, store) = (folder.log(), folder.store());
     if let Some(reason) = missing_log(folder)? {
@@ -36,10 +36,10 @@ pub(crate) fn lost_log(folder: &DataFolder, options: &NodeOptions) -> Result<Opt
     Ok(reason)
 }
 
-/// That there is no log where there was one. A first start that died before it had made one is none of these.
+/// Reports a log that existed and is now missing. A first start that crashed before creating one does not count.
 ///
 /// # Errors
-/// Those of storage.
+/// Storage errors.
 pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
     if Wal::is_there(&folder.log())? {
         return Ok(None);
@@ -52,8 +52,8 @@ pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
         return Ok(Some("it is gone, and so is the store, though the node has run in this folder".to_owned()));
     }
     let Some(identity) = folder.identity()? else { return Ok(None) };
-    // Earlier releases noted no founding: a first node that knows no other, with a secret, was made by `cluster init` and not
-    // served yet.
+    // Earlier releases wrote no founding marker. A first node with a secret and no peers was created by `cluster init`
+    // and has not run yet.
     let is_founded =
         identity.node == FIRST_NODE && peer_count(folder, identity.node)? == 0 && folder.secret()?.is_some();
     if folder.awaits_first_log() || is_founded || mutant("wipe-01") {
@@ -62,10 +62,10 @@ pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
     Ok(Some(format!("it is gone, and so is the store: of node {} only its identity is left", identity.node)))
 }
 
-/// Refuses a node that lost its log and its secret. The secret of another node would not bring back what it promised.
+/// Refuses a node that lost both its log and its secret. Copying the secret would not restore its votes and entries.
 ///
 /// # Errors
-/// `Refused`; those of storage.
+/// `Refused`; storage errors.
 pub(crate) fn lost_log_and_secret(folder: &DataFolder, node: u64) -> Result<()> {
     let Some(reason) = missing_log(folder)? else { return Ok(()) };
     Err(crate::Error::Refused(format!(
@@ -75,15 +75,15 @@ pub(crate) fn lost_log_and_secret(folder: &DataFolder, node: u64) -> Result<()> 
     )))
 }
 
-/// How many other nodes the folder's node has met.
+/// The number of saved peers.
 pub(super) fn peer_count(folder: &DataFolder, node: u64) -> Result<usize> {
     Ok(folder.peers()?.keys().filter(|peer| **peer != node).count())
 }
 
-/// What can be done about a missing log by who does not have the cluster's help.
+/// Advice to the operator for a missing log that is not replaced automatically.
 ///
 /// # Errors
-/// Those of storage.
+/// Storage errors.
 pub(super) fn missing_log_advice(folder: &DataFolder, identity: Option<Identity>) -> Result<String> {
     let node = identity.map_or(FIRST_NODE, |identity| identity.node);
     Ok(if peer_count(folder, node)? > 0 {

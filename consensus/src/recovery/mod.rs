@@ -1,4 +1,4 @@
-//! Opening the log and the store of a data folder, and judging whether they belong together.
+//! Startup recovery: opens the log and the store, and checks that they are consistent.
 //!
 //! Afterwards: first - 1 <= applied <= last, where they meet the terms agree, and the log holds what the store lacks.
 
@@ -24,7 +24,7 @@ use vivarium_storage::runtime::{Runtime, mutant, sometimes};
 use vivarium_storage::wal::{GROUP, Recovered};
 use vivarium_storage::{DataFolder, Epoch, Error, Identity, Leftovers, Store, StoreOptions, Wal};
 
-/// What was found.
+/// The opened store and log.
 pub(crate) struct Recovery {
     pub store: Store,
     pub wal: Wal,
@@ -34,11 +34,10 @@ pub(crate) struct Recovery {
 /// The number of the first node of a cluster.
 pub(crate) const FIRST_NODE: u64 = 1;
 
-/// Whose data the folder holds. A new folder becomes a new cluster of one.
+/// The folder's identity. A new folder becomes a new single-node cluster.
 ///
 /// # Errors
-/// Those of storage; `Corrupt` when there are remains of a node and nothing says which, `Refused` when the folder was to
-/// join a cluster.
+/// Storage errors; `Corrupt` if there is node data without an identity, `Refused` if a join is incomplete.
 pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identity> {
     if let Some(identity) = folder.identity()? {
         return Ok(identity);
@@ -64,11 +63,11 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
     Ok(identity)
 }
 
-/// Refuses a folder that holds nothing where a node of a cluster is expected: a disk that is not mounted must not become
-/// another cluster. Makes nothing.
+/// Refuses an empty folder where a member is expected, so that an unmounted disk does not become a new cluster. Creates
+/// nothing.
 ///
 /// # Errors
-/// `Refused`; those of storage for a folder of a release that this one cannot read.
+/// `Refused`; storage errors for a folder of a release that this one cannot read.
 pub(crate) fn expect_node(dir: &Path) -> Result<()> {
     let is_empty = match DataFolder::look(dir)? {
         Some(folder) => folder.identity()?.is_none() && folder.leftovers().is_none(),
@@ -84,11 +83,11 @@ pub(crate) fn expect_node(dir: &Path) -> Result<()> {
     )))
 }
 
-/// Opens what is there. A store that is corrupt is set aside and built anew from the log, when the log is whole. A node that
-/// decides alone goes on without a log that is damaged, when its store has what was in it.
+/// Opens the log and the store. A corrupt store is set aside and rebuilt if the log is complete. A sole voter replaces
+/// a damaged log if its store covers the damage.
 ///
 /// # Errors
-/// Those of storage; `Corrupt` when the log and the store contradict each other, or the log begins too late.
+/// Storage errors; `Corrupt` when the log and the store contradict each other, or the log begins too late.
 pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Recovery> {
     let NodeOptions { store, wal, runtime, .. } = options;
     if let Some(replacement) = folder.replacement()? {
@@ -117,7 +116,7 @@ pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Reco
         opened => opened?,
     };
     if let Some(identity) = identity {
-        // From here on the node may promise what only its log remembers.
+        // From now on the log may hold votes and acknowledgements, so its loss must be detectable.
         folder.note_start(identity.node)?;
     }
     let recovered = wal.recovered(GROUP);
@@ -131,10 +130,11 @@ pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Reco
     Ok(Recovery { store, wal, recovered })
 }
 
-/// Opens the group on what the log and the store hold of it. A new group has these founders, or the first node alone.
+/// Opens the Raft group from the recovered state. A new group has `initial_voters`, or only the first node if that is
+/// empty.
 ///
 /// # Errors
-/// Those of reading; `Corrupt` when what they hold cannot be.
+/// Storage errors; `Corrupt` if the state is inconsistent.
 pub(crate) fn open_group(
     identity: &Identity,
     found: &Recovery,
@@ -148,9 +148,9 @@ pub(crate) fn open_group(
         incarnation: options.runtime.random(),
         // Half of what the log's queue takes: a leader whose majority is slow does not fill it.
         uncommitted_bytes_max: options.wal.queue_bytes_max / 2,
-        // Every cluster begins as one node. Whoever joins later reads the same log from the same beginning.
+        // Every cluster starts as one node. Later members replay the same log from the same initial configuration.
         initial_voters: if initial_voters.is_empty() { vec![FIRST_NODE] } else { initial_voters },
-        // A checkpoint's configuration is that of its founders, unless the store says that it changed.
+        // The checkpoint record's configuration applies unless the store holds one.
         configuration: match stored_configuration(&found.store.snapshot())? {
             None => found.recovered.checkpoint.clone(),
             stored => stored,
@@ -160,7 +160,7 @@ pub(crate) fn open_group(
         .map_err(|broken| corrupt(found.store.dir(), broken.to_string()))
 }
 
-/// Completes the installation of a checkpoint that was decided, and removes one that was not.
+/// Completes a snapshot installation whose checkpoint record is in the log, and discards any other.
 fn roll_forward(folder: &DataFolder, options: &StoreOptions, recovered: &Recovered) -> Result<()> {
     let incoming = folder.incoming();
     if incoming.exists() {
@@ -173,7 +173,7 @@ fn roll_forward(folder: &DataFolder, options: &StoreOptions, recovered: &Recover
             }
             Ok(_) => folder.discard()?,
             Err(error @ Error::Corrupt { .. }) => {
-                // Should it have been decided, the store that is behind will be noticed.
+                // If it had a checkpoint record, the consistency check will find the store behind the log.
                 let aside = Store::set_aside(&incoming)?;
                 tracing::error!(%error, aside = %aside.display(), "a checkpoint that came is corrupt");
             }
@@ -183,7 +183,7 @@ fn roll_forward(folder: &DataFolder, options: &StoreOptions, recovered: &Recover
     Ok(folder.remove_leftovers()?)
 }
 
-/// True when the store lacks what a checkpoint has.
+/// True if the store is older than the incoming snapshot, or unusable.
 fn is_behind(folder: &DataFolder, options: &StoreOptions, checkpoint: Position) -> Result<bool> {
     let dir = folder.store();
     if !dir.exists() {

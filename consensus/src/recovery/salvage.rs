@@ -1,7 +1,7 @@
-//! A node whose log is damaged goes on with its store: by itself when it decides alone and nothing is missing, otherwise when an
-//! operator takes the loss.
+//! Salvages a node with a damaged log from its store: automatically for a sole voter that loses nothing, otherwise once
+//! an operator accepts the loss.
 //!
-//! What is left of the log is durable in a new one before that takes its place.
+//! The new log is durable before it replaces the damaged one.
 
 use super::FIRST_NODE;
 use super::log_loss::peer_count;
@@ -17,30 +17,30 @@ use vivarium_storage::{DataFolder, Error, Store, Wal};
 /// Bytes of entries that are copied at once.
 const COPIED_BYTES_MAX: u64 = 4 << 20;
 
-/// What a store and the rest of its log hold between them.
+/// The state that can be recovered from a store and the readable part of its log.
 pub(crate) struct Salvageable {
     /// The store's last entry.
     pub position: Position,
-    /// The last entry that is left: in the store, or in the log behind it.
+    /// The last recoverable entry, in the store or following it in the log.
     pub last: u64,
-    /// Entries that the log may have had and that are lost; `None` when that cannot be told.
+    /// An upper bound on the lost log entries; `None` if unknown.
     pub lost: Option<u64>,
-    /// Who votes, and who else belongs to the cluster, as of the store.
+    /// The voters and the other members, as of the store.
     pub voters: Vec<u64>,
     pub others: BTreeSet<u64>,
     configuration: Vec<u8>,
-    /// The voters may be others by now.
+    /// The remaining entries include a configuration change.
     reconfigures: bool,
     log: Option<Salvage>,
 }
 
 impl Salvageable {
-    /// True when the node needs no other to decide.
+    /// True if this node is the only voter.
     pub fn is_sole_voter(&self, node: u64) -> bool {
         self.voters == [node] && !self.reconfigures
     }
 
-    /// Hands over the entries behind the store that are left in the log, some at once.
+    /// Visits, in batches, the readable entries after the store's position.
     fn for_each_remaining(&self, mut take: impl FnMut(Vec<(u64, u64, Vec<u8>)>) -> Result<()>) -> Result<()> {
         let Some(log) = &self.log else { return Ok(()) };
         let mut next = self.position.index + 1;
@@ -54,10 +54,10 @@ impl Salvageable {
     }
 }
 
-/// Finds out what is left in a folder whose log cannot be used. `None` when its store cannot be used either.
+/// Determines what can be recovered from a folder with an unusable log. `None` if the store is unusable too.
 ///
 /// # Errors
-/// Those of storage, other than damage.
+/// Storage errors, other than damage.
 pub(crate) fn assess_salvage(folder: &DataFolder, options: &NodeOptions, node: u64) -> Result<Option<Salvageable>> {
     let dir = folder.store();
     let store = match dir.exists().then(|| Store::open(&dir, options.store.clone())) {
@@ -73,7 +73,7 @@ pub(crate) fn assess_salvage(folder: &DataFolder, options: &NodeOptions, node: u
     }
     let last = log.as_ref().map_or(position.index, |log| log.last_behind(position.index));
     let last_max = log.as_ref().and_then(|log| {
-        // A log that is whole and ends before its store lost its end, and how much that was it does not say.
+        // An undamaged log that ends before its store was truncated by an unknown amount.
         let is_cut = log.damage().is_empty() && recovered.last.0 < position.index;
         log.last_max().filter(|_| !is_cut)
     });
@@ -105,10 +105,10 @@ pub(crate) fn assess_salvage(folder: &DataFolder, options: &NodeOptions, node: u
     Ok(Some(salvageable))
 }
 
-/// Lets a node that decides alone go on when its store and the rest of its log have all that it ever acknowledged.
+/// Salvages a sole voter if its store and the readable log contain every acknowledged commit.
 ///
 /// # Errors
-/// The damage, with what can be done about it; those of storage.
+/// `damage` with advice; storage errors.
 pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, node: u64, damage: Error) -> Result<()> {
     let salvageable = match assess_salvage(folder, options, node)? {
         Some(salvageable) if salvageable.is_sole_voter(node) => salvageable,
@@ -116,7 +116,7 @@ pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, no
             let advice = "Its store cannot be used either, or has nothing: restore a backup to a new folder";
             return Err(with_advice(damage, advice).into());
         }
-        // Its cluster helps.
+        // A cluster member is replaced instead.
         _ => return Err(damage.into()),
     };
     if salvageable.lost != Some(0) {
@@ -128,13 +128,13 @@ pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, no
     Ok(())
 }
 
-/// The same damage, with what can be done about it.
+/// Appends advice to a corruption error.
 fn with_advice(damage: Error, advice: &str) -> Error {
     let Error::Corrupt { what, path, detail } = damage else { return damage };
     Error::Corrupt { what, path, detail: format!("{detail}. {advice}") }
 }
 
-/// How to learn what a store has whose log cannot be used.
+/// Advice to the operator for a store whose log is unusable.
 pub(super) fn advice(folder: &DataFolder) -> String {
     let dir = folder.dir().display();
     format!(
@@ -143,10 +143,10 @@ pub(super) fn advice(folder: &DataFolder) -> String {
     )
 }
 
-/// Puts a log in the place of the damaged one that goes on where the store ends.
+/// Replaces the damaged log with one that starts at the store's position.
 ///
 /// # Errors
-/// Those of storage.
+/// Storage errors.
 pub(crate) fn install_salvaged_log(
     folder: &DataFolder,
     options: &NodeOptions,
@@ -155,7 +155,7 @@ pub(crate) fn install_salvaged_log(
     let dir = folder.begin_log()?;
     let write = |records: Vec<Record>| -> Result<()> {
         let wal = Wal::open(&dir, options.wal.clone(), &options.runtime)?;
-        // Closing writes what waits, and the log then says whether that failed.
+        // Closing flushes the queue, and `check` reports any failure.
         wal.append(GROUP, records, Box::new(drop));
         wal.close();
         Ok(wal.check()?)

@@ -1,4 +1,4 @@
-//! Data folders as a crash may leave them while a checkpoint is installed.
+//! The states in which a crash can leave a snapshot installation.
 
 use super::*;
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ fn log(options: &NodeOptions, records: Vec<Record>) {
     wal.close();
 }
 
-/// What befell a folder between two openings.
+/// A change to the folder between two opens.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Store(&'static str, Position),
@@ -85,10 +85,10 @@ fn leftovers(dir: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn whatever_a_crash_leaves_of_an_installation_is_completed_or_undone() {
+fn an_interrupted_installation_is_completed_or_undone() {
     use Step::{Damage, Decide, Half, Store};
     let cases: &[(&[Step], Position)] = &[
-        // Before the decision.
+        // Before the checkpoint record.
         (&[Store("store", OLD)], OLD),
         (&[Store("store", OLD), Half("incoming.new")], OLD),
         (&[Store("store", OLD), Store("incoming", NEW)], OLD),
@@ -101,10 +101,10 @@ fn whatever_a_crash_leaves_of_an_installation_is_completed_or_undone() {
         (&[Store("store", NEW), Store("store.replaced", OLD), Decide], NEW),
         (&[Store("store", NEW), Half("removed"), Decide], NEW),
         (&[Store("store", NEW), Half("incoming.new"), Decide], NEW),
-        // A store that cannot be read is replaced like one that is behind, and so is none.
+        // An unreadable or missing store is replaced like a lagging one.
         (&[Store("store", OLD), Damage("store"), Store("incoming", NEW), Decide], NEW),
         (&[Store("incoming", NEW), Decide], NEW),
-        // What came is of no use to a store that is there already.
+        // A store that has already reached the snapshot does not need it.
         (&[Store("store", NEW), Store("incoming", NEW), Decide], NEW),
     ];
     for (steps, expected) in cases {
@@ -121,7 +121,7 @@ fn whatever_a_crash_leaves_of_an_installation_is_completed_or_undone() {
 }
 
 #[test]
-fn a_decided_checkpoint_that_is_gone_or_corrupt_is_noticed() {
+fn a_missing_or_corrupt_committed_snapshot_is_detected() {
     use Step::{Damage, Decide, Store};
     for steps in [
         &[Store("store", OLD), Decide][..],

@@ -11,7 +11,7 @@ use std::time::Duration;
 use vivarium_storage::runtime::{self, Instant, now, sometimes};
 use vivarium_storage::{Key, Space, Version};
 
-/// How long a commit is waited for that others have to see before they run again.
+/// How long a rejected operation waits for the conflicting commit to be applied before it retries.
 const CONFLICT_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A transaction that is ready to commit.
@@ -23,12 +23,12 @@ pub(crate) struct CommitRequest {
     pub encoded: EncodedCommit,
     /// It carries an idempotency key, so that it may be sent twice.
     pub keyed: bool,
-    /// Its place in the queues of conflicting keys; `None` for a commit that does not queue.
+    /// Its identity in the retry queues; `None` for a commit that does not queue.
     pub contender: Option<Contender>,
 }
 
 impl LeaderClient {
-    /// Commits wherever the leader is.
+    /// Commits through the leader, local or remote.
     ///
     /// # Errors
     /// As [`crate::Transaction::commit`].
@@ -50,7 +50,7 @@ impl LeaderClient {
         }
     }
 
-    /// Commits for another node, which has an order of its own for those who write the same there.
+    /// Commits on behalf of another node, which orders its own operations in its own retry queues.
     pub async fn commit_forwarded(
         &self,
         commit: CommitRequest,
@@ -77,7 +77,8 @@ impl LeaderClient {
         }
     }
 
-    /// Queues where another operation is at the front of a key to write. That one changes what was read, so the operation has to run again.
+    /// Waits in the retry queue if another operation holds a key that this commit writes. That operation invalidates
+    /// the reads, so this one must then retry.
     ///
     /// # Errors
     /// `Conflict`.
@@ -88,7 +89,7 @@ impl LeaderClient {
         Err(Error::Conflict)
     }
 
-    /// Waits until it makes sense to run an operation again, and says that it is to be.
+    /// Waits until a retry can succeed, and returns `Conflict`.
     async fn await_retry(
         &self,
         contender: Option<Contender>,
@@ -100,7 +101,8 @@ impl LeaderClient {
             if let Some(contended) = conflict.contended {
                 self.retry_queues.wait(contender, contended, mode, deadline).await;
             }
-            // What it has not seen may be on its way still. It may also be lost, with its leader.
+            // The conflicting commit may not be applied here yet. The wait is bounded, since it may be lost with its
+            // leader.
             let soon = deadline.min(now() + CONFLICT_WAIT_MAX);
             let _ = self.progress.wait_for_version(conflict.version, soon).await;
         }
@@ -109,7 +111,7 @@ impl LeaderClient {
 
     async fn route_commit(&self, commit: CommitRequest, deadline: Instant) -> std::result::Result<Outcome, Rejection> {
         let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
-        // Once an answer was lost, only an answer tells what became of it.
+        // After a lost response, the outcome stays unknown until another response arrives.
         let mut lost = false;
         let mut queue_position = commit.contender.map(|contender| match self.retry_queues.holds(contender) {
             true => QueuePosition::Front,
@@ -141,8 +143,8 @@ impl LeaderClient {
             let failure = match tried {
                 Ok(Response::Committed { version, answer }) => {
                     let version = Version(version);
-                    // Who wrote through this node reads its own writes here, whatever the consistency. Late, it is
-                    // committed all the same.
+                    // Wait for the local apply, so that clients read their own writes at any consistency level. A
+                    // timeout does not undo the commit.
                     let _ = self.progress.wait_for_version(version, deadline).await;
                     return Ok(Outcome { version, answer });
                 }
@@ -176,7 +178,8 @@ impl LeaderClient {
     }
 }
 
-/// What an error means when an earlier sending may have been taken: a conflict may be one with itself.
+/// Maps an error after a lost response. The earlier attempt may have committed, and a conflict may be with that
+/// attempt.
 fn after_lost_response(error: Error) -> Error {
     match error {
         Error::Conflict => Error::Conflict,

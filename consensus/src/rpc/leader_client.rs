@@ -1,4 +1,4 @@
-//! What only a leader can do, asked for on any node: done here when this node leads, asked of the leader otherwise.
+//! Routes leader-only operations: executes them locally if this node leads, and sends them to the leader otherwise.
 
 use super::message::{Request, Response};
 use crate::address_book::AddressBook;
@@ -15,14 +15,14 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::{self, Instant, mutant, now};
 
-/// How long a request waits for somebody to lead, before it is refused with a hint when to come again.
+/// How long a request waits for a leader before it fails with a retry hint.
 pub(super) const LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
-/// How long the answer of a node is waited for after another one leads: it may be on its way.
+/// How long to wait for a former leader's response, which may still be in flight.
 const LATE_RESPONSE_TIME_MAX: Duration = Duration::from_millis(500);
-/// Between two looks for a leader.
+/// How often to check for a leader.
 pub(super) const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// How long one of several nodes may take.
+/// The timeout for a single peer.
 const PEER_CALL_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Where the leader is.
@@ -33,11 +33,11 @@ pub(crate) enum LeaderLocation {
     Unknown,
 }
 
-/// Why a question has no answer that helps.
+/// Why a call failed.
 pub(super) enum CallError {
-    /// It may have been done.
+    /// The peer may have executed the request.
     OutcomeUnknown,
-    /// It was not done.
+    /// The peer did not execute the request.
     NotExecuted(Error),
 }
 
@@ -63,7 +63,7 @@ impl LeaderClient {
         }
     }
 
-    /// Asks something of the driver.
+    /// Submits a client request to the driver.
     ///
     /// # Errors
     /// `Unavailable` when too many requests wait, `Reopened`, `Stopped`.
@@ -76,10 +76,10 @@ impl LeaderClient {
 
     /// Waits until the store has every commit that was acknowledged before.
     pub async fn linearizable_barrier(&self, deadline: Instant) -> Result<()> {
-        // A node that leads alone needs to ask nobody. Every commit is acknowledged by this process, and only
-        // after it was applied here; what earlier processes acknowledged, or nodes that followed and are gone, was
-        // applied before the flag was set. No other node can acknowledge or read anything: that takes entries that
-        // only this node could send. The driver clears the flag before anybody follows.
+        // A sole leader needs no read index. This process acknowledges every commit, and only after applying it;
+        // commits acknowledged by earlier processes or former followers were applied before the flag was set. No other
+        // node can acknowledge or read anything without entries from this one, and the driver clears the flag before a
+        // follower is added.
         if self.progress.is_sole_leader() {
             return Ok(());
         }
@@ -110,10 +110,10 @@ impl LeaderClient {
         }
     }
 
-    /// Asks the leader, on another node or on this one, for something that may be asked twice.
+    /// Sends an idempotent request to the leader, local or remote, with retries.
     ///
     /// # Errors
-    /// `Unavailable` while nobody leads; what the leader fails with.
+    /// `Unavailable` while there is no leader; the leader's error.
     pub async fn call_leader(&self, request: &Request, deadline: Instant) -> Result<Response> {
         let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
         loop {
@@ -140,18 +140,18 @@ impl LeaderClient {
         }
     }
 
-    /// Has another voter lead, see [`crate::Node::transfer_leadership`].
+    /// See [`crate::Node::transfer_leadership`].
     ///
     /// # Errors
-    /// Those of [`crate::Node::transfer_leadership`].
+    /// As [`crate::Node::transfer_leadership`].
     pub async fn transfer_leadership(&self, to: Option<u64>, deadline: Instant) -> Result<()> {
         self.call_leader(&Request::Transfer(to), deadline).await.map(|_| ())
     }
 
-    /// Asks any node that can be reached, one after the other, for something that may be asked twice.
+    /// Sends an idempotent request to one peer after another until one serves it.
     ///
     /// # Errors
-    /// What one of them refuses it with; else what the last of them fails with; `Unavailable` when there is none.
+    /// The first refusal, or else the last error; `Unavailable` if there are no peers.
     pub async fn call_any_peer(&self, request: &Request, deadline: Instant) -> Result<Response> {
         let peers = self.address_book.transport().map(Transport::peers).unwrap_or_default();
         let mut failure = Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER };
@@ -160,7 +160,7 @@ impl LeaderClient {
             match self.call(peer.node, request.encode(wait), deadline.min(now() + PEER_CALL_TIME_MAX)).await {
                 Ok(response) => return Ok(response),
                 Err(CallError::OutcomeUnknown) => {}
-                // That is an answer too: who cannot be reached knows no better.
+                // A refusal is authoritative; a later unreachable peer must not mask it.
                 Err(CallError::NotExecuted(error @ Error::Refused(_))) => return Err(error),
                 Err(CallError::NotExecuted(error)) => failure = error,
             }
@@ -168,11 +168,11 @@ impl LeaderClient {
         Err(failure)
     }
 
-    /// Tells nodes something, one after the other. Whether they heard it shows in what they do.
+    /// Sends a best-effort request to each of `others` in turn.
     pub async fn notify_peers(&self, others: &[u64], request: &Request) {
         for other in others {
             let deadline = now() + PEER_CALL_TIME_MAX;
-            // Who did not hear it is told again.
+            // The caller repeats the notification periodically.
             let _ = self.call(*other, request.encode(PEER_CALL_TIME_MAX), deadline).await;
         }
     }
@@ -191,7 +191,7 @@ impl LeaderClient {
         self.call_while(to, request, deadline, || WaitPolicy::Wait).await
     }
 
-    /// Asks a node for as long as it leads: one that is dead or asleep would be waited for until the deadline.
+    /// Calls a node only for as long as it leads, so that a dead or paused leader does not use up the deadline.
     pub(super) async fn call_remote_leader(
         &self,
         to: u64,
@@ -201,7 +201,7 @@ impl LeaderClient {
         let mut led_until = None;
         let wait_policy = move || match self.raft_status.load().leader {
             Some(leader) if leader == to => WaitPolicy::Wait,
-            // It may lead again in a moment, or have answered.
+            // It may be re-elected shortly, or may already have responded.
             None => WaitPolicy::OnlyWhenSent,
             Some(_) if *led_until.get_or_insert_with(now) + LATE_RESPONSE_TIME_MAX > now() => WaitPolicy::OnlyWhenSent,
             Some(_) => WaitPolicy::GiveUp,

@@ -17,10 +17,10 @@ use vivarium_storage::runtime::{self, Instant, buggify, now, sometimes};
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl LeaderClient {
-    /// Answers a question for the leader, on this node.
+    /// Executes a leader-only request on this node.
     ///
     /// # Errors
-    /// `Unavailable` when this node does not lead; what the question fails with.
+    /// `Unavailable` if this node does not lead; the request's own errors.
     pub async fn execute_locally(&self, request: &Request, deadline: Instant) -> Result<Response> {
         match request {
             Request::CloseVersion(version) => self.close_version(*version, deadline).await?,
@@ -41,7 +41,7 @@ impl LeaderClient {
     /// Commits on this node, which leads.
     ///
     /// # Errors
-    /// As [`crate::Transaction::commit`], and what stands in the way.
+    /// As [`crate::Transaction::commit`], with the details of a conflict.
     pub async fn commit_locally(
         &self,
         commit: CommitRequest,
@@ -70,7 +70,7 @@ impl LeaderClient {
         Err(Rejection::Failed(Error::UnknownOutcome))
     }
 
-    /// Has every version up to `version` decided, on this node, which leads or does not know who does.
+    /// Has the local driver ensure that no future commit gets `version` or a lower one.
     ///
     /// # Errors
     /// `Unavailable`, `VersionGone`, `DeadlineExceeded`, `Stopped`.
@@ -84,18 +84,18 @@ impl LeaderClient {
         }
     }
 
-    /// Sees that a node may go without costing the majority. The directory is written by who was asked.
+    /// Checks that removing a node leaves a live quorum. The requesting node updates the member table.
     fn check_removal(&self, number: u64) -> Result<()> {
         let raft_status = self.raft_status.load();
         if raft_status.role != Role::Leader {
             return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
         }
         let member_table = self.address_book.member_table();
-        // It was asked for before: the group does without it as soon as it can.
+        // Already marked: reconfiguration will remove it.
         if member_table.is_removed(number) {
             return Ok(());
         }
-        // Those that are to go already will not be there either.
+        // Members that are already leaving do not count either.
         let stays = |voter: &u64| *voter != number && !member_table.is_removed(*voter);
         let voters: Vec<u64> = raft_status.voters.iter().copied().filter(stays).collect();
         if voters.is_empty() {

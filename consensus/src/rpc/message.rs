@@ -1,6 +1,6 @@
-//! What nodes ask of each other and what they answer, in bytes: docs/wire.md.
+//! RPC requests and responses, and their encoding: docs/wire.md.
 //!
-//! A question says how long its asker waits, not until when: clocks differ.
+//! A request carries a timeout rather than a deadline, because clocks differ.
 
 use crate::conflict_check::{AccessMode, ContendedRange, ReadSet};
 use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
@@ -12,39 +12,39 @@ use vivarium_storage::Version;
 
 const FORMAT: u8 = 1;
 
-/// A question. What is large follows the rest as it is.
+/// A request to a peer. A large payload follows the encoded header verbatim.
 #[derive(Debug)]
 pub(crate) enum Request {
-    /// Commit this, as a leader, or say what stands in the way; `queue_position` is `None` from nodes of earlier releases.
+    /// Commit a transaction (leader only). `queue_position` is `None` from earlier releases.
     Commit { snapshot: Version, read_set: ReadSet, encoded: EncodedCommit, queue_position: Option<QueuePosition> },
-    /// Decide every version up to this one, as a leader.
+    /// Ensure that no future commit gets this version or a lower one (leader only).
     CloseVersion(Version),
-    /// Give me a number: I want to join.
+    /// Assign a node id to the sender.
     Join { join_id: [u8; 16], address: String, level: FeatureLevel },
-    /// Let a node go, as a leader.
+    /// Check that this node can be removed (leader only).
     Remove(u64),
-    /// Hand leadership over, to this voter or to the one that is closest behind, as a leader.
+    /// Transfer leadership to this voter, or to the most up-to-date one (leader only).
     Transfer(Option<u64>),
-    /// Part of a checkpoint.
+    /// A request of the snapshot transfer protocol.
     Snapshot(Vec<u8>),
-    /// Tell the others that I am reached here now.
+    /// Record the sender's current address.
     Announce(String),
-    /// Put a new number in the place of this node: its log is lost.
+    /// Assign a new id in place of `node`, whose log is lost.
     Replace { node: u64, join_id: [u8; 16], address: String, level: FeatureLevel },
     /// Report the feature level of the receiver.
     FeatureLevel,
 }
 
-/// Whether a commit comes from the one operation that its node has let in before others.
+/// The position of a forwarded commit in its sender's retry queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum QueuePosition {
-    /// It is its first attempt: say at once what stands in the way.
+    /// A first attempt: the leader reports a conflict immediately.
     NotQueued,
-    /// Answer when it is its turn here as well.
+    /// At the front: the leader reports a conflict once the sender reaches the front of its queue too.
     Front,
 }
 
-/// An answer.
+/// The response to a [`Request`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Response {
     Done,
@@ -52,7 +52,7 @@ pub(crate) enum Response {
         version: u64,
         answer: Vec<u8>,
     },
-    /// A number, the cluster's epoch, and where the others are.
+    /// An assigned node id, the cluster's epoch and the peers' addresses.
     Assigned {
         node: u64,
         epoch: u64,
@@ -60,7 +60,7 @@ pub(crate) enum Response {
     },
     Bytes(Vec<u8>),
     Failed(RpcError),
-    /// The commit of this version wrote what was read, and where that was, if it is known.
+    /// The conflicting commit's version, and the contended range if known.
     Conflict {
         version: u64,
         contended: Option<ContendedRange>,
@@ -69,7 +69,7 @@ pub(crate) enum Response {
     FeatureLevel(u8),
 }
 
-/// An error, as it travels.
+/// The wire form of an [`Error`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum RpcError {
     Conflict,
@@ -127,7 +127,7 @@ fn encode(kind: RequestKind, tail: &[u8], wait: Duration) -> Vec<u8> {
 }
 
 impl Request {
-    /// Its bytes.
+    /// Encodes it for the wire.
     pub fn encode(&self, wait: Duration) -> Vec<u8> {
         let (kind, tail): (RequestKind, &[u8]) = match self {
             Request::Commit { snapshot, read_set, encoded, queue_position } => {
@@ -150,10 +150,10 @@ impl Request {
         encode(kind, tail, wait)
     }
 
-    /// Reads what [`Request::encode`] wrote: the question, and how long its asker waits.
+    /// Decodes a request and its timeout.
     ///
     /// # Errors
-    /// What is wrong with the bytes.
+    /// The bytes are malformed.
     pub fn decode(bytes: &[u8]) -> std::result::Result<(Request, Duration), String> {
         let rest = strip_format(bytes)?;
         let (head, tail): (RequestHeader, _) = postcard::take_from_bytes(rest).map_err(|error| error.to_string())?;
@@ -182,7 +182,7 @@ impl Request {
 }
 
 impl Response {
-    /// Its bytes.
+    /// Encodes it for the wire.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![FORMAT]).expect("bytes in memory can always be encoded")
     }
@@ -190,15 +190,15 @@ impl Response {
     /// Reads what [`Response::encode`] wrote.
     ///
     /// # Errors
-    /// What is wrong with the bytes.
+    /// The bytes are malformed.
     pub fn decode(bytes: &[u8]) -> std::result::Result<Response, String> {
         postcard::from_bytes(strip_format(bytes)?).map_err(|error| error.to_string())
     }
 
-    /// A failure as this node's own error; anything else as it is.
+    /// Converts a `Failed` response into an error.
     ///
     /// # Errors
-    /// What the other node failed with.
+    /// The peer's error.
     pub fn into_result(self) -> Result<Response> {
         match self {
             Response::Failed(failure) => Err(failure.into()),
@@ -250,7 +250,7 @@ impl From<RpcError> for Error {
                 Error::VersionGone { version: Version(version), oldest: Version(oldest) }
             }
             RpcError::Refused(reason) => Error::Refused(reason),
-            // Broken before it took anything over: whatever it took over and lost has an unknown outcome.
+            // The peer failed before accepting the request; a later failure is reported as an unknown outcome.
             RpcError::Broken(reason) => {
                 tracing::warn!(reason, "another node could not do what it was asked");
                 Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }
@@ -267,7 +267,7 @@ mod tests {
     use vivarium_storage::{Key, KeyRange, Space};
 
     #[test]
-    fn a_commit_survives_the_way() {
+    fn a_commit_request_round_trips() {
         let mut read_set = ReadSet::default();
         let key: Key = Box::new([1, 2]);
         read_set.key(Space::Document, &key);
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_questions_and_replies_are_on_record() {
+    fn request_and_response_encodings_are_stable() {
         let join = Request::Join { join_id: [9; 16], address: "h:1".into(), level: FeatureLevel(1) };
         let expected = [&[1, 0xE8, 7, 2][..], &[9; 16], &[3, b'h', b':', b'1'], &[1]].concat();
         assert_eq!(join.encode(Duration::from_secs(1)), expected);

@@ -1,11 +1,11 @@
-//! The way of a checkpoint's parts over the transport.
+//! Carries the snapshot transfer protocol inside RPC requests.
 
 use super::message::{Request, Response};
 use crate::state_transfer::SnapshotClient;
 use crate::transport::{RequestError, Transport};
 use vivarium_storage::runtime::now;
 
-/// Asks peers for parts of a checkpoint.
+/// A snapshot client that uses `transport`.
 pub(crate) fn snapshot_client(transport: Transport) -> SnapshotClient {
     SnapshotClient::new(move |peer, body, deadline| {
         let transport = transport.clone();

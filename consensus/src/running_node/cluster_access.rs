@@ -1,4 +1,4 @@
-//! The others of a node's cluster, as what a node is made of needs them.
+//! A running node's means of reaching its cluster. They outlive reopening.
 
 use crate::address_book::AddressBook;
 use crate::options::NodeOptions;
@@ -8,14 +8,14 @@ use crate::{Result, recovery};
 use std::sync::Arc;
 use vivarium_storage::{DataFolder, Identity};
 
-/// Who else is in the cluster of a node that opens.
+/// The connections and addresses that a node opens with.
 #[derive(Clone)]
 pub(crate) struct ClusterAccess {
     /// The voters of a new cluster; empty for its first node alone.
     pub initial_voters: Vec<u64>,
     pub sink: Arc<dyn MessageSink>,
     pub address_book: Arc<AddressBook>,
-    /// The way to ask them for checkpoints.
+    /// Requests snapshots from peers.
     pub client: Option<SnapshotClient>,
 }
 
@@ -29,7 +29,7 @@ impl ClusterAccess {
         }
     }
 
-    /// What fetches checkpoints from them, when there is a way to ask.
+    /// A snapshot fetcher; `None` on a standalone node.
     pub fn fetcher(
         &self,
         folder: &Arc<DataFolder>,
@@ -40,7 +40,7 @@ impl ClusterAccess {
         self.client.clone().map(|client| SnapshotFetcher { client, folder, options, node })
     }
 
-    /// Lets one of them make up for a store that cannot be used. False when that cannot be.
+    /// Replaces an unusable store with a peer's snapshot. False if that does not apply.
     pub async fn repair(&self, folder: &Arc<DataFolder>, identity: &Identity, options: &NodeOptions) -> Result<bool> {
         match self.fetcher(folder, identity, options) {
             Some(fetcher) => recovery::fetch_store(&fetcher, options, &self.address_book.load_saved()?).await,

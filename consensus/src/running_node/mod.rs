@@ -1,4 +1,4 @@
-//! What a node is made of while it is open: the store, the log, the applier and the driver.
+//! The components of an open node: store, log, applier, driver and leader client. Starts and stops them.
 
 mod cluster_access;
 mod status;
@@ -27,45 +27,45 @@ use tokio::sync::mpsc;
 use vivarium_storage::runtime::{self, Instant, Task};
 use vivarium_storage::{DataFolder, Identity, Store, Wal};
 
-/// The longest that a leader that stops waits for its heir: an election's time.
+/// How long a closing leader waits for its successor: about one election.
 const STEP_DOWN_TIME_MAX: Duration = Duration::from_secs(2);
-/// Between two looks whether anybody is still there who could be that heir.
+/// How often a closing leader checks that a successor is still reachable.
 const STEP_DOWN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long whoever reads the old store may take to let it go: longer than any request runs.
+/// How long readers may take to release the old store: longer than any request runs.
 const STORE_RELEASE_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// What a node is made of between two times that it opens, shared with its transactions.
+/// The components of a node from one open to the next, shared with its transactions.
 pub(crate) struct RunningNode {
     pub store: Store,
     pub progress: Arc<Progress>,
-    /// Serves checkpoints.
+    /// Serves snapshots to lagging peers.
     pub snapshot_sender: Arc<SnapshotSender>,
     pub leader: LeaderClient,
-    /// What the driver last said of its group.
+    /// The Raft status that the driver publishes.
     pub raft_status: Arc<ArcSwap<RaftStatus>>,
-    /// Where the others are.
+    /// The peers' addresses.
     pub address_book: Arc<AddressBook>,
     pub identity: Identity,
     /// The most that one transaction may write.
     pub transaction_bytes_max: usize,
-    /// Gives the store up when it turns out to be damaged.
+    /// Triggers the replacement of a corrupt store.
     pub store_repair: Arc<StoreRepair>,
 
-    /// What is known to be committed when it opens.
+    /// The commit index at the time of opening.
     committed_before: u64,
     /// True when it opens as the only voter.
     alone: bool,
     pub wal: Wal,
     /// The applier and the driver. Dropped with the node, taken when it closes.
     tasks: Mutex<Option<[Task; 2]>>,
-    /// Locked as long as anybody uses what lies in it: the tasks hold it too, and the fields above go first.
+    /// The folder lock. The tasks hold it too, and it is the last field so that it is dropped last.
     _folder: Arc<DataFolder>,
 }
 
 impl RunningNode {
-    /// As [`RunningNode::open`]; a store that cannot be used is fetched from another node first, if there is one, which may take
-    /// long: until `close_requested` resolves.
+    /// As [`RunningNode::open`], but first fetches an unusable store from a peer, if there is one. `close_requested`
+    /// cancels the fetch.
     pub async fn open_or_repair(
         folder: &Arc<DataFolder>,
         identity: Identity,
@@ -103,7 +103,7 @@ impl RunningNode {
         {
             wal.close();
             drop(store);
-            // From the log, if it has everything.
+            // Rebuild the store from the log, if the log is complete.
             return RunningNode::start(recovery::recover(folder, options)?, folder, identity, options, access);
         }
         opened
@@ -193,17 +193,17 @@ impl RunningNode {
         })
     }
 
-    /// Tells the driver what came from elsewhere.
+    /// Sends a notification to the driver.
     pub fn notify(&self, message: DriverMessage) {
         self.leader.driver_handle.notify(message);
     }
 
     /// Waits until the store has everything that was acknowledged before the node opened.
     pub async fn catch_up(&self, deadline: Instant) -> Result<()> {
-        // What was acknowledged is committed. A lone voter does not know how much of its log that is before it
-        // leads: then all of it. Others learn it from their leader, and strong reads wait for that.
+        // A sole voter learns its true commit index, the end of its log, only once it leads. Other nodes learn it from
+        // their leader, and strong reads wait for that.
         self.progress.wait_for_index(self.committed_before, deadline).await?;
-        // A store that is built anew begins with the founders, and the log brings the others.
+        // A rebuilt store starts with the initial configuration; replay may add more voters.
         let is_alone = || self.alone && self.raft_status.load().voters.len() < 2;
         if !is_alone() {
             return Ok(());
@@ -235,7 +235,7 @@ impl RunningNode {
         }
     }
 
-    /// A leader that stops lets another one lead first, so that the others need not wait for an election.
+    /// Transfers leadership before closing, so that the cluster need not wait for an election timeout.
     async fn step_down(&self) {
         let raft_status = self.raft_status.load_full();
         let others = raft_status.followers.iter().any(|follower| follower.voter && follower.active);
@@ -248,7 +248,7 @@ impl RunningNode {
                     Err(_) => {}
                 }
             }
-            // They stop too: nobody is left to wait for.
+            // The other voters are stopping too.
             tracing::info!("leadership is not handed over: no other voter is there any more");
         }
     }
@@ -290,13 +290,13 @@ impl RunningNode {
         Ok(self.wal.check()?)
     }
 
-    /// Closes the log and waits until nobody uses the store any more.
+    /// Closes the log and waits until all handles to the store are dropped.
     ///
     /// # Errors
-    /// `Stopped` when the log's end is not durable, or when somebody keeps the store.
+    /// `Stopped` if the log's tail is not durable or the store is not released in time.
     pub async fn release_storage(self: Arc<RunningNode>) -> Result<()> {
         self.wal.close();
-        // What was written last may be lost, and nobody is left to hear of it.
+        // The driver has exited, so a failed final write would otherwise go unnoticed.
         self.wal.check().map_err(|error| Error::Stopped(error.to_string()))?;
         let closed = self.store.closed();
         drop(self);

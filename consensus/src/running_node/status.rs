@@ -4,7 +4,7 @@ use crate::raft::Role;
 use serde::Serialize;
 use vivarium_storage::Version;
 
-/// What a node knows of itself.
+/// The status of a node.
 #[derive(Clone, Debug, Serialize)]
 pub struct Status {
     /// The cluster's id.
@@ -19,7 +19,7 @@ pub struct Status {
     pub leader: Option<u64>,
     /// The ids of all voters.
     pub voters: Vec<u64>,
-    /// The ids of all nodes that follow and do not vote.
+    /// The ids of all learners.
     pub learners: Vec<u64>,
     /// The last entry in the log.
     pub last_index: u64,

@@ -1,6 +1,6 @@
-//! What an entry of the log says, and its bytes: docs/format.md, "Commands".
+//! State machine commands and their encoding: docs/format.md, "Commands".
 //!
-//! The version lies at a fixed place, so that a leader fills it in without encoding the writes again.
+//! The version has a fixed offset, so the leader can fill it in without re-encoding the writes.
 
 use super::idempotency::IdempotencyKey;
 use serde::de::{self, Visitor};
@@ -8,19 +8,19 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use vivarium_storage::{Key, Mutation, Space, Version};
 
-/// The format of commands. Other first bytes of a payload are other things: see `raft/entry.rs`.
+/// The format byte of commands. It shares its values with the payload tags in `raft/entry.rs`.
 const FORMAT: u8 = 1;
 const COMMIT: u8 = 1;
 const WATERMARK: u8 = 2;
 /// Format, kind, version.
 const HEADER_BYTES: usize = 10;
 
-/// What an entry of the log says.
+/// A command for the state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     /// Write this, unconditionally.
     Commit(Commit),
-    /// History below this version may go.
+    /// Allow history below a version to be garbage-collected.
     Watermark {
         /// The newest version before this entry.
         version: Version,
@@ -32,13 +32,13 @@ pub(crate) enum Command {
 /// The writes of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Commit {
-    /// Its place in the order of all, chosen by the leader.
+    /// The commit version, assigned by the leader.
     pub version: Version,
-    /// What it read.
+    /// The version at which the transaction read.
     pub snapshot: Version,
     /// Its writes, each key at most once.
     pub mutations: Vec<Mutation>,
-    /// The key that its outcome is remembered under, and what is remembered.
+    /// The idempotency key, and the answer to store under it.
     pub idempotency: Option<(IdempotencyKey, Vec<u8>)>,
 }
 
@@ -49,12 +49,12 @@ pub(crate) struct Write<'a> {
     pub value: Option<&'a [u8]>,
 }
 
-/// A command in its bytes, before a leader has chosen its version.
+/// An encoded commit whose version the leader has yet to assign.
 #[derive(Debug)]
 pub(crate) struct EncodedCommit(Vec<u8>);
 
 impl EncodedCommit {
-    /// A commit.
+    /// Encodes a commit.
     pub fn commit(
         snapshot: Version,
         writes: &[Write<'_>],
@@ -72,7 +72,7 @@ impl EncodedCommit {
     /// A commit that another node drafted.
     ///
     /// # Errors
-    /// What is wrong with its bytes.
+    /// The bytes are malformed.
     pub fn of_commit(bytes: Vec<u8>) -> std::result::Result<EncodedCommit, String> {
         match Command::decode(&bytes)? {
             Command::Commit(_) => Ok(EncodedCommit(bytes)),
@@ -80,7 +80,7 @@ impl EncodedCommit {
         }
     }
 
-    /// Its bytes so far.
+    /// The encoding, with a placeholder version.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }
@@ -117,7 +117,7 @@ impl Command {
     /// Reads what [`EncodedCommit::finish`] or [`watermark`] wrote.
     ///
     /// # Errors
-    /// What is wrong with the bytes.
+    /// The bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Command, String> {
         let version = version(bytes).ok_or_else(|| format!("{} bytes that are no command", bytes.len()))?;
         let body = &bytes[HEADER_BYTES..];
@@ -169,7 +169,7 @@ struct Body<'a> {
     idempotency: Option<(Raw<'a>, Raw<'a>)>,
 }
 
-/// Bytes that are copied at once; serde would take a slice for a sequence, byte by byte.
+/// Serializes bytes in one copy; serde would treat a plain slice as a sequence.
 struct Raw<'a>(&'a [u8]);
 
 impl Serialize for Raw<'_> {
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_of_commands_are_on_record() {
+    fn the_command_encoding_is_stable() {
         let commit = Commit {
             version: Version(0x0102),
             snapshot: Version(0x80),
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_command_are_refused() {
+    fn malformed_commands_are_rejected() {
         let whole = watermark(Version(2), Version(1));
         for bytes in [&whole[..9], &whole[..17], &[1, 9, 0, 0, 0, 0, 0, 0, 0, 0], &[7; 20]] {
             assert!(Command::decode(bytes).is_err(), "{bytes:?}");
@@ -252,7 +252,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn commits_survive(
+        fn commits_round_trip(
             version: u64,
             snapshot: u64,
             mutations in mutations(),

@@ -20,7 +20,7 @@ fn configuration_key() -> Key {
 /// The voters as of the store's position; `None` when they never changed.
 ///
 /// # Errors
-/// Those of reading.
+/// Storage errors.
 pub(crate) fn stored_configuration(snapshot: &Snapshot) -> Result<Option<Vec<u8>>> {
     let cells = snapshot.get_many(Space::Meta, &[configuration_key()], snapshot.version())?;
     let Some(cell) = cells.into_iter().flatten().next() else { return Ok(None) };

@@ -1,6 +1,6 @@
-//! Outcomes of mutations that carried an idempotency key: how they are kept, found and forgotten.
+//! Idempotency records: the stored outcomes of mutations that carried a key, their lookup and their expiry.
 //!
-//! Only the applier writes them, as a function of log and store, so that every node remembers the same.
+//! Only the state machine writes them, deterministically, so all replicas hold the same records.
 
 use crate::conflict_check::WriteSet;
 use std::path::PathBuf;
@@ -14,43 +14,43 @@ const PREFIX: u8 = 2;
 const FORMAT: u8 = 1;
 /// Format, version, expiry.
 const HEADER_BYTES: usize = 17;
-/// Outcomes that each new one looks at, to forget those that expired. With one it could not keep up.
+/// Records that each insert checks for expiry. One would not keep up with the inserts.
 const SWEEP_ROWS: usize = 4;
-/// The longest idempotency key that is taken.
+/// The maximum length of an idempotency key.
 pub(crate) const KEY_BYTES_MAX: usize = 64;
 
-/// How long outcomes are remembered at least.
+/// The minimum retention of an idempotency record.
 pub const IDEMPOTENCY_MINUTES: u64 = 24 * 60;
 
-/// What a client names a mutation by, so that a retry returns the first answer.
+/// Identifies a mutation across retries, so that a retry returns the first answer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IdempotencyKey(
     /// Scope and key as the client gave it, hashed by the caller to at most 64 bytes.
     pub Vec<u8>,
 );
 
-/// What is remembered of a mutation that carried an idempotency key.
+/// The result of a commit, which is stored if it carried an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// Where it committed.
+    /// The commit version.
     pub version: Version,
-    /// What the caller asked to be remembered: see [`CommitOptions::answer`].
+    /// See [`crate::CommitOptions::answer`].
     pub answer: Vec<u8>,
 }
 
-/// What is kept of a mutation.
+/// A stored outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct IdempotencyRecord {
     pub outcome: Outcome,
-    /// The first version at which it may be forgotten.
+    /// The first version at which it has expired.
     pub expiry: Version,
 }
 
-/// What the applier does with an entry that carries a key.
+/// The result of checking an entry's idempotency key.
 pub(crate) enum Deduplication {
-    /// The first of its key: these go with its writes.
+    /// The key is new: apply these mutations along with the entry's writes.
     First(Vec<Mutation>),
-    /// A repetition: its writes are left out, this is its answer.
+    /// The key is known: skip the entry's writes and return this outcome.
     Duplicate(Outcome),
 }
 
@@ -79,19 +79,19 @@ impl IdempotencyRecord {
     }
 }
 
-/// What is remembered under a key in a snapshot of the store.
+/// Looks up the record of a key.
 ///
 /// # Errors
-/// Those of reading.
+/// Storage errors.
 pub(crate) fn find(snapshot: &Snapshot, key: &IdempotencyKey) -> Result<Option<IdempotencyRecord>> {
     let cells = snapshot.get_many(Space::Meta, &[key_of(key)], snapshot.version())?;
     cells.into_iter().flatten().next().map(|cell| IdempotencyRecord::decode(&cell.value)).transpose()
 }
 
-/// Decides about an entry with a key. `pending` holds what the entries before it in the same batch decided.
+/// Checks and records an entry's key. `pending` holds the record changes of earlier entries in the batch.
 ///
 /// # Errors
-/// Those of reading.
+/// Storage errors.
 pub(crate) fn deduplicate(
     snapshot: &Snapshot,
     pending: &mut WriteSet,
@@ -114,7 +114,7 @@ pub(crate) fn deduplicate(
         pending.write(Space::Meta, expired.clone(), None);
         mutations.push(Mutation { space: Space::Meta, key: expired, value: None });
     }
-    // A planted bug: it counts from the batch that its node happened to apply it in.
+    // A planted bug: expiry depends on the node's batch boundaries.
     let since = if mutant("apply-01") { snapshot.version() } else { now };
     let expiry = Version(since.0.saturating_add(IDEMPOTENCY_MINUTES * 60 * 1_000_000));
     let record = IdempotencyRecord { outcome, expiry }.encode();
@@ -123,10 +123,10 @@ pub(crate) fn deduplicate(
     Ok(Deduplication::First(mutations))
 }
 
-/// A planted bug: whatever is remembered is forgotten.
+/// Deletes all records; used only by a planted bug.
 ///
 /// # Errors
-/// Those of reading.
+/// Storage errors.
 pub(crate) fn forget_all(snapshot: &Snapshot, pending: &mut WriteSet) -> Result<Vec<Mutation>> {
     let range = KeyRange { start: [PREFIX].into(), end: [PREFIX + 1].into() };
     let all = rows(snapshot, pending, Scan { range, reverse: false, limit: usize::MAX })?;
@@ -138,8 +138,8 @@ pub(crate) fn forget_all(snapshot: &Snapshot, pending: &mut WriteSet) -> Result<
     Ok(all.into_iter().map(forget).collect())
 }
 
-/// The expired ones among the outcomes that follow `key` in the circle of all. Keys are hashes, so that new
-/// ones fall everywhere and each stretch of the circle is looked at as often as any other.
+/// The expired records among the next few after `key`, wrapping around. Keys are hashes, so inserts sweep the key space
+/// uniformly.
 fn expired_after(snapshot: &Snapshot, pending: &WriteSet, key: &Key, now: Version) -> Result<Vec<Key>> {
     let all = KeyRange { start: [PREFIX].into(), end: [PREFIX + 1].into() };
     let after = KeyRange { start: successor(key), end: all.end };
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn outcomes_survive_and_their_bytes_are_on_record() {
+    fn the_record_encoding_is_stable() {
         let outcome = Outcome { version: Version(3), answer: b"yes".to_vec() };
         let record = IdempotencyRecord { outcome, expiry: Version(0x0201) };
         let bytes = record.encode();

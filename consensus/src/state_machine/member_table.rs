@@ -1,6 +1,6 @@
-//! Who belongs to the cluster and where: a row for each node that ever did, written by ordinary commits.
+//! The member table: one row for each node that ever belonged to the cluster, written by ordinary commits.
 //!
-//! Numbers ascend and are never given again, so a row stays when its node goes.
+//! Node ids ascend and are never reused, so the row of a removed node is kept.
 
 use super::command::{EncodedCommit, Write};
 use super::feature_level::FeatureLevel;
@@ -10,43 +10,43 @@ use std::path::PathBuf;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{Key, KeyRange, Snapshot, Space, Version};
 
-/// The first byte of the rows' keys in [`Space::Meta`]; the node's number follows, big-endian.
+/// The first byte of the rows' keys in [`Space::Meta`]; the node's id follows, big-endian.
 pub(crate) const MEMBER_PREFIX: u8 = 7;
 const FORMAT: u8 = 1;
 const REMOVED_FLAG: u8 = 1;
 const REPLACES_FLAG: u8 = 2;
-/// Format, flags, and the card.
+/// Format, flags and join id.
 const HEADER_BYTES: usize = 18;
-/// Rows that are read: more nodes than a cluster ever has had.
+/// Bound on the rows read: more nodes than a cluster will ever have had.
 const ROWS_MAX: usize = 10_000;
 
-/// Names an attempt to join, so that a repetition gets the number that the first one got.
+/// Identifies a join attempt, so that a retry gets the same node id.
 pub(crate) type JoinId = [u8; 16];
 
-/// What is known of a node.
+/// The row of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MemberRecord {
-    /// Where the others reach it.
+    /// Its peer address.
     pub address: String,
-    /// What it joined with; zeros for the first node.
+    /// Its join id; zeros for the first node.
     pub join_id: JoinId,
-    /// It was told to go.
+    /// It is marked removed, though it may still be in the Raft configuration.
     pub removed: bool,
-    /// The node whose place it took.
+    /// The node that it replaced after a log loss.
     pub replaces: Option<u64>,
 }
 
-/// All rows, by the nodes' numbers.
+/// All rows, by node id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MemberTable {
     rows: BTreeMap<u64, MemberRecord>,
 }
 
 impl MemberTable {
-    /// The directory as of a snapshot.
+    /// The member table as of a snapshot.
     ///
     /// # Errors
-    /// Those of reading; `Corrupt` for a row that no release wrote.
+    /// Storage errors; `Corrupt` for a row that no release wrote.
     pub fn read(snapshot: &Snapshot) -> Result<MemberTable> {
         let rows = snapshot.scan(Space::Meta, &member_scan(), snapshot.version())?;
         let mut member_table = MemberTable::default();
@@ -65,12 +65,12 @@ impl MemberTable {
         Ok(())
     }
 
-    /// What is known of a node.
+    /// The row of one member.
     pub fn get(&self, node: u64) -> Option<&MemberRecord> {
         self.rows.get(&node)
     }
 
-    /// True when no node ever met another.
+    /// True if the node has never been clustered.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
@@ -80,23 +80,23 @@ impl MemberTable {
         self.rows.iter().map(|(node, row)| (*node, row))
     }
 
-    /// The nodes that belong to the cluster and stay, in ascending order.
+    /// The members that are not marked removed, in ascending order.
     pub fn present(&self) -> impl Iterator<Item = (u64, &MemberRecord)> {
         self.rows().filter(|(_, row)| !row.removed)
     }
 
-    /// True when the node was told to go.
+    /// True if the node is marked removed.
     pub fn is_removed(&self, node: u64) -> bool {
         self.rows.get(&node).is_some_and(|row| row.removed)
     }
 
-    /// True when the node was told to go and a later one has its address: whoever calls there reaches the other one.
+    /// True if the node is marked removed and a later member has taken over its address.
     pub fn has_lost_address(&self, node: u64) -> bool {
         let Some(row) = self.rows.get(&node).filter(|row| row.removed) else { return false };
         self.present().any(|(other, successor)| other > node && successor.address == row.address)
     }
 
-    /// The commit, on a snapshot, that says that all but one node have left.
+    /// A commit that marks all members except `own` as removed.
     pub fn remove_others_command(&self, own: u64, snapshot: Version) -> EncodedCommit {
         let gone = self.present().filter(|(node, _)| *node != own);
         let rows: Vec<(Key, Vec<u8>)> = gone
@@ -107,14 +107,14 @@ impl MemberTable {
         EncodedCommit::commit(snapshot, &writes, None)
     }
 
-    /// The commit, on a snapshot, that forgets all nodes: for another cluster.
+    /// A commit that deletes all members and their feature levels, for a new cluster.
     pub fn clear_command(&self, snapshot: Version) -> EncodedCommit {
         let keys: Vec<Key> = self.rows.keys().flat_map(|node| [member_key(*node), FeatureLevel::key(*node)]).collect();
         let writes: Vec<Write<'_>> = keys.iter().map(|key| Write { space: Space::Meta, key, value: None }).collect();
         EncodedCommit::commit(snapshot, &writes, None)
     }
 
-    /// A directory of nodes that are there, or have left.
+    /// A table from (node id, is removed) pairs.
     #[cfg(test)]
     pub fn of(nodes: &[(u64, bool)]) -> MemberTable {
         let row = |removed| MemberRecord { removed, ..MemberRecord::new(JoinId::default(), "") };
@@ -125,7 +125,7 @@ impl MemberTable {
         self.rows.keys().next_back().map_or(2, |last| last + 1)
     }
 
-    /// What came of an attempt to get a number, if it was made before.
+    /// Looks up an earlier attempt with the same join id.
     pub fn prior_join(&self, join_id: JoinId, address: &str) -> Option<PriorJoin> {
         let (number, row) = self.rows.iter().find(|(_, row)| row.join_id == join_id)?;
         if row.removed {
@@ -137,17 +137,17 @@ impl MemberTable {
     }
 }
 
-/// An attempt to get a number that was made before.
+/// The result of an earlier attempt with the same join id.
 pub(crate) enum PriorJoin {
-    /// Its number, and what changes with where it is now.
+    /// The assigned id, and the row to write if the address has changed.
     Known(u64, Vec<(u64, MemberRecord)>),
-    /// Its number, which has been told to go.
+    /// The assigned id, which has since been removed.
     Removed(u64),
 }
 
 impl MemberRecord {
-    /// True when the node stays, or is needed for as long as the group counts it: of two, both must agree to do without
-    /// one of them.
+    /// True unless the node is marked removed and has left the Raft configuration. Until then it is needed: of two
+    /// voters, both must commit the removal of one.
     pub fn belongs(&self, is_counted: bool) -> bool {
         !self.removed || is_counted
     }
@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_survives_and_its_bytes_are_on_record() {
+    fn the_row_encoding_is_stable() {
         let row = MemberRecord { removed: true, ..MemberRecord::new([7; 16], "a:1") };
         assert_eq!(row.encode(), [&[1, 1][..], &[7; 16], b"a:1"].concat());
         assert_eq!(MemberRecord::decode(&row.encode()), Some(row.clone()));
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_of_a_node_that_is_to_go_is_that_of_its_heir() {
+    fn a_removed_node_loses_its_address_to_its_replacement() {
         let row = |removed, address| MemberRecord { removed, ..MemberRecord::new([0; 16], address) };
         let rows = [(1, row(false, "a:1")), (2, row(true, "b:1")), (3, row(true, "c:1")), (4, row(false, "c:1"))];
         let member_table = MemberTable { rows: BTreeMap::from(rows) };
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_is_never_given_again() {
+    fn a_node_id_is_never_reused() {
         let row = |removed| MemberRecord { removed, ..MemberRecord::new([0; 16], "") };
         let mut member_table = MemberTable::default();
         assert_eq!(member_table.next_id(), 2, "the first node needs no row to have its number");

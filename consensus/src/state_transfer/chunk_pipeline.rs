@@ -1,6 +1,6 @@
-//! Requests for chunks that are under way at once. Their answers are taken in the order of the chunks.
+//! Pipelines chunk requests, and yields their responses in chunk order.
 //!
-//! One at first, and one more with each that came: a way that breaks often is not asked for much in vain.
+//! The window starts at one and grows with each chunk received, so an unreliable link wastes few requests.
 
 use super::CHUNKS_IN_FLIGHT_MAX;
 use super::snapshot_fetcher::PendingResponse;
@@ -11,10 +11,10 @@ use std::task::Poll;
 
 type ChunkResult = Result<Vec<u8>, RequestError>;
 
-/// What was asked for, oldest first.
+/// The outstanding requests, oldest first.
 pub(super) struct ChunkPipeline {
     requests: VecDeque<Slot>,
-    /// How many may be under way.
+    /// The current limit on outstanding requests.
     window: usize,
 }
 
@@ -24,40 +24,40 @@ enum Slot {
 }
 
 impl ChunkPipeline {
-    /// Nothing is under way.
+    /// An empty pipeline.
     pub fn new() -> ChunkPipeline {
         ChunkPipeline { requests: VecDeque::new(), window: 1 }
     }
 
-    /// Whether one more may be asked for.
+    /// True if the window allows another request.
     pub fn has_capacity(&self) -> bool {
         self.requests.len() < self.window
     }
 
-    /// One more may be under way from here on.
+    /// Grows the window by one, up to its maximum.
     pub fn grow_window(&mut self) {
         self.window = (self.window + 1).min(CHUNKS_IN_FLIGHT_MAX);
     }
 
-    /// How many were asked for and not taken.
+    /// The number of outstanding requests.
     pub fn len(&self) -> usize {
         self.requests.len()
     }
 
-    /// Asks for the chunk after all others.
+    /// Adds the request for the next chunk.
     pub fn push(&mut self, request: PendingResponse) {
         self.requests.push_back(Slot::Waiting(request));
     }
 
-    /// Asks once more for the chunk that was just taken.
+    /// Puts a repeated request for the chunk just taken at the front.
     pub fn retry(&mut self, request: PendingResponse) {
         self.requests.push_front(Slot::Waiting(request));
     }
 
-    /// The answer for the first of them, once it is there. All others are on their way meanwhile.
+    /// Waits for the oldest response, while driving all other requests.
     ///
     /// # Panics
-    /// When nothing was asked for.
+    /// If the pipeline is empty.
     pub async fn first(&mut self) -> ChunkResult {
         poll_fn(|context| {
             for slot in &mut self.requests {

@@ -1,6 +1,6 @@
-//! Checkpoints between nodes: who is too far behind for the log pulls the whole store from a peer, chunk by chunk.
+//! State transfer: a node that lags behind the start of the log pulls a snapshot of a peer's store, chunk by chunk.
 //!
-//! What came is offered to Raft with the place in the log that it really has; see docs/decisions/0007.
+//! The snapshot is offered to Raft at the log position that it actually has; see docs/decisions/0007.
 
 mod chunk_pipeline;
 mod rate_limiter;
@@ -14,6 +14,6 @@ pub(crate) use rate_limiter::RateLimiter;
 pub(crate) use snapshot_fetcher::{FetchedSnapshot, SnapshotClient, SnapshotFetcher};
 pub(crate) use snapshot_sender::SnapshotSender;
 
-/// Chunks of one checkpoint that are asked for at once: 2 MiB fill a link of 160 Mbit/s over 100 ms. As many are kept by
-/// the sender, should they be asked for again; a chunk with the largest document has 16 MiB.
+/// Chunk requests in flight per transfer: 2 MiB fill a 160 Mbit/s link with a 100 ms round trip. The sender retains as
+/// many for retries; the largest chunk has 16 MiB.
 pub(crate) const CHUNKS_IN_FLIGHT_MAX: usize = 8;

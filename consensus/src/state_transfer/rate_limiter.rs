@@ -1,41 +1,41 @@
-//! How fast checkpoints leave a node: so many bytes a second, for all of them together.
+//! Limits the combined bandwidth of all snapshots that a node sends.
 //!
-//! Who asks waits for his turn before anything is read for him, in the order in which they ask. What a turn sent is paid for
-//! by the next one, so that also a chunk that is larger than a second's bytes goes out.
+//! Requests queue for bandwidth, in FIFO order, before the store is read. Each waits off the bytes of its predecessor,
+//! so even a chunk larger than one second's budget is sent.
 
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
 use vivarium_storage::runtime::{Instant, buggify, now, sleep, timeout};
 
-/// Time that was not used counts for so long: clocks that tick in milliseconds do not slow a stream down.
+/// How much idle time carries over as credit, so that timer granularity does not lower the rate.
 const CREDIT_MAX: Duration = Duration::from_millis(50);
-/// How long a turn takes to come where it is made to take long: a part of what an answer may.
+/// The delay that buggify injects: a fraction of the response timeout.
 const SLOW: Duration = Duration::from_millis(700);
 
-/// How fast checkpoints leave a node.
+/// Limits the bandwidth of outgoing snapshots.
 pub(crate) struct RateLimiter {
     bytes_per_second_max: u64,
-    /// When what was sent is paid for.
+    /// When the bytes sent so far have been waited off.
     free_at: Mutex<Option<Instant>>,
 }
 
-/// The right to send something.
+/// The exclusive right to send one chunk.
 pub(crate) struct Permit<'a> {
     bytes_per_second_max: u64,
     free_at: MutexGuard<'a, Option<Instant>>,
 }
 
 impl RateLimiter {
-    /// So many bytes a second.
+    /// A limiter with the given rate.
     ///
     /// # Panics
-    /// When it is none at all.
+    /// If the rate is zero.
     pub fn new(bytes_per_second_max: u64) -> RateLimiter {
         assert!(bytes_per_second_max > 0, "something is sent in a second");
         RateLimiter { bytes_per_second_max, free_at: Mutex::new(None) }
     }
 
-    /// Waits until something may be sent. `None` when that is not before `deadline`: then nobody waits for it any more.
+    /// Waits for bandwidth. `None` if there is none before `deadline`.
     pub async fn acquire(&self, deadline: Instant) -> Option<Permit<'_>> {
         let free_at = timeout(deadline.saturating_duration_since(now()), self.free_at.lock()).await.ok()?;
         if free_at.is_some_and(|at| at >= deadline) {
@@ -52,7 +52,7 @@ impl RateLimiter {
 }
 
 impl Permit<'_> {
-    /// So many bytes are sent; the next one waits for that.
+    /// Charges the bytes sent, which delays the next permit.
     pub fn consume(mut self, bytes: usize) {
         let nanos = (bytes as u128) * 1_000_000_000 / u128::from(self.bytes_per_second_max);
         let takes = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
@@ -92,7 +92,7 @@ mod tests {
         let limiter = RateLimiter::new(1 << 20);
         limiter.acquire(soon()).await.unwrap().consume(16 * MEBIBYTE);
         assert!(limiter.acquire(now() + Duration::from_secs(1)).await.is_none(), "nobody waits for that");
-        // Who was turned away owes nothing.
+        // A refused request is not charged.
         let free_at = limiter.free_at.lock().await.unwrap();
         assert!((15..17).contains(&free_at.saturating_duration_since(now()).as_secs()));
     }

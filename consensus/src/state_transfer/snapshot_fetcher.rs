@@ -1,6 +1,6 @@
-//! The side that needs a checkpoint: pulls it chunk by chunk and makes a store of it, aside and durable.
+//! The receiving side of state transfer: pulls a snapshot and builds a durable store next to the current one.
 //!
-//! Whatever breaks off is tried again a bounded number of times; the leader repeats its word when all have failed.
+//! Failures are retried a bounded number of times; after that, the leader's next notice starts a new fetch.
 
 use super::chunk_pipeline::ChunkPipeline;
 use super::wire::{TransferRequest, TransferResponse, TransferStatus};
@@ -15,83 +15,83 @@ use vivarium_storage::engine::Restore;
 use vivarium_storage::runtime::{Instant, now, sleep, sometimes};
 use vivarium_storage::{DataFolder, Error, Store, StoreOptions};
 
-/// How long one answer may take: a chunk has a quarter of a megabyte, seldom more, and some others are before it.
+/// The timeout of one request: a chunk is usually 256 KiB, and may queue behind several others.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(10);
-/// Failures in a row after which a peer is given up.
+/// Consecutive failures before a fetch is abandoned.
 const FAILURES_MAX: u32 = 10;
-/// Failures in a row after which it is given up when nothing has come yet, so that nothing is lost.
+/// The same before the transfer has begun, when there is no progress to lose.
 const BEGIN_FAILURES_MAX: u32 = 3;
 /// Bytes of cache for a store that is only written: its own check reads little.
 const CACHE_BYTES: u64 = 1 << 20;
-/// Chunks in a row that may come damaged.
+/// Consecutive corrupt chunks that are tolerated.
 const DAMAGED_MAX: u32 = 5;
-/// Between two tries: doubled from the first to the second.
+/// The bounds of the exponential backoff.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// An answer on its way.
+/// A response in flight.
 pub(crate) type PendingResponse = Pin<Box<dyn Future<Output = Result<Vec<u8>, RequestError>> + Send>>;
 
-/// The way to ask a peer for a part of a checkpoint: (peer, body, deadline) to answer.
+/// Sends a transfer request: maps (peer, body, deadline) to the response.
 #[derive(Clone)]
 pub(crate) struct SnapshotClient(Arc<dyn Fn(u64, Vec<u8>, Instant) -> PendingResponse + Send + Sync>);
 
 impl SnapshotClient {
-    /// A way through `client`.
+    /// Wraps a request function.
     pub fn new(client: impl Fn(u64, Vec<u8>, Instant) -> PendingResponse + Send + Sync + 'static) -> SnapshotClient {
         SnapshotClient(Arc::new(client))
     }
 }
 
-/// The side that needs a checkpoint.
+/// Fetches snapshots from peers.
 #[derive(Clone)]
 pub(crate) struct SnapshotFetcher {
-    /// The way to the peers.
+    /// Sends the requests.
     pub client: SnapshotClient,
-    /// Where it goes.
+    /// The destination folder.
     pub folder: Arc<DataFolder>,
     /// How its store is opened.
     pub options: StoreOptions,
-    /// This node.
+    /// This node's id.
     pub node: u64,
 }
 
-/// A checkpoint that came: it lies in `incoming`, whole and durable.
+/// A snapshot that is complete and durable in the `incoming` folder.
 #[derive(Clone, Debug)]
 pub(crate) struct FetchedSnapshot {
-    /// What Raft must know of it.
+    /// The Raft metadata of a snapshot.
     pub meta: SnapshotMeta,
-    /// The term in which the sender held it for committed.
+    /// The term in which the sender knew all of the snapshot to be committed.
     pub term: u64,
 }
 
-/// A checkpoint that came in part.
+/// A partly received snapshot.
 struct PartialSnapshot {
     transfer_id: u64,
     fetched: FetchedSnapshot,
     restore: Restore,
 }
 
-/// Why a try ended.
+/// Why an attempt failed.
 enum FetchError {
-    /// Another try may succeed.
+    /// A retry may succeed.
     Transient(String),
-    /// No other try will.
+    /// A retry cannot succeed.
     Permanent(String),
 }
 
 impl SnapshotFetcher {
-    /// Pulls a checkpoint from the one who said that it is needed. `newest` is who said so last: when that is
-    /// another one, the first failure is enough.
+    /// Pulls a snapshot from the leader that sent `required`. `newest` is the sender of the latest notice; once that
+    /// differs, the first failure ends the fetch.
     ///
     /// # Errors
-    /// Why it was given up.
+    /// Why the fetch was abandoned.
     pub async fn fetch(&self, required: SnapshotRequired, newest: &AtomicU64) -> Result<FetchedSnapshot, String> {
         let fetched = self.fetch_with_retries(required, newest).await;
         if fetched.is_err()
             && let Err(error) = self.folder.remove_leftovers()
         {
-            // The next start does it.
+            // The next start removes the leftovers.
             tracing::warn!(%error, "what came of a checkpoint could not be removed");
         }
         fetched
@@ -126,7 +126,7 @@ impl SnapshotFetcher {
         }
     }
 
-    /// Begins, or goes on with what came in part, until a chunk does not come.
+    /// Begins or resumes a transfer, and pulls until it completes or fails.
     async fn attempt(
         &self,
         required: SnapshotRequired,
@@ -143,7 +143,7 @@ impl SnapshotFetcher {
                 }
             }
             TransferResponse::Status(TransferStatus::Begun { transfer_id, meta, next: 0, term }) => {
-                // The earlier part goes first: both would be made in the same place.
+                // Drop the earlier partial store first: both use the same folder.
                 *part = None;
                 let fetched = FetchedSnapshot { meta, term };
                 *part = Some(PartialSnapshot { transfer_id, fetched, restore: self.restore()? });
@@ -158,7 +158,7 @@ impl SnapshotFetcher {
 
     async fn pull(&self, from: u64, slot: &mut Option<PartialSnapshot>) -> Result<FetchedSnapshot, FetchError> {
         let mut damaged = 0;
-        // Whatever is under way when this ends was asked for in vain.
+        // Returning cancels the outstanding requests.
         let mut pipeline = ChunkPipeline::new();
         loop {
             let part = slot.as_mut().expect("it was begun");
@@ -175,7 +175,7 @@ impl SnapshotFetcher {
             let received = match TransferResponse::decode(&body) {
                 TransferResponse::Chunk(received) => received,
                 TransferResponse::Status(status) => {
-                    // Its snapshot is gone, and with it the rest of these chunks.
+                    // The sender has released the snapshot, so the transfer cannot be resumed.
                     *slot = None;
                     return Err(FetchError::Transient(format!("the peer says {status:?}")));
                 }
@@ -209,7 +209,7 @@ impl SnapshotFetcher {
 
     fn restore(&self) -> Result<Restore, FetchError> {
         let options = StoreOptions { cache_bytes: CACHE_BYTES, ..self.options.clone() };
-        // One that came earlier and was not taken.
+        // Delete an earlier snapshot that was never installed.
         self.folder
             .discard()
             .and_then(|()| Store::begin_restore(&self.folder.incoming(), &options))

@@ -1,7 +1,6 @@
-//! The side that has the checkpoint: keeps snapshots of the store while somebody pulls them.
+//! The sending side of state transfer: pins a store snapshot for a lagging node and serves it in chunks.
 //!
-//! A checkpoint is one snapshot from its first chunk to its last. At most two are under way, and none is kept for long
-//! when nobody asks.
+//! All chunks of a transfer come from one snapshot. At most two transfers are active, and idle ones expire.
 
 use super::CHUNKS_IN_FLIGHT_MAX;
 use super::wire::{TransferRequest, TransferResponse, TransferStatus};
@@ -16,12 +15,12 @@ use vivarium_storage::Store;
 use vivarium_storage::engine::Export;
 use vivarium_storage::runtime::{Instant, Runtime, now};
 
-/// Checkpoints that are sent at once: each keeps old files of the store on disk.
+/// Concurrent transfers: each keeps old store files on disk.
 const PINS_MAX: usize = 2;
-/// How long a checkpoint is kept when nobody asks for its next chunk: longer than a node takes to restart.
+/// How long an idle transfer is kept: longer than a node takes to restart.
 pub(super) const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// The side that has the checkpoint.
+/// Serves snapshots to lagging peers.
 pub(crate) struct SnapshotSender {
     store: Store,
     initial_voters: Vec<u8>,
@@ -31,22 +30,22 @@ pub(crate) struct SnapshotSender {
     pins: Mutex<BTreeMap<u64, PinnedSnapshot>>,
 }
 
-/// A snapshot that somebody pulls.
+/// A snapshot that a peer is pulling.
 struct PinnedSnapshot {
     node: u64,
     meta: SnapshotMeta,
     term: u64,
     used: Instant,
-    /// Apart, so that nobody else waits while a chunk is read.
+    /// Locked separately, so that reading a chunk blocks no other transfer.
     stream: Arc<Mutex<ChunkStream>>,
 }
 
-/// The chunks of a snapshot, as they are asked for.
+/// Produces the chunks of a snapshot on demand.
 struct ChunkStream {
-    /// Those that nobody asked for yet; `None` when all are sent.
+    /// The chunks not yet read; `None` after the last one.
     export: Option<Export>,
     next: u32,
-    /// The chunks before `next`, should they have been lost or asked for in another order.
+    /// The most recent chunks, for retried or reordered requests.
     kept: VecDeque<Vec<u8>>,
 }
 
@@ -56,12 +55,12 @@ impl SnapshotSender {
         SnapshotSender { store, initial_voters, runtime, term: AtomicU64::new(term), pins: Mutex::default() }
     }
 
-    /// Says in which term the entries that go to the store next are known to be committed.
+    /// Records the term in which the entries about to be applied are known to be committed.
     pub fn note_term(&self, term: u64) {
         self.term.store(term, Ordering::Release);
     }
 
-    /// Answers a request of a node that pulls.
+    /// Serves one encoded transfer request.
     pub fn answer(&self, body: &[u8]) -> Vec<u8> {
         let answer = match TransferRequest::decode(body) {
             None => Ok(TransferResponse::Status(TransferStatus::Unknown)),
@@ -77,13 +76,13 @@ impl SnapshotSender {
         answer.encode()
     }
 
-    /// Lets go of what nobody asks for any more.
+    /// Releases idle transfers.
     pub fn expire(&self) {
         let now = now();
         self.pins().retain(|_, pin| now.saturating_duration_since(pin.used) < IDLE_TIME_MAX);
     }
 
-    /// The oldest checkpoint that somebody pulls, or has just pulled: it will need the log from there on.
+    /// The index of the oldest current or recent transfer. Its receiver will need the log from there.
     pub fn oldest_pinned_index(&self) -> Option<u64> {
         self.pins().values().map(|pin| pin.meta.position.index).min()
     }
@@ -93,13 +92,13 @@ impl SnapshotSender {
         if let Some(begun) = resume.and_then(|(transfer_id, next)| self.resume(node, transfer_id, next)) {
             return Ok(begun);
         }
-        // Before the pins are locked: the driver looks at them too, and must not wait while the store is read.
+        // Read the store before locking the pins: the driver locks them too, and must not block.
         let snapshot = self.store.snapshot();
         let configuration = stored_configuration(&snapshot)?.unwrap_or_else(|| self.initial_voters.clone());
         let meta = SnapshotMeta { position: snapshot.position(), configuration };
         let mut pins = self.pins();
         pins.retain(|_, pin| pin.node != node);
-        // One that is all sent keeps no files of the store: it must not keep others from theirs.
+        // A completed transfer pins no store files, so it does not count against the limit.
         if pins.values().filter(|pin| pin.is_active()).count() >= PINS_MAX {
             return Ok(TransferStatus::Busy);
         }
@@ -116,10 +115,10 @@ impl SnapshotSender {
         Ok(TransferStatus::Begun { transfer_id, meta, next: 0, term })
     }
 
-    /// Goes on with a checkpoint of which a node has all chunks before this one, if those after it are there.
+    /// Resumes a transfer at chunk `next`, if that chunk is still available.
     fn resume(&self, node: u64, transfer_id: u64, next: u32) -> Option<TransferStatus> {
         let stream = self.pins().get(&transfer_id).filter(|pin| pin.node == node)?.stream.clone();
-        // A chunk may be being read.
+        // This lock may be held during a read, so the pins are unlocked meanwhile.
         if !locked(&stream).has(next) {
             return None;
         }
@@ -138,7 +137,7 @@ impl SnapshotSender {
             pin.used = now();
             pin.stream.clone()
         };
-        // The stream is let go before the pins are taken: `begin` takes them in the other order.
+        // Unlock the stream before locking the pins: `begin` locks them in the other order.
         let chunk = locked(&stream).chunk(number);
         let chunk = chunk.inspect_err(|_| drop(self.pins().remove(&transfer_id)))?;
         Ok(chunk.map_or(TransferResponse::Status(TransferStatus::Gone), TransferResponse::Chunk))
@@ -150,14 +149,14 @@ impl SnapshotSender {
 }
 
 impl PinnedSnapshot {
-    /// False when all of it was asked for. A stream that is being read is under way; nobody waits for it here.
+    /// False once all chunks were read. Does not block: a locked stream counts as active.
     fn is_active(&self) -> bool {
         self.stream.try_lock().map_or(true, |stream| stream.export.is_some())
     }
 }
 
 impl ChunkStream {
-    /// True when whoever took all chunks before this one can go on.
+    /// True if a transfer can resume at this chunk.
     fn has(&self, number: u32) -> bool {
         number <= self.next && self.back(number) <= self.kept.len()
     }
@@ -167,8 +166,8 @@ impl ChunkStream {
         self.next.saturating_sub(number) as usize
     }
 
-    /// A chunk that is kept, or one that comes soon: those before it are kept then, for their requests are on their way.
-    /// `None` for any other, and behind the end.
+    /// Returns a retained chunk, or reads ahead within the window and retains the skipped chunks for their pending
+    /// requests. `None` outside the window or past the end.
     fn chunk(&mut self, number: u32) -> Result<Option<Vec<u8>>> {
         let ahead = number.saturating_sub(self.next) as usize;
         if ahead >= CHUNKS_IN_FLIGHT_MAX {
@@ -178,7 +177,7 @@ impl ChunkStream {
             let Some(export) = &mut self.export else { return Ok(None) };
             let chunk = export.next().transpose()?;
             if export.is_over() {
-                // Only the last chunks are kept, should they be lost.
+                // Release the snapshot; only the last chunks stay, for retries.
                 self.export = None;
             }
             let Some(chunk) = chunk else { return Ok(None) };
@@ -194,6 +193,6 @@ impl ChunkStream {
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Every change is one call, so whoever panicked left it whole.
+    // Poisoning is harmless: every update is a single call.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! A checkpoint from one store to another, over a way on which anything may happen.
+//! Snapshot transfer between two stores over a faulty network.
 
 use super::snapshot_fetcher::{FetchedSnapshot, SnapshotClient, SnapshotFetcher};
 use super::snapshot_sender::SnapshotSender;
@@ -44,7 +44,7 @@ fn sender(store: &Store, seed: u64) -> Arc<SnapshotSender> {
     Arc::new(SnapshotSender::new(store.clone(), vec![8, 1], 3, Runtime::seeded(seed)))
 }
 
-/// What becomes of a request.
+/// The fault injected into a request.
 enum MessageFault {
     Delivered,
     NotSent,
@@ -72,7 +72,7 @@ impl Way {
         Way { _dir: dir, fetcher: SnapshotFetcher { client, folder, options: options(), node: 2 } }
     }
 
-    /// A way on which the n-th request meets this fate.
+    /// A client that injects a fault into the n-th request.
     fn with_fates(
         sender: Arc<SnapshotSender>,
         mut message_fault: impl FnMut(u64) -> MessageFault + Send + 'static,
@@ -101,7 +101,7 @@ impl Way {
         self.fetcher.fetch(NEED, &AtomicU64::new(NEED.from)).await
     }
 
-    /// What came, as chunks.
+    /// The fetched store, as chunks.
     fn incoming(&self) -> Vec<Vec<u8>> {
         chunks(&Store::open(&self.fetcher.folder.incoming(), options()).unwrap())
     }
@@ -112,7 +112,7 @@ fn chunks(store: &Store) -> Vec<Vec<u8>> {
 }
 
 #[tokio::test]
-async fn a_checkpoint_comes_as_it_was_when_it_began() {
+async fn a_snapshot_is_isolated_from_later_writes() {
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
     let before = chunks(&store);
@@ -130,7 +130,7 @@ async fn a_checkpoint_comes_as_it_was_when_it_began() {
     assert_eq!((fetched.meta.configuration, fetched.term), (vec![8, 1], 3));
     assert_eq!(way.incoming(), before);
     assert_eq!(serving.oldest_pinned_index(), Some(20), "the log is kept for who just pulled");
-    // Another one takes the place of one that was not taken.
+    // A new snapshot replaces one that was not installed.
     assert_eq!(way.fetch().await.unwrap().meta.position.index, 21);
     assert_eq!(way.incoming(), chunks(&store));
 }
@@ -170,7 +170,7 @@ async fn a_damaged_chunk_is_fetched_again_but_not_for_ever() {
 }
 
 #[tokio::test]
-async fn a_sender_that_has_let_go_or_was_restarted_begins_anew() {
+async fn a_transfer_restarts_after_expiry_or_a_sender_restart() {
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
     let senders = [sender(&store, 1), sender(&store, 2)];
@@ -184,7 +184,7 @@ async fn a_sender_that_has_let_go_or_was_restarted_begins_anew() {
 }
 
 #[tokio::test]
-async fn a_peer_that_does_not_answer_is_given_up_at_once_when_another_one_leads() {
+async fn an_unresponsive_sender_is_abandoned_when_the_leader_changes() {
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
     let newest = Arc::new(AtomicU64::new(NEED.from));
@@ -205,7 +205,7 @@ async fn a_peer_that_does_not_answer_is_given_up_at_once_when_another_one_leads(
 }
 
 #[tokio::test]
-async fn what_a_sender_does_not_have_yet_is_asked_for_again_and_given_up_in_the_end() {
+async fn a_lagging_sender_is_retried_a_bounded_number_of_times() {
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
     let serving = sender(&store, 1);
@@ -217,7 +217,7 @@ async fn what_a_sender_does_not_have_yet_is_asked_for_again_and_given_up_in_the_
 }
 
 #[test]
-fn no_more_than_two_are_served_at_once_and_one_to_each() {
+fn transfers_are_limited_to_two_and_to_one_per_node() {
     use wire::{TransferRequest, TransferResponse, TransferStatus};
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
@@ -233,7 +233,7 @@ fn no_more_than_two_are_served_at_once_and_one_to_each() {
         assert!(matches!(begin(node), TransferStatus::Begun { next: 0, .. }));
     }
     assert_eq!(begin(4), TransferStatus::Busy);
-    // What is all sent is in nobody's way, though it is still kept.
+    // A completed transfer is retained, but does not count against the limit.
     let TransferStatus::Begun { transfer_id, .. } = begin(3) else { panic!("node 3 has a place") };
     for number in 0.. {
         let chunk = TransferRequest::Chunk { transfer_id, number };
@@ -252,7 +252,7 @@ fn no_more_than_two_are_served_at_once_and_one_to_each() {
 }
 
 #[test]
-fn chunks_may_be_asked_for_in_another_order_and_again() {
+fn chunk_requests_may_be_reordered_and_repeated() {
     use wire::{TransferRequest, TransferResponse, TransferStatus};
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
@@ -280,10 +280,10 @@ fn chunks_may_be_asked_for_in_another_order_and_again() {
     assert_eq!(chunk(all.len() as u32), TransferResponse::Status(TransferStatus::Gone), "behind the end");
 }
 
-/// How long a checkpoint of 12 MB takes over links of different length.
+/// How long a 12 MB snapshot takes at different round-trip times.
 #[tokio::test]
 #[ignore = "a measurement"]
-async fn a_checkpoint_over_a_long_link_costs() {
+async fn measure_transfer_time_by_link_latency() {
     let dir = scratch();
     let store = filled(&dir.path().join("store"));
     let serving = sender(&store, 1);

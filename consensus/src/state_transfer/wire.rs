@@ -1,32 +1,32 @@
-//! What is asked and answered when a checkpoint is pulled. Drawn in docs/wire.md.
+//! The messages of the snapshot transfer protocol: docs/wire.md.
 //!
-//! The first byte is the version; whoever does not know it, or finds more than he knows, answers or reports `Unknown`.
+//! The first byte is the protocol version. An unknown version or trailing bytes yield `Unknown`.
 
 use crate::raft::SnapshotMeta;
 use serde::{Deserialize, Serialize};
 
 const VERSION: u8 = 1;
-/// The second byte of an answer: a chunk follows as it is, or anything else in postcard.
+/// The second byte of a response: a raw chunk follows, or a status in postcard.
 const CHUNK: u8 = 1;
 const STATUS: u8 = 2;
 
-/// What a node that needs a checkpoint asks.
+/// A request from the fetching node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum TransferRequest {
-    /// Begin a checkpoint, or go on with one.
+    /// Begin or resume a transfer.
     Begin {
-        /// Who asks: it pulls one checkpoint at a time.
+        /// The requesting node, which has one transfer at a time.
         node: u64,
-        /// The checkpoint must have this entry.
+        /// The snapshot must include this entry.
         at_least: u64,
-        /// The number of a checkpoint that came in part, and that of its next chunk.
+        /// The id of an interrupted transfer, and its next chunk.
         resume: Option<(u64, u32)>,
     },
-    /// A chunk: the next one, or the last one once more.
+    /// Fetch a chunk, possibly again.
     Chunk { transfer_id: u64, number: u32 },
 }
 
-/// What is answered.
+/// A response other than a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum TransferStatus {
     /// Ask for chunk `next`.
@@ -34,20 +34,20 @@ pub(super) enum TransferStatus {
         transfer_id: u64,
         meta: SnapshotMeta,
         next: u32,
-        /// The Raft term in which the sender held all of this for committed.
+        /// The term in which the sender knew all of the snapshot to be committed.
         term: u64,
     },
-    /// The checkpoint is not kept any more, or has no such chunk: begin anew.
+    /// The transfer has expired or has no such chunk: start over.
     Gone,
-    /// Others are being served. Try again.
+    /// The sender is at its limit of transfers: retry.
     Busy,
-    /// The sender does not have what was asked for yet. Try again, or elsewhere.
+    /// The sender has not applied the required entry: retry, or try another peer.
     Behind,
     /// Not understood: another release.
     Unknown,
 }
 
-/// An answer.
+/// The sender's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TransferResponse {
     Status(TransferStatus),
@@ -108,7 +108,7 @@ mod tests {
     use vivarium_storage::engine::Position;
 
     #[test]
-    fn requests_and_answers_survive_and_their_bytes_are_on_record() {
+    fn request_and_response_encodings_are_stable() {
         let requests = [
             (TransferRequest::Begin { node: 3, at_least: 300, resume: None }, &[1, 0, 3, 0xac, 2, 0][..]),
             (TransferRequest::Begin { node: 3, at_least: 1, resume: Some((9, 4)) }, &[1, 0, 3, 1, 1, 9, 4]),
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_is_said_to_be() {
+    fn malformed_messages_decode_as_unknown() {
         for bytes in [&[][..], &[2, 0], &[1], &[1, 9], &[1, 0, 3], &[1, 1, 9, 4, 0]] {
             assert_eq!(TransferRequest::decode(bytes), None, "{bytes:?}");
         }

@@ -14,10 +14,10 @@ use vivarium_storage::runtime::{Instant, mutant};
 pub enum Consistency {
     /// No older than any commit acknowledged before the transaction began.
     Strong,
-    /// This node's newest, at once.
+    /// The newest local version, without waiting.
     Stale,
-    /// This node's newest, when it has everything that was acknowledged so long ago or earlier; otherwise it
-    /// catches up first. Measured with this node's own clock, from before it last asked the leader.
+    /// The newest local version, if it is at most this stale; otherwise the node catches up first. Staleness is
+    /// measured on the local clock, from the start of the last read index request.
     Within(Duration),
     /// Exactly this version; waits until it is applied.
     At(Version),
@@ -29,7 +29,7 @@ impl Transaction {
     /// Begins a transaction, see [`crate::Node::begin`].
     ///
     /// # Errors
-    /// Those of [`crate::Node::begin`].
+    /// As [`crate::Node::begin`].
     pub(crate) async fn begin(
         node: Arc<RunningNode>,
         consistency: Consistency,

@@ -10,12 +10,12 @@ use std::sync::{Arc, Weak};
 use vivarium_storage::key::KEY_BYTES_MAX;
 use vivarium_storage::runtime::{Instant, mutant, sometimes, spawn};
 
-/// What goes with a commit.
+/// The options of a commit.
 #[derive(Clone, Debug, Default)]
 pub struct CommitOptions {
     /// Makes a second commit under the same key return the first one's outcome.
     pub idempotency: Option<IdempotencyKey>,
-    /// Opaque bytes that are kept with the key for [`IDEMPOTENCY_MINUTES`].
+    /// Opaque bytes that are stored with the key for [`crate::IDEMPOTENCY_MINUTES`].
     pub answer: Vec<u8>,
 }
 
@@ -32,11 +32,12 @@ impl Transaction {
         self.commit_as(None, options, deadline).await
     }
 
-    /// As [`Transaction::commit`], for an operation that is run again until it is done: `Conflict` comes when it is its turn to write
-    /// what others write too. With the same `turn` at its next attempt, no other operation of the queue comes in between.
+    /// As [`Transaction::commit`], for an operation that retries until it succeeds. `Conflict` is returned once the
+    /// operation is at the front of the retry queue; a retry with the same `turn` then precedes all other queued
+    /// operations.
     ///
     /// # Errors
-    /// Those of [`Transaction::commit`].
+    /// As [`Transaction::commit`].
     pub async fn commit_in_turn(self, options: CommitOptions, turn: &mut Turn, deadline: Instant) -> Result<Outcome> {
         let contender = turn.at(&self.node);
         self.commit_as(Some(contender), options, deadline).await
@@ -72,7 +73,7 @@ impl Transaction {
         if mutant("res-03") {
             std::mem::forget(Arc::clone(&read));
         }
-        // What it read it needs no more, and the commit may wait for long.
+        // Release the snapshot: the commit may wait for a long time.
         drop(read);
         let keyed = idempotency.is_some();
         let written = writes.into_keys();
@@ -81,7 +82,7 @@ impl Transaction {
         }
         let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
         let outcome = node.leader.commit(commit, deadline).await?;
-        // Without a key nothing is remembered, and the answer is the one that was just given.
+        // Without a key the answer is not stored, so return the caller's own.
         Ok(if keyed { outcome } else { Outcome { answer, ..outcome } })
     }
 
@@ -107,12 +108,12 @@ impl Transaction {
     }
 }
 
-/// An operation's place in the queues of the keys that it writes. It keeps the place from one attempt to the next; dropped, it leaves them.
+/// An operation's position in the retry queues. It persists across attempts, and is released on drop.
 #[derive(Default)]
 pub struct Turn(Option<(Weak<RunningNode>, Contender)>);
 
 impl Turn {
-    /// Its claimant at a node, which is another one once the node was opened again.
+    /// The operation's identity on `node`; a new one after the node has reopened.
     fn at(&mut self, node: &Arc<RunningNode>) -> Contender {
         let here = Arc::downgrade(node);
         match &self.0 {

@@ -1,4 +1,4 @@
-//! A transaction: one snapshot, a footprint of what was read, buffered writes, one commit.
+//! A transaction: one snapshot, a read set, buffered writes and one commit.
 //!
 //! Reads see the snapshot and the transaction's own writes. Nothing is visible to others before commit.
 
@@ -35,9 +35,9 @@ pub struct Transaction {
     recording: bool,
     batches: u64,
     budget: ReadBudget,
-    /// What each write since the savepoint took the place of.
+    /// The undo log since the savepoint.
     undo: Option<Vec<Undo>>,
-    /// What hides dead links. `None` before the first look at an index.
+    /// The link tombstones, loaded at the first index read.
     tombstones: Option<Tombstones>,
 }
 
@@ -64,7 +64,7 @@ impl Transaction {
         }
     }
 
-    /// How many batches it has read: what an operation costs whatever their width, told when its plan is analyzed.
+    /// The number of read batches so far, regardless of their size. Reported when a plan is analyzed.
     pub fn batches(&self) -> u64 {
         self.batches
     }
@@ -74,15 +74,14 @@ impl Transaction {
         self.version
     }
 
-    /// True when its snapshot is known to be no older than any commit acknowledged before it began. One that is not
-    /// may commit all the same: then the leader has seen that nothing that it read was written since. But what it
-    /// read counts for nothing unless it commits a write.
+    /// True if the snapshot includes every commit acknowledged before the transaction began. A stale transaction can
+    /// still commit, since the leader validates its reads; but they are validated only if it commits a write.
     pub fn is_newest(&self) -> bool {
         self.is_newest
     }
 
-    /// The commit that last changed the catalog of `database`, as of the snapshot. Joins the footprint, so
-    /// that a commit planned under an older catalog conflicts.
+    /// The commit that last changed the catalog of `database`, as of the snapshot. Joins the read set, so that a commit
+    /// planned under an older catalog conflicts.
     pub fn catalog_version(&mut self, database: DatabaseId) -> Version {
         if self.recording && !mutant("schema-01") {
             self.read_set.key(Space::Meta, &catalog_key(database));
@@ -95,8 +94,8 @@ impl Transaction {
         self.snapshot.documents()
     }
 
-    /// How many documents a collection has, where that is known without counting them: to a transaction that only reads, and reads
-    /// the newest that its snapshot sees.
+    /// The cached document count of a collection. Available only to a read-only transaction at its snapshot's newest
+    /// version.
     pub fn known_count(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
         let known = || self.snapshot.known_count(database, collection);
         (!self.recording && self.version >= self.snapshot.version()).then(known).flatten()
@@ -109,18 +108,18 @@ impl Transaction {
         }
     }
 
-    /// How many snapshots of the store somebody holds, its own and the newest included.
+    /// The number of live store snapshots, including this transaction's and the newest.
     pub fn snapshots_held(&self) -> usize {
         self.node.store.snapshots_held()
     }
 
-    /// From here on reads are not recorded: for read-only operations, which need no validation.
+    /// From now on reads are not recorded: for read-only operations, which need no validation.
     pub fn read_only(&mut self) {
         assert!(self.writes.is_empty(), "a read-only transaction has no writes");
         self.recording = false;
     }
 
-    /// Bounds what it reads from its beginning to its end. Reads beyond that fail.
+    /// Limits the transaction's total reads. Reads beyond the limit fail.
     pub fn limit_reads(&mut self, limit: ReadLimit) {
         self.budget.limit(limit);
     }
@@ -144,7 +143,7 @@ impl Transaction {
         Ok(cells)
     }
 
-    /// As [`Transaction::get_many`], but as things were before it wrote.
+    /// As [`Transaction::get_many`], but ignores the transaction's own writes.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -162,7 +161,7 @@ impl Transaction {
         let mut cells = Vec::new();
         for keys in keys.chunks(KEYS_AT_ONCE) {
             let found = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
-            // Mostly that is all.
+            // Usually there is only one chunk.
             if cells.is_empty() {
                 cells = found
             } else {
@@ -183,7 +182,7 @@ impl Transaction {
         self.writes.iter().filter(|(at, ..)| *at == space).map(|(_, key, _)| key.clone()).collect()
     }
 
-    /// What storage says of a read, in this crate's words.
+    /// Converts a storage read error, and starts a repair if it is corruption.
     fn read_error(&self, error: vivarium_storage::Error) -> Error {
         match error {
             vivarium_storage::Error::HistoryGone { version, watermark } => {
@@ -221,15 +220,15 @@ impl Transaction {
         }
     }
 
-    /// From here on writes can be taken back by [`Transaction::roll_back`]. Takes the place of an earlier savepoint.
+    /// Sets the savepoint for [`Transaction::roll_back`], replacing any earlier one.
     pub fn savepoint(&mut self) {
         self.undo = Some(Vec::new());
     }
 
-    /// Takes back what was written since the savepoint, which stays. What was read stays in the footprint.
+    /// Undoes the writes since the savepoint. The savepoint and the read set are kept.
     pub fn roll_back(&mut self) {
         for (space, key, earlier) in self.undo.iter_mut().flat_map(std::mem::take).rev() {
-            // Links that it hid are there again: the next look at an index finds out which.
+            // Undoing a tombstone restores links: reload the tombstones at the next index read.
             if space == Space::Index && tombstone::is_tombstone(&key) {
                 self.tombstones = None;
             }

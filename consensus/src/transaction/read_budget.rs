@@ -1,21 +1,21 @@
-//! What a transaction reads: bounded as a whole, and in turns with other requests.
+//! Bounds a transaction's total reads, and makes it yield to other requests.
 //!
-//! Reads are piecemeal: between two pieces a transaction looks at its limit and at the clock.
+//! Reads proceed in pieces; the limit and the clock are checked between pieces.
 
 use crate::{Error, Result};
 use std::time::Duration;
 use vivarium_storage::runtime::{self, Instant, buggify};
 
-/// Keys that are looked up between two looks at the clock. One that is not in memory takes the disk a tenth of a millisecond.
+/// Point reads per piece. An uncached one takes about 0.1 ms.
 pub(crate) const KEYS_AT_ONCE: usize = 64;
-/// Scans that are made between two looks at the clock, and what is read of each before the others had any.
+/// Scans per piece, and the rows initially read from each.
 pub(crate) const SCANS_AT_ONCE: usize = 64;
-/// Rows that a scan reads between two looks at the clock: to begin one costs as much as some 20 rows.
+/// Rows per piece of a scan. Starting a scan costs about as much as 20 rows.
 pub(crate) const ROWS_AT_ONCE: usize = 1_000;
-/// Keys that are visited between two looks at the clock: those of rows that lie in order cost little.
+/// Keys per piece of a key-only scan, which is cheap.
 pub(crate) const VISITED_AT_ONCE: usize = 5_000;
 
-/// How long a transaction reads before others have their turn. To change turns costs some microseconds.
+/// How long a transaction reads before it yields. Yielding costs a few microseconds.
 const TIME_SLICE: Duration = Duration::from_micros(500);
 
 /// The most that a transaction may read.
@@ -23,7 +23,7 @@ const TIME_SLICE: Duration = Duration::from_micros(500);
 pub struct ReadLimit {
     /// Rows of the store: records, entries of indexes and links.
     pub rows_max: u64,
-    /// When it has to have read all.
+    /// The deadline for all reads.
     pub deadline: Instant,
 }
 
@@ -43,7 +43,7 @@ impl ReadBudget {
         self.limit = Some(limit);
     }
 
-    /// Counts rows that were read, and lets others have their turn when this one is over.
+    /// Charges rows against the limit, and yields if the time slice is used up.
     ///
     /// # Errors
     /// `ReadsTooMuch`, `DeadlineExceeded`.

@@ -10,7 +10,7 @@ use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, DatabaseId, KeyRange, Space, Version};
 
 impl Transaction {
-    /// The rows of each scan, own writes included. Only what was really looked at joins the footprint.
+    /// The rows of each scan, own writes included. Only the range actually scanned joins the read set.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -44,8 +44,8 @@ impl Transaction {
         Ok(all)
     }
 
-    /// As [`Transaction::scan_many`], but of a range only the rows that are there join the footprint: for work on each row, which a
-    /// row that comes in between does not change.
+    /// As [`Transaction::scan_many`], but only the rows found join the read set, not the range. For per-row work that
+    /// phantoms do not affect.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -60,8 +60,8 @@ impl Transaction {
         Ok(rows)
     }
 
-    /// Calls `visit` with the key of each row of a scan, own writes included. Gives the last one when the scan ended
-    /// at its limit. What was visited joins the footprint.
+    /// Calls `visit` with the key of each row of a scan, own writes included. Gives the last one when the scan ended at
+    /// its limit. What was visited joins the read set.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -110,12 +110,12 @@ impl Transaction {
         if rows.iter().any(|(_, cell)| cell.version > since) {
             return Ok(Some(true));
         }
-        // All that are there were there then, so that only a row that is gone makes a difference.
+        // All current rows existed then, so only a deletion can make the counts differ.
         let before = self.count_at(range, since.max(self.snapshot.watermark()), rows.len() + 1);
         Ok(Some(before.map_err(|error| self.read_error(error))? != rows.len()))
     }
 
-    /// Reads on behind the first rows of a scan.
+    /// Continues a scan after its first piece.
     async fn continue_scan(&mut self, space: Space, scan: &Scan, rows: &mut Vec<(Bytes, Cell)>) -> Result<()> {
         let mut rest = scan.clone();
         while let Some((last, _)) = rows.last().filter(|_| rows.len() < scan.limit) {
@@ -131,7 +131,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// The rows of scans that are no longer than can be read at once.
+    /// Runs scans that each fit into one piece.
     async fn scan_pieces(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
         if self.writes.is_untouched(space) && !scans.iter().any(|scan| self.may_hide(space, scan)) {
             let found = self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?;
@@ -202,7 +202,7 @@ impl Transaction {
         }
         let (mut visible, mut rest) = (Vec::new(), scan.clone());
         loop {
-            // In front of the rows that are wanted there may be any number of dead ones.
+            // Any number of dead links may precede the wanted rows.
             rest.limit = (scan.limit - visible.len()).max(ROWS_AT_ONCE);
             let rows = self.scan_over_writes(space, &rest)?;
             self.budget.charge(rows.len()).await?;
@@ -231,7 +231,7 @@ impl Transaction {
     }
 }
 
-/// Leaves of a scan's range what lies behind a row, in its direction.
+/// Narrows a scan's range to the keys after `last`, in scan order.
 fn advance_past(scan: &mut Scan, last: &[u8]) {
     if scan.reverse {
         scan.range.end = last.into();
@@ -240,7 +240,7 @@ fn advance_past(scan: &mut Scan, last: &[u8]) {
     }
 }
 
-/// The part of a scan's range that its rows vouch for: with a limit, up to the last row.
+/// The range that a scan actually covered: up to its last row if it reached its limit.
 fn scanned_range(scan: &Scan, rows: &[(Bytes, Cell)]) -> KeyRange {
     let mut range = scan.range.clone();
     if rows.len() >= scan.limit {

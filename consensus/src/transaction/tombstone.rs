@@ -1,4 +1,4 @@
-//! Links that go at once, however many there are: a tombstone hides them until a sweep has removed them.
+//! Link tombstones: one row hides any number of a record's links until a background sweep deletes them.
 //!
 //! Invariant: a link of a record is dead when the record has a tombstone that was written after the link. No reader sees a dead link.
 
@@ -8,10 +8,10 @@ use vivarium_storage::engine::Bytes;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{Cell, DatabaseId, DocumentId, Error, IndexId, Key, KeyRange, ValueRef, Version};
 
-/// No database has this number: in [`vivarium_storage::Space::Index`] tombstones stand in front of all indexes.
+/// A reserved database id, so that tombstones sort before all indexes in [`vivarium_storage::Space::Index`].
 const NO_DATABASE: DatabaseId = DatabaseId(0);
 
-/// A record all of whose links in one relation are dead: entries by its own side, and by the other.
+/// Identifies a tombstone: one record's links in one relation, in both directions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Unlinked {
     /// The database.
@@ -24,12 +24,12 @@ pub struct Unlinked {
     pub record: DocumentId,
 }
 
-/// What hides the dead links of one database from a transaction.
+/// The tombstones of one database, as a transaction sees them.
 #[derive(Debug, Default)]
 pub(crate) struct Tombstones {
-    /// By the first bytes of the entries that are keyed by the record.
+    /// By the key prefix of the record's forward entries.
     near: BTreeMap<Vec<u8>, Version>,
-    /// By index and record, which the other entries begin and end with.
+    /// By the index prefix and the record suffix of the inverse entries.
     far: BTreeMap<(Vec<u8>, [u8; 16]), Version>,
     indexes: BTreeSet<Vec<u8>>,
 }
@@ -43,8 +43,8 @@ impl Unlinked {
         bytes.into_boxed_slice()
     }
 
-    /// `[inverse links u32][the version that was read u64]`: the store leaves an entry alone that is written as it is, and each tombstone
-    /// has to be a new one.
+    /// `[inverse links u32][read version u64]`. The version makes each value distinct, since the store skips an index
+    /// write that changes nothing.
     pub(crate) fn value(&self, read: Version) -> Vec<u8> {
         [&self.inverse_links.0.to_be_bytes()[..], &read.0.to_be_bytes()].concat()
     }
@@ -84,14 +84,14 @@ pub(crate) fn is_tombstone(key: &[u8]) -> bool {
     key.starts_with(&NO_DATABASE.0.to_be_bytes())
 }
 
-/// A cell in [`vivarium_storage::Space::Meta`] that is written with each tombstone. It looks like a catalog, so that every snapshot
-/// knows without reading whether a database has ever had any.
+/// The pseudo database whose catalog cell is written with each tombstone. Snapshots cache catalog versions, so they
+/// know without a read whether a database ever had tombstones.
 pub(crate) fn tombstone_marker(database: DatabaseId) -> DatabaseId {
     DatabaseId(!database.0)
 }
 
 impl Tombstones {
-    /// Those of rows that a transaction read.
+    /// Decodes tombstone rows.
     ///
     /// # Errors
     /// `Corrupt`.
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn its_bytes_are_on_record() {
+    fn the_tombstone_encoding_is_stable() {
         let row = [&[0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 7][..], &[5; 16]].concat();
         let value = [0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 1, 2];
         assert_eq!((&*unlinked().key(), &*unlinked().value(Version(258))), (&*row, &value[..]));
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn it_hides_the_links_of_its_record_that_are_older_in_both_directions() {
+    fn a_tombstone_hides_older_links_in_both_directions() {
         let (it, other) = (unlinked().record, DocumentId([6; 16]));
         let mut tombstones = Tombstones::default();
         assert!(!tombstones.hides(&link(IndexId(7), it, other), Version(1)));

@@ -7,8 +7,8 @@ use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version, key};
 
 impl Transaction {
-    /// Takes all links of a record away in one small write, however many there are: those that are there, not those that this
-    /// transaction writes from here on. The database's sweep removes them: see [`crate::tombstones`].
+    /// Removes all existing links of a record with one small write. Links that this transaction writes afterwards are
+    /// kept. A background sweep deletes the entries: see [`crate::tombstones`].
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -35,12 +35,12 @@ impl Transaction {
         self.snapshot.catalog_version(tombstone::tombstone_marker(database)) != Version::default()
     }
 
-    /// From here on dead links are seen: for the sweep that removes them.
+    /// Makes dead links visible, for the sweep that deletes them.
     pub fn see_dead_links(&mut self) {
         self.tombstones = Some(Tombstones::default());
     }
 
-    /// Reads what hides dead links before the first look at an index, where there ever was any.
+    /// Loads the database's tombstones, if it ever had any, before the first index read.
     pub(super) fn load_tombstones(&mut self, space: Space, key: Option<&[u8]>) -> Result<()> {
         let (None, Space::Index, Some(key)) = (&self.tombstones, space, key) else { return Ok(()) };
         let Some(database) = key.first_chunk::<4>().map(|bytes| DatabaseId(u32::from_be_bytes(*bytes))) else {
@@ -68,14 +68,15 @@ impl Transaction {
         Ok(())
     }
 
-    /// The value that brings a dead link back. The store leaves an index entry alone that is written as it is, and its version would still be
-    /// that of the dead one: so links have two values that mean the same, nothing and the id that their key ends with.
+    /// The value that revives a dead link. The store skips an index write that changes nothing, which would leave the
+    /// dead version in place. Links therefore alternate between two equivalent values: empty, and the id at the end of
+    /// their key.
     pub(super) fn relink_value(&self, key: &Key, value: Vec<u8>) -> Vec<u8> {
         let Some(tombstones) = self.tombstones.as_ref().filter(|tombstones| tombstones.hides(key, Version::default()))
         else {
             return value;
         };
-        // What cannot be read here was read before, or the commit fails as well.
+        // A read error can be ignored: an earlier read has reported it, or the commit will fail too.
         let stored = self.snapshot.get_many(Space::Index, std::slice::from_ref(key), self.version);
         match stored.ok().and_then(|mut cells| cells.pop().flatten()) {
             Some(stored) if tombstones.hides(key, stored.version) && *stored.value == *value => {

@@ -1,6 +1,6 @@
-//! Connections that others dial to us: their messages are delivered, their requests answered.
+//! Inbound connections: delivers their messages and serves their requests.
 //!
-//! An answer is never dropped alone: when one is lost, its connection ends, and the other side knows.
+//! A response is never dropped silently: losing one closes its connection, which the peer notices.
 
 use super::connection::{Duplex, Incoming, Outgoing, first, halves};
 use super::disconnect::{DisconnectReason, LogThrottle};
@@ -22,10 +22,10 @@ const CONNECTIONS_MAX: usize = 128;
 /// How long to wait when the operating system has no more file handles.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Requests that are answered at once, on all connections together.
+/// Requests being served at once, across all connections.
 const HANDLERS_MAX: usize = CONNECTIONS_MAX * IN_FLIGHT_MAX;
 
-/// All that was dialled to us.
+/// All inbound connections.
 pub(super) struct InboundConnections {
     local: Arc<Credentials>,
     receiver: Arc<dyn InboundHandler>,
@@ -33,12 +33,12 @@ pub(super) struct InboundConnections {
     throttle: Arc<LogThrottle>,
     connections: Mutex<BTreeMap<u64, InboundConnection>>,
     handlers: Arc<Semaphore>,
-    /// Where requests are answered: they may read the store.
+    /// The threads that serve requests, which may block on the store.
     threads: Threads,
 }
 
 struct InboundConnection {
-    /// 0 until the handshake is over, and for one who is no member yet.
+    /// 0 during the handshake, and for a non-member.
     from: u64,
     remote: SocketAddr,
     task: Task,
@@ -67,18 +67,18 @@ impl InboundConnections {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Every connection, for whoever ends them.
+    /// Takes the tasks of all connections, for the caller to end.
     pub fn take_all(&self) -> Vec<Task> {
         std::mem::take(&mut *self.connections()).into_values().map(|connection| connection.task).collect()
     }
 
-    /// Waits until nothing is being answered any more. Connections have ended before.
+    /// Waits until all request handlers have exited. The connections must already be closed.
     pub async fn idle(&self) {
-        // It is never closed.
+        // The semaphore is never closed.
         let _ = self.handlers.acquire_many(HANDLERS_MAX as u32).await;
     }
 
-    /// Names who is on a connection. An older connection of the same node is half open, or will be: it ends.
+    /// Records the peer of a connection, and closes its older connection, which is or will be half-open.
     fn identify_peer(&self, number: u64, from: u64) {
         let mut connections = self.connections();
         let Some(remote) = connections.get_mut(&number).map(|connection| {
@@ -98,7 +98,7 @@ impl InboundConnections {
     }
 
     fn log_disconnect(&self, from: u64, remote: SocketAddr, disconnect: &DisconnectReason) {
-        // A peer that goes away is no news on this side: it is said where it was dialled.
+        // An ordinary disconnect is logged by the outbound connection to that peer.
         let plain = matches!(
             disconnect,
             DisconnectReason::Closed | DisconnectReason::Broken(_) | DisconnectReason::IdleTimeout(_)
@@ -111,7 +111,7 @@ impl InboundConnections {
     }
 }
 
-/// Takes connections for as long as its task lives.
+/// The accept loop.
 pub(super) async fn listen(inbound: Arc<InboundConnections>, listener: TcpListener) {
     for number in 1u64.. {
         let (stream, remote) = loop {
@@ -136,7 +136,7 @@ pub(super) async fn listen(inbound: Arc<InboundConnections>, listener: TcpListen
 }
 
 async fn serve(inbound: Arc<InboundConnections>, number: u64, stream: TcpStream, remote: SocketAddr) {
-    // Without it answers are late, not wrong.
+    // A failure only adds latency.
     let _ = stream.set_nodelay(true);
     let local = &inbound.local;
     let stream: Box<dyn Duplex> = match &local.tls {
@@ -162,7 +162,7 @@ async fn serve(inbound: Arc<InboundConnections>, number: u64, stream: TcpStream,
     inbound.log_disconnect(from, remote, &disconnect);
 }
 
-/// What is said on one connection in answer to what was heard.
+/// The outgoing responses of one connection.
 #[derive(Default)]
 struct ResponseQueue {
     state: Mutex<State>,
@@ -185,7 +185,7 @@ impl ResponseQueue {
         result
     }
 
-    /// Appends the answers that are ready. `Ok(false)` when there are none.
+    /// Appends the responses that are ready. `Ok(false)` when there are none.
     fn take_now(&self, out: &mut Vec<u8>) -> Result<bool, DisconnectReason> {
         let (ready, pong_due) = {
             let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -212,7 +212,7 @@ impl ResponseQueue {
     }
 }
 
-/// A request that is being answered. When it is dropped without an answer, the connection ends.
+/// A request that is being answered. When it is dropped without a response, the connection ends.
 struct InFlightRequest {
     responses: Arc<ResponseQueue>,
     number: u64,
@@ -258,7 +258,7 @@ async fn read_loop(
                     return DisconnectReason::UnexpectedFrame("more requests at once than are taken");
                 }
                 handlers.retain(|task| !task.is_finished());
-                // Those of connections that just ended may be there for a moment still.
+                // Handlers of recently closed connections may briefly still hold permits.
                 let Ok(_permit) = inbound.handlers.clone().try_acquire_owned() else {
                     return DisconnectReason::UnexpectedFrame("more requests at once than are taken");
                 };

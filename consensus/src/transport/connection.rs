@@ -1,4 +1,4 @@
-//! One connection: bytes in and frames out of them, batches out, and how long the other side has been silent.
+//! A framed connection with an idle timeout.
 
 use super::disconnect::DisconnectReason;
 use super::frame::{Frame, HANDSHAKE_FRAME_BYTES_MAX, MAGIC};
@@ -11,19 +11,19 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf, split};
 use vivarium_storage::runtime::{Instant, now, timeout};
 
-/// Somebody who says nothing for so long is gone. Who dials pings every second, and is answered.
+/// The idle timeout. The dialer pings every second, and the acceptor responds.
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
-/// What any link carries at least: what was written since a byte was heard may still be on its way there.
+/// The assumed minimum bandwidth, which extends the timeout while written bytes may still be in transit.
 const BYTES_PER_SECOND_MIN: u64 = 1 << 20;
-/// Room for one read when nothing is known about what comes.
+/// The default read size.
 const READ_BYTES: usize = 64 << 10;
-/// Room for one read of a large frame: memory grows with what has arrived, not with what is announced.
+/// The maximum read size, so that memory grows with the bytes received rather than the length announced.
 const READ_BYTES_MAX: usize = 1 << 20;
-/// How a TLS record begins: who dials sends a handshake first, who was dialled an alert to what is none.
+/// The prefixes of TLS records: a client's handshake, and a server's alert in response to plaintext.
 const TLS_RECORDS: [[u8; 2]; 2] = [[0x16, 0x03], [0x15, 0x03]];
-/// What is read and thrown away before a connection is closed, so that the other side can read why.
+/// Input discarded before closing, so that the peer can still read the reason.
 const DRAIN_BYTES_MAX: usize = 64 << 10;
-/// How long that may take.
+/// The time limit for that.
 const DRAIN_FOR: Duration = Duration::from_millis(500);
 
 /// A connection that is not split yet.
@@ -40,7 +40,7 @@ impl LastHeard {
     fn wrote(&self, bytes: usize) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).1 += bytes as u64;
     }
-    /// How long the silence may last, and until when.
+    /// The current idle timeout and its deadline.
     fn limit(&self) -> (Duration, Instant) {
         let (heard, written) = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let limit = SILENCE_MAX + Duration::from_secs(written) / BYTES_PER_SECOND_MIN as u32;
@@ -99,7 +99,7 @@ impl Incoming {
     /// The next frame, whole and checked.
     ///
     /// # Errors
-    /// When the connection ended, the other side is silent for too long, or sends what is no frame.
+    /// The connection closed or timed out, or the frame is malformed.
     pub async fn frame(&mut self, bytes_max: usize) -> Result<Frame, DisconnectReason> {
         loop {
             match Frame::take(&self.buffer[self.start..], bytes_max)? {
@@ -124,10 +124,10 @@ impl Incoming {
             match timeout(until.saturating_duration_since(now()), self.half.read_buf(&mut self.buffer)).await {
                 Ok(Ok(0)) => return Err(DisconnectReason::Closed),
                 Ok(Ok(_)) => break,
-                // TLS is told when a connection ends without a word.
+                // TLS reports a close without `close_notify` as an error.
                 Ok(Err(error)) if error.kind() == ErrorKind::UnexpectedEof => return Err(DisconnectReason::Closed),
                 Ok(Err(error)) => return Err(super::tls::read_failure(&error)),
-                // What was written meanwhile moved the limit.
+                // Writes have extended the deadline.
                 Err(_) if now() < self.last_heard.limit().1 => {}
                 Err(_) => return Err(DisconnectReason::IdleTimeout(limit)),
             }
@@ -136,7 +136,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Throws away what still comes, for a moment: closing with unread bytes would take back what was said last.
+    /// Discards pending input: closing with unread bytes would reset the connection and lose the final frame.
     async fn drain(&mut self) {
         let mut drained = 0;
         while drained < DRAIN_BYTES_MAX {
@@ -161,19 +161,19 @@ impl Outgoing {
         self.half.flush().await.map_err(broken)
     }
 
-    /// Says a last thing and closes, so that the other side can read it.
+    /// Writes a final message and closes gracefully, so that the peer can read it.
     pub async fn goodbye(&mut self, incoming: &mut Incoming, bytes: &[u8]) {
         let closing = async {
             if self.write(bytes).await.is_ok() && self.half.shutdown().await.is_ok() {
                 incoming.drain().await;
             }
         };
-        // Nobody has to listen.
+        // Best effort.
         let _ = timeout(DRAIN_FOR, closing).await;
     }
 }
 
-/// The first of two to end. Both get their turn, however busy one of them is.
+/// Resolves with the first of two futures. Alternates the polling order, so that neither starves.
 pub(super) async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
     let (mut one, mut other) = (pin!(one), pin!(other));
     let mut turn = false;

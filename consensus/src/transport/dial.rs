@@ -14,12 +14,12 @@ use vivarium_storage::runtime::{Instant, now, reset_due, sleep, sometimes, timeo
 
 /// How long the operating system may take to connect.
 const CONNECT_MAX: Duration = Duration::from_secs(2);
-/// How often the other side is asked whether it is there: a cut link is then found within three seconds.
+/// The ping interval: a broken link is detected within three seconds.
 const PING_EVERY: Duration = Duration::from_secs(1);
-/// The pause after a first failure, which doubles, and the longest. The real one is between its half and its whole.
+/// The bounds of the exponential reconnect backoff, before jitter.
 const BACKOFF_MS_MIN: u64 = 50;
 const BACKOFF_MS_MAX: u64 = 2_000;
-/// A connection that lasted so long was a good one: the next pause is short again.
+/// A connection that lasts this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(2);
 /// Memory of a batch that is kept for the next one.
 const BATCH_BYTES_KEPT: usize = 2 << 20;
@@ -30,14 +30,14 @@ pub(super) struct Peer {
     pub queue: SendQueue,
     state: Mutex<PeerState>,
     moved: Notify,
-    /// It dialled us while we could not reach it.
+    /// Signalled when the peer connects to this node while the outbound connection is down.
     called: Notify,
 }
 
 struct PeerState {
     address: String,
     connected: bool,
-    /// It is in the address book no more, and hears so on the connection that is there.
+    /// The peer was removed, and is notified on the existing connection.
     removed: bool,
     since_micros: u64,
     last_error: Option<String>,
@@ -58,7 +58,7 @@ impl Peer {
         self.state().address.clone()
     }
 
-    /// Goes on at another address. What was not written yet is written there.
+    /// Switches to a new address. Queued data is sent there.
     pub fn set_address(&self, address: &str) {
         let mut state = self.state();
         if state.address != address {
@@ -67,7 +67,7 @@ impl Peer {
         }
     }
 
-    /// Ends the connection with the word that the peer was removed. False when there is none: then nobody is told.
+    /// Closes the connection with a removal notice. False if there is no connection to send it on.
     pub fn notify_removed(&self) -> bool {
         let mut state = self.state();
         state.removed = true;
@@ -79,7 +79,7 @@ impl Peer {
         self.state().removed
     }
 
-    /// Dials it at once, or as soon as the attempt that is under way has failed. False when we are connected.
+    /// Skips the current or next backoff. False if already connected.
     pub fn reconnect_now(&self) -> bool {
         let state = self.state();
         if !state.connected {
@@ -125,7 +125,7 @@ impl Peer {
     }
 }
 
-/// Dials the peer again and again. Ends with its task, or when the peer was dismissed.
+/// Keeps reconnecting to the peer, until the task is cancelled or the peer is removed.
 pub(super) async fn maintain_connection(local: Arc<Credentials>, peer: Arc<Peer>, throttle: Arc<LogThrottle>) {
     let mut failures = 0;
     loop {
@@ -179,7 +179,7 @@ pub(super) async fn maintain_connection(local: Arc<Credentials>, peer: Arc<Peer>
     }
 }
 
-/// Between half and all of a time that doubles with every failure.
+/// Exponential backoff, jittered between half and all of its value.
 fn backoff(failures: u32, random: u64) -> Duration {
     let whole = BACKOFF_MS_MIN.saturating_mul(1 << failures.min(16)).min(BACKOFF_MS_MAX);
     Duration::from_millis(whole / 2 + random % (whole / 2 + 1))
@@ -194,7 +194,7 @@ async fn dialled(local: &Credentials, peer: &Peer) -> Result<(Incoming, Outgoing
 /// Finds out which node listens at an address.
 ///
 /// # Errors
-/// When it cannot be reached, or does not belong to us.
+/// The address is unreachable, or not that of a node of this cluster.
 pub(super) async fn find(local: &Credentials, address: &str) -> Result<Endpoint, DisconnectReason> {
     let (mut incoming, mut outgoing) = connected(local, address).await?;
     identify(local, &mut incoming, &mut outgoing).await
@@ -213,7 +213,7 @@ async fn connected(local: &Credentials, address: &str) -> Result<(Incoming, Outg
     Ok(halves(stream))
 }
 
-/// Writes what waits and takes the answers, until the connection ends.
+/// Sends queued data and receives responses until the connection ends.
 async fn run_connection(
     local: &Credentials,
     peer: &Peer,
@@ -267,10 +267,10 @@ async fn write_loop(local: &Credentials, peer: &Peer, outgoing: &mut Outgoing) -
     }
 }
 
-/// Asks whoever is at the address of `peer`, once, on a connection of its own.
+/// Sends one request to the address of `peer`, on a dedicated connection.
 ///
 /// # Errors
-/// Says whether the request may have arrived.
+/// The error states whether the request may have been delivered.
 pub(super) async fn request_once(
     local: &Credentials,
     peer: &Peer,

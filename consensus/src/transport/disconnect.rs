@@ -1,4 +1,4 @@
-//! Why a connection ended, or never came about, in words that say what to do. Told at most every 30 seconds.
+//! Why a connection failed or ended, with advice for the operator. Each reason is logged at most every 30 seconds.
 
 use super::frame::{Hello, MalformedFrame, PROTOCOLS, Reason, Refusal};
 use super::handshake::Credentials;
@@ -53,7 +53,7 @@ pub(super) enum DisconnectReason {
 }
 
 impl DisconnectReason {
-    /// Names what happened, for the line that is not repeated.
+    /// The key by which log lines are throttled.
     pub fn key(&self) -> &'static str {
         match self {
             DisconnectReason::Unreachable(_) => "unreachable",
@@ -75,12 +75,12 @@ impl DisconnectReason {
         }
     }
 
-    /// The other side was removed from the cluster, and is told so.
+    /// The reason that notifies a peer of its removal.
     pub fn removal_notice(local: &Credentials, node: u64) -> DisconnectReason {
         DisconnectReason::Refusing(refusal(Reason::Removed, local), format!("node {node} was removed from the cluster"))
     }
 
-    /// What the other side is told before the connection ends, when there is something to tell.
+    /// The refusal to send before closing, if any.
     pub fn goodbye(&self, local: &Credentials) -> Option<Refusal> {
         match self {
             DisconnectReason::Refusing(refusal, _) => Some(refusal.clone()),
@@ -113,7 +113,7 @@ impl Reason {
         }
     }
 
-    /// We refuse the one who said `hello`.
+    /// The local reason for refusing `hello`.
     pub fn refusing(self, hello: &Hello, local: &Credentials) -> DisconnectReason {
         let Credentials { cluster, node, epoch, .. } = local;
         let Hello { protocol_min: low, protocol_max: high, from, to, .. } = hello;
@@ -155,7 +155,7 @@ impl Reason {
 }
 
 impl Refusal {
-    /// The other side refuses us, who looked for `to`.
+    /// The local reason for having been refused, where `to` is the node that was expected.
     pub fn refused(&self, local: &Credentials, to: u64) -> DisconnectReason {
         let Credentials { cluster, epoch, .. } = local;
         let Refusal { node, protocol_min: low, protocol_max: high, .. } = self;
@@ -196,7 +196,7 @@ impl Refusal {
     }
 }
 
-/// When it was, to the second.
+/// Formats an epoch as a timestamp.
 fn instant(epoch: Epoch) -> String {
     let micros = i64::try_from(epoch.0).unwrap_or(i64::MAX);
     match jiff::Timestamp::from_microsecond(micros) {
@@ -205,17 +205,17 @@ fn instant(epoch: Epoch) -> String {
     }
 }
 
-/// How long the same thing about the same peer is not said again.
+/// The minimum interval between log lines for the same peer and reason.
 const REPEAT_AFTER: Duration = Duration::from_secs(30);
-/// Things that are remembered as said: far more than there are peers and reasons.
+/// Bound on throttle entries: far more than there are peers and reasons.
 const ENTRIES_MAX: usize = 1024;
 
-/// What was said when, so that a lasting trouble is a line now and then and not a storm.
+/// Rate-limits log lines, so that a persistent fault does not flood the log.
 #[derive(Default)]
 pub(super) struct LogThrottle(Mutex<BTreeMap<(u64, &'static str), Instant>>);
 
 impl LogThrottle {
-    /// True when this about this peer was not said lately. Then it counts as said.
+    /// True if this peer and reason were not logged recently; records them as logged.
     pub fn is_due(&self, peer: u64, what: &'static str) -> bool {
         let mut throttle = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let now = now();

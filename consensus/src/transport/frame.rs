@@ -1,38 +1,38 @@
-//! The bytes between nodes, as `docs/wire.md` draws them. What is decoded is what was encoded, or it is refused.
+//! The frame codec of `docs/wire.md`. A frame decodes to exactly what was encoded, or is rejected.
 
 use uuid::Uuid;
 use vivarium_storage::Epoch;
 use vivarium_storage::wal::GroupId;
 
-/// What each side says first. The line break makes an HTTP server that is dialled by mistake answer at once.
+/// The first bytes from each side. The line break makes an HTTP server that is dialled by mistake respond immediately.
 pub(super) const MAGIC: [u8; 8] = *b"VIVPEER\n";
 /// The oldest and the newest protocol that this build speaks.
 pub(super) const PROTOCOLS: (u16, u16) = (1, 1);
-/// The body of a request or an answer: a checkpoint's chunk of 32 MiB with what is said about it.
+/// The largest request or response body: a 32 MiB snapshot chunk plus its envelope.
 pub(super) const BODY_BYTES_MAX: usize = 33 << 20;
 /// Kind and body of the largest frame: such a body with its number, or as many bytes of messages.
 pub(super) const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 64;
-/// Before a stranger has proved who it is, frames are small: it cannot make us hold more.
+/// The frame limit before authentication, which bounds the memory that an unknown peer can claim.
 pub(super) const HANDSHAKE_FRAME_BYTES_MAX: usize = 256;
 /// Length and checksum.
 const HEADER_BYTES: usize = 8;
 
-/// The first frame of who dials.
+/// The dialer's first frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     pub protocol_min: u16,
     pub protocol_max: u16,
     pub cluster: Uuid,
-    /// Of the cluster as who dials knows it; 0 for somebody who is no member yet.
+    /// The dialer's cluster epoch; 0 for a non-member.
     pub epoch: Epoch,
-    /// 0 for somebody who is no member yet.
+    /// 0 for a non-member.
     pub from: u64,
-    /// 0 for whoever is there.
+    /// 0 to accept any node.
     pub to: u64,
     pub nonce: [u8; 32],
 }
 
-/// The answer of who was dialled, with its proof.
+/// The acceptor's response, with its proof.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Challenge {
     pub protocol: u16,
@@ -55,7 +55,7 @@ pub(super) enum Reason {
     Unknown(u8),
 }
 
-/// Said before a side ends the connection: why, and who it is itself.
+/// Sent before closing: the reason and the sender's identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Refusal {
     pub reason: Reason,
@@ -66,7 +66,7 @@ pub(super) struct Refusal {
     pub protocol_max: u16,
 }
 
-/// One unit of what is said.
+/// A frame of the peer protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Frame {
     Hello(Hello),
@@ -81,7 +81,7 @@ pub(super) enum Frame {
     Pong,
 }
 
-/// What makes bytes no frame.
+/// Why bytes are not a valid frame.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum MalformedFrame {
     #[error("a frame of {0} bytes where at most {1} are taken")]
@@ -135,7 +135,7 @@ pub(super) fn put_request(out: &mut Vec<u8>, number: u64, body: &[u8]) {
     put_numbered(out, REQUEST, number, body);
 }
 
-/// Appends the answer to the request of this number.
+/// Appends the response to the request of this number.
 pub(super) fn put_response(out: &mut Vec<u8>, number: u64, body: &[u8]) {
     put_numbered(out, RESPONSE, number, body);
 }
@@ -187,7 +187,7 @@ impl Frame {
     /// it is not whole yet.
     ///
     /// # Errors
-    /// [`MalformedFrame`] when these bytes never become a frame. The length is judged before anything is waited for.
+    /// [`MalformedFrame`] if more input cannot help. The length is checked before waiting for the body.
     pub fn take(bytes: &[u8], bytes_max: usize) -> Result<Result<(Frame, usize), usize>, MalformedFrame> {
         let Some((length, _)) = bytes.split_first_chunk::<4>() else { return Ok(Err(HEADER_BYTES + 1 - bytes.len())) };
         let length = u32::from_le_bytes(*length);

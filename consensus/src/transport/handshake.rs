@@ -1,7 +1,7 @@
-//! How two nodes find that they belong together: both prove that they know the secret, which itself never travels.
+//! Mutual authentication: both nodes prove that they know the cluster secret, without sending it.
 //!
-//! A proof is HMAC-SHA-256 under the secret over the role, the whole hello and the other side's choice and nonce: it
-//! serves once, in one direction, between these two, for this protocol.
+//! A proof is an HMAC-SHA-256, keyed by the secret, over the side, the hello, and the acceptor's protocol, id and
+//! nonce. It is valid once, in one direction, for these two nodes and this protocol.
 
 use super::Secret;
 use super::connection::{Incoming, Outgoing};
@@ -19,10 +19,10 @@ use vivarium_storage::runtime::{Runtime, mutant, sometimes, timeout};
 /// How long the whole handshake may take, between nodes that may be on two continents.
 pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(2);
 
-/// Who we are, and what we prove with.
+/// This node's identity and the means to prove it.
 pub(super) struct Credentials {
     pub cluster: Uuid,
-    /// 0 for somebody who is no member yet.
+    /// 0 for a non-member.
     pub node: u64,
     pub epoch: Epoch,
     pub secret: Secret,
@@ -31,7 +31,7 @@ pub(super) struct Credentials {
     pub loopback: LoopbackDetector,
 }
 
-/// Tells a node that the address which it dials is its own: the nonce of its newest call, and whether that arrived here.
+/// Detects that a probed address is this process's own: holds the latest probe's nonce, and whether it arrived here.
 #[derive(Default)]
 pub(super) struct LoopbackDetector(Mutex<([u8; 32], bool)>);
 
@@ -92,7 +92,7 @@ impl Credentials {
         self.mac(role, hello, challenge).verify_slice(proof).is_ok()
     }
 
-    /// Says who dials whom.
+    /// The hello for node `to`.
     fn hello(&self, to: u64) -> Hello {
         let (protocol_min, protocol_max) = PROTOCOLS;
         Hello {
@@ -106,7 +106,7 @@ impl Credentials {
         }
     }
 
-    /// Judges a hello and answers it with the newest protocol that both speak.
+    /// Validates a hello, and builds a challenge with the newest common protocol.
     fn challenge(&self, hello: &Hello) -> Result<Challenge, DisconnectReason> {
         let (min, max) = PROTOCOLS;
         let reason = if hello.protocol_max < min {
@@ -116,7 +116,7 @@ impl Credentials {
         } else if hello.cluster != self.cluster {
             Some(Reason::OtherCluster)
         } else if hello.from != 0 && hello.epoch != self.epoch && !mutant("epoch-01") {
-            // Who is no member yet learns the epoch with its number.
+            // A non-member is exempt: it receives the epoch with its node id.
             Some(Reason::OtherEpoch)
         } else if hello.to != 0 && hello.to != self.node {
             Some(Reason::OtherNode)
@@ -132,7 +132,7 @@ impl Credentials {
         Ok(challenge)
     }
 
-    /// Judges the answer to our hello, and proves in turn that we know the secret.
+    /// Verifies the acceptor's challenge, and returns the dialer's proof.
     fn respond(&self, hello: &Hello, challenge: &Challenge) -> Result<[u8; 32], DisconnectReason> {
         if !self.verify(Side::Acceptor, hello, challenge, &challenge.proof) {
             let text = format!(
@@ -149,10 +149,10 @@ impl Credentials {
     }
 }
 
-/// Opens a connection that we dialled, to `to`, or to whoever is there for 0.
+/// Performs the dialer's handshake with node `to`, or with any node if `to` is 0.
 ///
 /// # Errors
-/// When the other side refuses us or we refuse it. Then it was told why.
+/// Either side refused. A local refusal is sent to the peer first.
 pub(super) async fn open(
     local: &Credentials,
     to: u64,
@@ -164,7 +164,7 @@ pub(super) async fn open(
     finished(local, opened, incoming, outgoing).await.map(drop)
 }
 
-/// Asks which node is on the other side of a connection that we dialled, as one that is no member.
+/// Performs a handshake as a non-member, to learn which node is listening.
 ///
 /// # Errors
 /// As [`open`].
@@ -181,7 +181,7 @@ pub(super) async fn identify(
     Ok(if local.loopback.newest().1 { Endpoint::Itself } else { Endpoint::Node(node) })
 }
 
-/// Says hello, proves that we know the secret, and learns the other side's number.
+/// Exchanges the handshake frames, and returns the peer's id.
 async fn dialer_handshake(
     local: &Credentials,
     hello: Hello,
@@ -207,10 +207,10 @@ async fn dialer_handshake(
     }
 }
 
-/// Takes a connection that somebody else dialled, and says who: 0 for one who is no member yet.
+/// Performs the acceptor's handshake, and returns the peer's id: 0 for a non-member.
 ///
 /// # Errors
-/// When we refuse the other side, or it us. Then it was told why.
+/// Either side refused. A local refusal is sent to the peer first.
 pub(super) async fn accept(
     local: &Credentials,
     incoming: &mut Incoming,
@@ -227,7 +227,7 @@ async fn acceptor_handshake(
     outgoing: &mut Outgoing,
 ) -> Result<u64, DisconnectReason> {
     incoming.magic().await?;
-    // Whoever speaks our language is answered in it, also when the answer is a refusal.
+    // Send the magic first, so that the peer can decode a refusal.
     outgoing.write(&MAGIC).await?;
     let Frame::Hello(hello) = incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? else {
         return Err(DisconnectReason::UnexpectedFrame("something else than a hello"));
@@ -247,7 +247,7 @@ async fn acceptor_handshake(
     Ok(hello.from)
 }
 
-/// What a browser or a client is told that meets the peer port.
+/// The response to an HTTP client that connects to the peer port.
 const MISDIRECTED_RESPONSE: &[u8] =
     b"HTTP/1.1 421 Misdirected Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n\
     This port is for other nodes of the cluster. Give clients the HTTP address instead.\n";
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn both_prove_what_they_know() {
+    fn both_sides_authenticate_and_proofs_cannot_be_replayed() {
         let (one, two) = (identity(1, 9), identity(2, 9));
         let hello = one.hello(2);
         let challenge = two.challenge(&hello).unwrap();
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn another_secret_is_found_by_who_dials_first() {
+    fn the_dialer_detects_a_wrong_secret_first() {
         let hello = identity(1, 9).hello(2);
         let challenge = identity(2, 8).challenge(&hello).unwrap();
         let disconnect = identity(1, 9).respond(&hello, &challenge).unwrap_err();
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hello_is_refused_with_what_to_do() {
+    fn a_refused_hello_yields_advice_on_both_sides() {
         let local = identity(2, 9);
         let hello = identity(1, 9).hello(2);
         let refused = |hello: Hello| {

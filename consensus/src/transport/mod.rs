@@ -1,7 +1,7 @@
-//! The way to other nodes: Raft messages, which may be lost, and requests, which are answered or surely not sent.
+//! The peer transport: best-effort Raft messages, and requests whose errors state whether they may have been delivered.
 //!
-//! Every node dials every other one and says on that connection what it has to say; answers come back on it.
-//! Both sides prove that they know the cluster's secret before anything else is said. See `docs/wire.md`.
+//! Each node dials every other node and sends on that connection; responses return on the same one. Both sides
+//! authenticate with the cluster secret first. See `docs/wire.md`.
 
 mod accept;
 mod connection;
@@ -39,7 +39,7 @@ use vivarium_storage::runtime::{
 };
 use vivarium_storage::wal::GroupId;
 
-/// Between two looks whether a request is still worth waiting for: a part of an election's time.
+/// How often a request's wait policy is re-evaluated: a fraction of an election timeout.
 const WAIT_POLICY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The 32 secret bytes of a cluster. Never printed.
@@ -52,10 +52,10 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// What a node shows to the others, and whom it believes: PEM, as files hold it. Both directions use the same.
+/// A node's certificate, key and trust roots as PEM, used as both client and server.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PeerTls {
-    /// The certificate, for the host that other nodes dial, with those between it and the authority.
+    /// The certificate for the host that peers dial, followed by its intermediates.
     pub certificate: Vec<u8>,
     /// Its private key.
     pub key: Vec<u8>,
@@ -69,12 +69,12 @@ impl fmt::Debug for PeerTls {
     }
 }
 
-/// Who we are and where we listen.
+/// The identity and listen address of a transport.
 #[derive(Clone, Debug)]
 pub(crate) struct TransportOptions {
     /// Nodes of other clusters are refused.
     pub cluster: Uuid,
-    /// This node's number, never 0.
+    /// This node's id, never 0.
     pub node: u64,
     /// Nodes of the cluster before its last recovery are refused.
     pub epoch: Epoch,
@@ -88,24 +88,23 @@ pub(crate) struct TransportOptions {
     pub runtime: Runtime,
 }
 
-/// The answer to a request, on its way.
+/// The response that a handler will produce.
 pub(crate) type ResponseFuture = Pin<Box<dyn Future<Output = Vec<u8>> + Send>>;
 
-/// Who takes what peers send.
+/// Handles inbound messages and requests.
 pub(crate) trait InboundHandler: Send + Sync + 'static {
     /// Raft messages of one peer, in the order in which it sent them on one connection. Must not block.
     fn messages(&self, from: u64, messages: Vec<(GroupId, Vec<u8>)>);
-    /// Answers a request. `from` is 0 for one who is no member yet. The answer is dropped, wherever it is, when its
-    /// connection ends.
+    /// Serves a request. `from` is 0 for a non-member. The future is cancelled if its connection closes.
     fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture;
     /// A peer says that this node was removed from the cluster, which is final. Must not block.
     fn removed(&self, by: u64);
 }
 
-/// Why there is no answer.
+/// Why a request has no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RequestError {
-    /// It surely never reached the peer.
+    /// It definitely did not reach the peer.
     #[error("not sent: {0}")]
     NotSent(String),
     /// It may have reached the peer.
@@ -124,19 +123,19 @@ pub(crate) enum RequestError {
 pub(crate) enum WaitPolicy {
     /// Until its deadline.
     Wait,
-    /// For an answer, when it was written; else it is taken back.
+    /// Keep waiting if it was sent; otherwise withdraw it.
     OnlyWhenSent,
-    /// No longer.
+    /// Stop waiting.
     GiveUp,
 }
 
-/// How it stands with one peer.
+/// The state of the connection to a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PeerStatus {
     pub node: u64,
     pub address: String,
     pub connected: bool,
-    /// Since when it is, or is not, connected: microseconds since 1970.
+    /// When `connected` last changed, in microseconds since 1970.
     pub since_micros: u64,
     /// Why the newest attempt failed, or the newest connection ended.
     pub last_error: Option<String>,
@@ -162,8 +161,8 @@ struct TransportState {
 }
 
 impl Transport {
-    /// Listens, and gives what arrives to `receiver`. Nobody is dialled before `set_peers`. Connections have the runtime's prompt
-    /// threads; requests are answered on those of the caller.
+    /// Listens, and passes inbound traffic to `receiver`. No peer is dialled before `set_peers`. Connections run on the
+    /// runtime's priority threads, request handlers on the caller's.
     ///
     /// # Errors
     /// `Listen` when the address cannot be bound.
@@ -190,13 +189,13 @@ impl Transport {
         &self.inner.address
     }
 
-    /// The whole address book; this node's own entry is left out. Connections to others, and to addresses that
-    /// changed, end.
+    /// Replaces the set of peers, ignoring this node's own entry. Closes connections to dropped peers and changed
+    /// addresses.
     pub fn set_peers(&self, peers: BTreeMap<u64, String>) {
         self.inner.peers.set(peers, &self.inner.local, &self.inner.throttle);
     }
 
-    /// Takes a node that was removed out of the address book, and tells it so if there is a connection to it.
+    /// Drops a removed peer, and sends it a removal notice if it is connected.
     pub fn notify_removed(&self, node: u64) {
         self.inner.peers.notify_removed(node);
     }
@@ -222,11 +221,11 @@ impl Transport {
         }
     }
 
-    /// Asks a peer and waits for its answer. The request waits for a connection until its deadline. Dropping this
-    /// future takes a request back that was not written yet.
+    /// Sends a request and awaits the response, waiting for a connection until the deadline. Dropping the future
+    /// withdraws an unsent request.
     ///
     /// # Errors
-    /// Says whether the request may have reached the peer.
+    /// The error states whether the request may have been delivered.
     pub async fn request(
         &self,
         to: u64,
@@ -236,7 +235,7 @@ impl Transport {
         self.request_while(to, body, deadline, || WaitPolicy::Wait).await
     }
 
-    /// As [`Transport::request`], for as long as `wait_policy` says: it is asked again and again.
+    /// As [`Transport::request`], but polls `wait_policy` to decide whether to keep waiting.
     ///
     /// # Errors
     /// As [`Transport::request`].
@@ -272,7 +271,7 @@ impl Transport {
     /// Finds out which node of the cluster listens at an address.
     ///
     /// # Errors
-    /// Why none answers there.
+    /// Why the probe failed.
     pub async fn find(&self, address: &str) -> std::result::Result<Endpoint, String> {
         dial::find(&self.inner.local, address).await.map_err(|disconnect| disconnect.to_string())
     }
@@ -282,7 +281,7 @@ impl Transport {
         self.peers().iter().any(|peer| peer.connected && peer.node == node)
     }
 
-    /// How it stands with every peer, in the order of their numbers.
+    /// The status of every peer, by ascending id.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.inner.peers.statuses()
     }
@@ -290,7 +289,7 @@ impl Transport {
     /// Stops listening, ends every connection and waits until all of that has ended. Then the address is free.
     pub async fn close(&self) {
         let peers = self.inner.peers.close();
-        // First the listener: whatever it accepted is then known.
+        // Stop the listener first, so that no connection is added afterwards.
         let listening = self.inner.listening.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(listening) = listening {
             listening.end().await;
@@ -303,14 +302,14 @@ impl Transport {
     }
 }
 
-/// Takes an address for tasks on these threads.
+/// Binds a listener that is driven by `threads`.
 #[cfg(not(madsim))]
 async fn bind(threads: &Threads, address: &str) -> std::io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?.into_std()?;
     threads.within(|| TcpListener::from_std(listener))
 }
 
-/// Takes an address.
+/// Binds a listener.
 #[cfg(madsim)]
 async fn bind(_threads: &Threads, address: &str) -> std::io::Result<TcpListener> {
     TcpListener::bind(address).await
@@ -318,18 +317,18 @@ async fn bind(_threads: &Threads, address: &str) -> std::io::Result<TcpListener>
 
 impl Drop for TransportState {
     fn drop(&mut self) {
-        // The connections hold what holds them.
+        // Break the reference cycle between the connection tasks and their registry.
         drop(self.inbound.take_all());
     }
 }
 
-/// Reads what TLS needs.
+/// Parses the TLS configuration, if any.
 fn load_tls(address: &str, tls: Option<&PeerTls>) -> Result<Option<Tls>> {
     let unusable = |reason| Error::Listen { address: address.to_owned(), reason: format!("TLS, {reason}") };
     tls.map(Tls::new).transpose().map_err(unusable)
 }
 
-/// Somebody who is no member yet, and where it asks.
+/// The credentials of a node that has no id yet.
 pub(crate) struct JoiningPeer<'a> {
     pub cluster: Uuid,
     pub secret: &'a Secret,
@@ -337,10 +336,10 @@ pub(crate) struct JoiningPeer<'a> {
     pub runtime: &'a Runtime,
 }
 
-/// One request to an address, by somebody who is no member yet.
+/// Sends one request to an address as a non-member.
 ///
 /// # Errors
-/// `Peer` when it surely did not arrive, `UnknownOutcome` when it may have, `Listen` when TLS cannot be used.
+/// `Peer` when it definitely did not arrive, `UnknownOutcome` when it may have, `Listen` when TLS cannot be used.
 pub(crate) async fn request_once(
     outsider: JoiningPeer<'_>,
     address: &str,

@@ -1,4 +1,4 @@
-//! The address book as connections: one to each peer, dialled by us.
+//! The outbound connections: one to each peer in the address book.
 
 use super::dial::{self, Peer};
 use super::disconnect::LogThrottle;
@@ -9,36 +9,38 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use vivarium_storage::runtime::{Task, Threads, sometimes, timeout};
 
-/// The longest that closing waits for somebody to hear that it was dismissed.
+/// How long closing waits for a removal notice to be sent.
 const REMOVAL_NOTICE_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Whom we dial.
+/// The set of outbound connections.
 pub(super) struct Peers {
     state: Mutex<State>,
-    /// Where connections are kept up: the address book changes on the applier's thread, which waits for the disk.
+    /// The threads for connection tasks. The caller's are unsuitable: the applier updates the peers, and it blocks on
+    /// the disk.
     threads: Threads,
 }
 
 #[derive(Default)]
 struct State {
     dialled: BTreeMap<u64, (Arc<Peer>, Task)>,
-    /// Connections to those that were dismissed: they end by themselves.
+    /// Connections that are sending a removal notice; they end by themselves.
     removed: Vec<Task>,
     closed: bool,
 }
 
 impl Peers {
-    /// Nobody yet.
+    /// An empty set.
     pub fn new(threads: Threads) -> Peers {
         Peers { state: Mutex::default(), threads }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // Every change is whole before the lock is released, also when its holder panicked.
+        // Poisoning is harmless: no update leaves the state inconsistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The whole address book; our own entry is left out. Connections to others, and to addresses that changed, end.
+    /// Replaces the set of peers, ignoring this node's own entry. Closes connections to dropped peers and changed
+    /// addresses.
     pub fn set(&self, address_book: BTreeMap<u64, String>, local: &Arc<Credentials>, throttle: &Arc<LogThrottle>) {
         let mut state = self.state();
         if state.closed {
@@ -62,7 +64,7 @@ impl Peers {
         }
     }
 
-    /// Takes a node out of the address book for good, and tells it so if we are connected to it.
+    /// Drops a removed peer, and sends it a removal notice if it is connected.
     pub fn notify_removed(&self, node: u64) {
         let mut state = self.state();
         let Some((peer, task)) = state.dialled.remove(&node) else { return };
@@ -86,7 +88,7 @@ impl Peers {
         }
     }
 
-    /// A node dialled us: the way between us is open again, and we need not wait before we dial it.
+    /// An inbound connection shows that `node` is reachable again, so skip the reconnect backoff.
     pub fn on_inbound_connection(&self, node: u64) {
         if let Some((peer, _)) = self.state().dialled.get(&node)
             && peer.reconnect_now()
@@ -95,12 +97,12 @@ impl Peers {
         }
     }
 
-    /// How it stands with every peer, in the order of their numbers.
+    /// The status of every peer, by ascending id.
     pub fn statuses(&self) -> Vec<PeerStatus> {
         self.state().dialled.values().map(|(peer, _)| peer.status()).collect()
     }
 
-    /// Takes no more of them from now on.
+    /// Stops accepting peers, and returns the connections to end.
     pub fn close(&self) -> Closing {
         let mut state = self.state();
         state.closed = true;
@@ -108,21 +110,21 @@ impl Peers {
     }
 }
 
-/// What is left of the connections to peers.
+/// Connections that remain to be ended.
 pub(super) struct Closing {
     dialled: BTreeMap<u64, (Arc<Peer>, Task)>,
     removed: Vec<Task>,
 }
 
 impl Closing {
-    /// Ends them all. Requests that wait were not sent. Who was dismissed has a moment to hear it.
+    /// Ends all connections, failing queued requests as not sent. Removal notices get a short grace period.
     pub async fn end(self) {
         for (peer, task) in self.dialled.into_values() {
             task.end().await;
             peer.queue.close(RequestError::Stopped);
         }
         for task in self.removed {
-            // Told or not, it is over.
+            // Best effort.
             let _ = timeout(REMOVAL_NOTICE_TIME_MAX, task.finish()).await;
         }
     }

@@ -1,6 +1,6 @@
-//! What waits to be written to one peer, and what was written and waits for its answer.
+//! The send queue of one peer, and its requests in flight.
 //!
-//! A request is in exactly one of both until it ends: what waits was surely not sent, what was written may have arrived.
+//! A request is either queued, and definitely not sent, or in flight, and possibly delivered.
 
 use super::{RequestError, frame};
 use std::collections::{BTreeMap, VecDeque};
@@ -13,22 +13,22 @@ use vivarium_storage::wal::GroupId;
 const MESSAGES_MAX: usize = 4096;
 /// Bytes of Raft messages that may wait: a few of the largest entries, so that one does not keep the next out.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
-/// Requests that may wait for a connection or for their turn.
+/// Requests that may be queued.
 const WAITING_MAX: usize = 1024;
 /// Bytes of requests that may wait.
 const WAITING_BYTES_MAX: usize = 128 << 20;
-/// Requests under way on one connection. The other side ends a connection that exceeds this.
+/// Requests in flight on one connection. The other side ends a connection that exceeds this.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
-/// Bytes of requests under way on one connection; one alone may be larger.
+/// Bytes of requests in flight on one connection; one alone may be larger.
 const IN_FLIGHT_BYTES_MAX: usize = 64 << 20;
-/// Messages in one frame, and all that goes into one write: enough to fill any link, not enough to make the next wait.
+/// Bytes per frame of messages and per write: enough to fill a link, without delaying the next batch.
 pub(super) const BATCH_BYTES_MAX: usize = 1 << 20;
-/// What a message costs beside its own bytes.
+/// The framing overhead of a message.
 const MESSAGE_EXTRA: usize = 8;
 
 type Responder = oneshot::Sender<Result<Vec<u8>, RequestError>>;
 
-/// Everything between one peer and us that is not on the wire.
+/// The queued messages and unfinished requests for one peer.
 pub(super) struct SendQueue {
     state: Mutex<State>,
     wake: Notify,
@@ -44,11 +44,11 @@ struct State {
     written: BTreeMap<u64, (usize, Responder)>,
     written_bytes: usize,
     number_last: u64,
-    /// Set once nothing is taken any more: what later requests are told.
+    /// Once closed, the error for further requests.
     closed: Option<RequestError>,
 }
 
-/// A request of ours. Dropping it takes it back, when it was not written yet.
+/// An outgoing request. Dropping it withdraws the request if it is still queued.
 pub(super) struct PendingRequest<'a> {
     queue: &'a SendQueue,
     number: u64,
@@ -75,7 +75,7 @@ impl State {
         Some(taken)
     }
 
-    /// The next request, when there is one and the peer may be given one more.
+    /// Dequeues the next request, if the in-flight limits allow it.
     fn next_request(&mut self) -> Option<(u64, Vec<u8>)> {
         let (number, (body, _)) = self.waiting.first_key_value()?;
         let number = *number;
@@ -111,7 +111,7 @@ impl SendQueue {
     }
 
     fn locked(&self) -> MutexGuard<'_, State> {
-        // Every change is whole before the lock is released, also when its holder panicked.
+        // Poisoning is harmless: no update leaves the state inconsistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -136,7 +136,7 @@ impl SendQueue {
     /// Adds a request.
     ///
     /// # Errors
-    /// When too many wait, it is larger than a frame, or nothing is taken any more. It was not sent.
+    /// The queue is full or closed, or the request exceeds a frame. It was not sent.
     pub fn push_request(&self, body: Vec<u8>) -> Result<PendingRequest<'_>, RequestError> {
         if body.len() > frame::BODY_BYTES_MAX {
             return Err(RequestError::TooLarge);
@@ -159,7 +159,7 @@ impl SendQueue {
         Ok(PendingRequest { queue: self, number, response })
     }
 
-    /// Waits until there is something to write, and appends the next batch. Dropping it takes nothing.
+    /// Waits for queued data, and appends the next batch. Cancel-safe.
     pub async fn take(&self, out: &mut Vec<u8>) {
         while !self.take_now(out) {
             self.wake.notified().await;
@@ -188,7 +188,7 @@ impl SendQueue {
         out.len() > empty
     }
 
-    /// Hands an answer to who waits for it. False when no such request is under way.
+    /// Delivers a response to its caller. False if no such request is in flight.
     pub fn respond(&self, number: u64, body: Vec<u8>) -> bool {
         let mut state = self.locked();
         let Some((bytes, response)) = state.written.remove(&number) else { return false };
@@ -198,12 +198,12 @@ impl SendQueue {
         if more {
             self.wake.notify_one();
         }
-        // Who asked may have left.
+        // The receiver may be dropped.
         let _ = response.send(Ok(body));
         true
     }
 
-    /// The connection ended: what was written may have arrived.
+    /// Fails the in-flight requests with an unknown outcome, after the connection was lost.
     pub fn lost(&self) {
         let mut state = self.locked();
         state.written_bytes = 0;
@@ -225,7 +225,7 @@ impl SendQueue {
         state.messages.clear();
     }
 
-    /// Takes nothing any more, and ends every request: what waits with `error`.
+    /// Closes the queue and fails all requests, the queued ones with `error`.
     pub fn close(&self, error: RequestError) {
         let mut state = self.locked();
         state.closed = Some(error.clone());

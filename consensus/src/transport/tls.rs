@@ -1,6 +1,6 @@
 //! TLS 1.3 between nodes, when certificates are given: each side shows one that the cluster's authority signed.
 //!
-//! It hides what is said. Who may speak is still proved by the secret, inside of it.
+//! TLS provides confidentiality. Membership is still proved by the handshake inside it.
 
 use super::PeerTls;
 use super::connection::Duplex;
@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{AlertDescription, ClientConfig, Error as TlsError, Ro
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use vivarium_storage::runtime::timeout;
 
-/// Both directions, ready for use.
+/// The client and server configurations.
 pub(super) struct Tls {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
@@ -28,7 +28,7 @@ impl Tls {
     /// Reads the certificates.
     ///
     /// # Errors
-    /// What is wrong with them.
+    /// A certificate or the key is invalid.
     pub fn new(files: &PeerTls) -> Result<Tls, String> {
         let chain = certificates("certificate", &files.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| format!("the private key: {error}"))?;
@@ -54,7 +54,7 @@ impl Tls {
         Ok(Tls { connector: Arc::new(client).into(), acceptor: Arc::new(server).into() })
     }
 
-    /// Who is at the address shows a certificate for its host.
+    /// Performs the client handshake; the server's certificate must match the host.
     pub async fn dial(&self, address: &str, stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
@@ -63,7 +63,7 @@ impl Tls {
         Ok(Box::new(stream))
     }
 
-    /// Who dialled shows a certificate of the authority.
+    /// Performs the server handshake; the client's certificate must be signed by the authority.
     pub async fn accept(&self, stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
         let stream = finished(timeout(HANDSHAKE_MAX, self.acceptor.accept(stream)).await)?;
         Ok(Box::new(stream))

@@ -5,7 +5,7 @@ use super::connection::Duplex;
 use super::disconnect::DisconnectReason;
 use tokio::net::TcpStream;
 
-/// There is none.
+/// Uninhabited.
 pub(super) enum Tls {}
 
 impl Tls {

@@ -1,4 +1,4 @@
-//! A log that is damaged in the middle: its node comes back by itself, with all data, under another number.
+//! A log that is damaged in the middle: its node comes back by itself, with all data, under another id.
 
 use crate::fixture::{Cluster, free_address, read, until, write};
 use std::path::{Path, PathBuf};
@@ -49,7 +49,7 @@ async fn voters(cluster: &Cluster) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_whose_log_is_damaged_comes_back_by_itself_under_another_number_again_and_again() {
+async fn a_node_with_a_damaged_log_rejoins_under_a_new_id_each_time() {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
     cluster.grow().await;
     cluster.grow().await;
@@ -75,7 +75,7 @@ async fn a_node_whose_log_is_damaged_comes_back_by_itself_under_another_number_a
         assert!(members.iter().any(|member| member.node == new && member.replaces == Some(hurt)), "{members:?}");
         hurt = new;
     }
-    // It votes like any other, and opens again as what it became.
+    // It votes normally, and restarts under its new id.
     let other = cluster.nodes.keys().copied().find(|node| *node != hurt).unwrap();
     cluster.close(other).await;
     write(&cluster.nodes[&cluster.leader(None).await], "after", "1").await.unwrap();
@@ -124,12 +124,12 @@ async fn a_store_that_turns_out_to_be_damaged_is_replaced_while_its_node_runs() 
         has(&cluster.nodes[&hurt], 0..keys).await;
         cluster.close(hurt).await;
         assert!(rot_tables(&cluster.path(hurt)) > 0, "there are tables");
-        // A log that is whole builds the store anew.
+        // A log that is whole rebuilds the store.
         assert_eq!(cluster.path(hurt).join("log/00000001.log").exists(), !is_fetched);
 
         let node = Node::open(options.clone()).await.unwrap();
         for nth in 0..keys {
-            // Who asks while the node is opened again is told to ask again.
+            // Requests during the reopen get a retryable error.
             let key = format!("key {nth}");
             until("it is read", || async {
                 match read(&node, &key).await {
@@ -152,9 +152,9 @@ async fn a_store_that_turns_out_to_be_damaged_is_replaced_while_its_node_runs() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_store_that_is_built_anew_ends_where_the_one_before_was_closed() {
+async fn a_rebuilt_store_reaches_the_position_of_the_last_close() {
     store_is_built_anew(false).await;
-    // A process that was killed left less in the log than the next one knew.
+    // A killed process logged a lower commit index than its successor knew.
     store_is_built_anew(true).await;
 }
 
@@ -180,7 +180,7 @@ async fn store_is_built_anew(was_killed: bool) {
     let before = node.status();
     drop(node);
     take(&cluster.path(hurt), &["store"]);
-    // Nobody tells it what is committed.
+    // No peer is available to supply the commit index.
     let after = cluster.open(hurt).await.status();
     assert_eq!((after.applied_index, after.version), (before.applied_index, before.version));
 }
@@ -198,7 +198,7 @@ async fn a_log_that_is_gone_is_a_lost_log_also_without_a_store() {
         cluster.until_votes(new).await;
         has(&cluster.nodes[&new], 0..5).await;
         until("three vote again", || async { voters(&cluster).await.len() == 3 }).await;
-        // And once more as what it became.
+        // Restart once more in the salvaged state.
         cluster.close(new).await;
         assert_eq!(cluster.open(new).await.status().node, new);
     }
@@ -247,7 +247,7 @@ async fn a_node_that_was_removed_meanwhile_is_not_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_is_alone_goes_on_with_its_store_when_that_has_everything() {
+async fn a_single_node_salvages_its_log_if_nothing_is_lost() {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
     fill(&cluster, 0..40).await;
     cluster.close(1).await;
@@ -280,7 +280,7 @@ fn damage_entry(folder: &Path, bytes: &[u8]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_node_that_is_alone_lost_is_named_and_given_up_by_force_only() {
+async fn a_lossy_salvage_is_reported_and_requires_force() {
     let mut cluster = Cluster::of_one(4 << 20).await;
     let folder = cluster.path(1);
     fill(&cluster, 0..10).await;
@@ -350,7 +350,7 @@ async fn a_log_that_ends_before_its_store_is_refused_with_a_way_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_is_alone_builds_a_damaged_store_anew_from_its_log() {
+async fn a_single_node_rebuilds_a_damaged_store_from_its_log() {
     let mut cluster = Cluster::of_one(4 << 20).await;
     // It writes tables soon.
     let store = StoreOptions { workers: 0, memtable_bytes: 64 << 10, ..StoreOptions::default() };
@@ -376,20 +376,20 @@ async fn a_node_that_is_alone_builds_a_damaged_store_anew_from_its_log() {
     node.close().await.unwrap();
 }
 
-/// What is taken out of a folder, and what its node does about it.
+/// How a node reacts to files missing from its folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Comes {
-    /// It opens under its number.
+    /// It opens under its id.
     Back,
-    /// It gives its number up and asks for another one.
+    /// It requests a replacement id.
     Anew,
-    /// It says this and changes nothing.
+    /// It fails with this message and changes nothing.
     Refused(&'static str),
 }
 
 const ALL: &[&str] = &["log", "store", "identity", "secret", "peers", "started"];
 
-/// Opens a node that can reach nobody, until it is clear what it does.
+/// Opens a node with no reachable peers, and observes its reaction.
 async fn comes(options: NodeOptions) -> Result<Comes, String> {
     let note = options.dir.join("replacement");
     let mut opening = std::pin::pin!(async {
@@ -458,7 +458,7 @@ async fn each_comes(cluster: &Cluster, number: u64, member: bool, table: &[(&[&s
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whatever_a_member_lost_it_never_forgets_what_it_promised() {
+async fn a_member_with_missing_files_never_keeps_its_id_without_its_log() {
     use Comes::{Anew, Back, Refused};
     let mut cluster = Cluster::of(3).await;
     fill(&cluster, 0..5).await;
@@ -496,7 +496,7 @@ async fn whatever_a_member_lost_it_never_forgets_what_it_promised() {
     let table: &[(&[&str], Comes)] =
         &[(&["log", "store"], Refused("serve it with --cluster-listen")), (&["log"], Refused("--cluster-listen"))];
     each_comes(&cluster, 2, false, table).await;
-    // The founder could make another secret, and would be a stranger to all.
+    // The founder could generate a new secret, but all peers would then reject it.
     let table: &[(&[&str], Comes)] = &[
         (&["secret"], Refused("copy the file `secret`")),
         (&["log", "store", "started"], Anew),
@@ -535,7 +535,7 @@ async fn a_founder_that_forgot_its_cluster_learns_of_it_from_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_copy_of_a_folder_that_is_served_beside_its_node_ends_and_says_why() {
+async fn a_second_process_with_the_same_id_stops_with_a_reason() {
     let mut cluster = Cluster::of(3).await;
     fill(&cluster, 0..5).await;
     let copied = cluster.follower().await;
@@ -579,7 +579,7 @@ async fn a_node_that_was_always_alone_is_never_silently_empty() {
     let table: &[(&[&str], Comes)] = &[
         (&[], Back),
         (&["store"], Back),
-        // It has nobody to be a stranger to.
+        // It has no peers that could reject a new secret.
         (&["secret"], Back),
         (&["log"], Refused("vivarium cluster recover")),
         (&["log/"], Refused("vivarium cluster recover")),
@@ -597,7 +597,7 @@ async fn a_node_that_was_always_alone_is_never_silently_empty() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_first_start_that_died_half_way_goes_on() {
+async fn an_interrupted_first_start_resumes() {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
     for left in [&[][..], &["log"], &["log", "log/00000001.new"], &["log", "store.new"]] {
         let number = cluster.admit().await;
@@ -612,7 +612,7 @@ async fn a_first_start_that_died_half_way_goes_on() {
         assert_eq!(cluster.open(number).await.status().node, number, "{left:?}");
         cluster.until_votes(number).await;
     }
-    // One that has not joined in full is no first node of another cluster.
+    // An incomplete join must not found a new cluster.
     let path = cluster.path(7);
     vivarium_storage::DataFolder::open(&path).unwrap().card(|| [7; 16]).unwrap();
     let Err(refused) = Node::open(NodeOptions { dir: path, ..cluster.options(1) }).await else { panic!("it opens") };

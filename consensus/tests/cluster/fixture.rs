@@ -14,7 +14,7 @@ pub fn soon() -> Instant {
     runtime::now() + Duration::from_secs(30)
 }
 
-/// An address that nobody listens on, for as long as nobody else asks for one.
+/// A loopback address that is currently unused.
 pub fn free_address() -> String {
     std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
 }
@@ -27,13 +27,13 @@ pub struct Cluster {
     dir: TempDir,
     pub nodes: BTreeMap<u64, Node>,
     pub token: Token,
-    /// Where each node listens, by its number.
+    /// Where each node listens, by its id.
     addresses: BTreeMap<u64, String>,
-    /// The folder of a node that took another one's place in it, by the node's number.
+    /// The folder of a node that took another one's place in it, by the node's id.
     folders: BTreeMap<u64, PathBuf>,
     /// Bytes of a segment of the log: small ones are purged soon.
     segment_bytes: u64,
-    /// How fast nodes that are opened from here on send checkpoints.
+    /// How fast nodes that are opened from now on send checkpoints.
     pub checkpoint_bytes_per_second_max: u64,
 }
 
@@ -125,7 +125,7 @@ impl Cluster {
         node
     }
 
-    /// Opens a node that comes back under another number, and says which.
+    /// Opens a node that comes back under another id, and says which.
     pub async fn open_replaced(&mut self, old: u64) -> u64 {
         let node = Node::open(self.options(old)).await.unwrap();
         let new = node.status().node;

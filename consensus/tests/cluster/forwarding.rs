@@ -56,7 +56,7 @@ async fn a_key_is_used_once_whichever_node_it_comes_through() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_version_of_the_future_is_settled_by_the_leader() {
+async fn the_leader_closes_a_version_after_the_last_commit() {
     let cluster = Cluster::of(3).await;
     let follower = cluster.follower().await;
     let node = &cluster.nodes[&follower];
@@ -88,7 +88,7 @@ async fn writes_go_on_after_the_leader_is_gone_and_nothing_acknowledged_is_lost(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_a_majority_nothing_is_promised_and_nobody_hangs() {
+async fn without_a_majority_requests_fail_instead_of_hanging() {
     let mut cluster = Cluster::of(3).await;
     let numbers: Vec<u64> = cluster.nodes.keys().copied().collect();
     cluster.close(numbers[1]).await;
@@ -114,14 +114,14 @@ async fn a_bounded_stale_read_is_no_older_than_it_may_be() {
     let within = |age| node.begin(Consistency::Within(age), runtime::now() + Duration::from_secs(5));
     for nth in 0..20 {
         let written = write(&leader, "a", &nth.to_string()).await.unwrap();
-        // A bound of nothing is a strong read.
+        // A staleness bound of zero is a strong read.
         assert!(within(Duration::ZERO).await.unwrap().version() >= written);
     }
     let numbers: Vec<u64> = cluster.nodes.keys().copied().filter(|number| *number != follower).collect();
     for number in numbers {
         cluster.close(number).await;
     }
-    // What it confirmed a moment ago it may still answer; what it cannot confirm it may not.
+    // It may serve a read within the bound of its last confirmation, but not beyond.
     assert!(within(Duration::from_secs(3600)).await.is_ok());
     let refused = within(Duration::from_millis(1)).await.map(|_| ());
     assert!(matches!(refused, Err(Error::Unavailable { .. } | Error::DeadlineExceeded)), "{refused:?}");

@@ -1,4 +1,4 @@
-//! After a forced recovery: those who were not wiped are no part of the cluster any more, and are told so.
+//! After a forced recovery, former members that kept their data are refused with an explanation.
 
 use crate::fixture::{Cluster, read, until, write};
 use vivarium_consensus::{MemberState, Node, recover};
@@ -9,7 +9,7 @@ async fn trouble_with(node: &Node, other: u64) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_survivor_that_was_not_wiped_is_not_heard_by_the_recovered_cluster() {
+async fn the_recovered_cluster_refuses_a_former_member() {
     let mut cluster = Cluster::of(3).await;
     write(&cluster.nodes[&cluster.leader(None).await], "before", "1").await.unwrap();
     let caught_up = |node: &Node| node.status().applied_index;
@@ -32,7 +32,7 @@ async fn a_survivor_that_was_not_wiped_is_not_heard_by_the_recovered_cluster() {
         })
     })
     .await;
-    // Those who join learn where they belong.
+    // New members learn the new epoch.
     let joined = cluster.grow().await;
     assert_eq!(joined, 4);
     write(&cluster.nodes[&joined], "joined", "1").await.unwrap();

@@ -1,4 +1,4 @@
-//! Nodes come and go.
+//! Adding, removing and moving members.
 
 use crate::fixture::{Cluster, read, soon, until, write};
 use std::time::Duration;
@@ -6,7 +6,7 @@ use vivarium_consensus::{ClusterOptions, Error, MemberState, Node, Token, initia
 use vivarium_storage::runtime::{self, Runtime};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_learns_and_then_votes_and_everybody_knows_everybody() {
+async fn a_new_node_becomes_a_voter_and_all_members_list_it() {
     let cluster = Cluster::of(3).await;
     for node in cluster.nodes.values() {
         let node = node.clone();
@@ -21,7 +21,7 @@ async fn a_node_learns_and_then_votes_and_everybody_knows_everybody() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_repeated_attempt_to_join_is_no_second_node() {
+async fn joining_is_idempotent() {
     let cluster = Cluster::of(1).await;
     let dir = tempfile::TempDir::new().unwrap();
     let options = ClusterOptions::new("127.0.0.1:0");
@@ -59,7 +59,7 @@ async fn a_running_node_learns_that_it_was_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_running_node_learns_that_it_was_removed_though_nobody_is_left_whom_it_could_ask() {
+async fn a_running_node_learns_of_its_removal_with_no_peer_left_to_ask() {
     let mut cluster = Cluster::of(2).await;
     let (leader, gone) = (cluster.leader(None).await, cluster.follower().await);
     cluster.nodes[&leader].remove_member(gone, soon()).await.unwrap();
@@ -115,7 +115,7 @@ async fn a_leader_that_is_removed_hands_over_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leadership_is_handed_to_whom_it_is_meant_for() {
+async fn leadership_is_transferred_to_the_named_voter() {
     let cluster = Cluster::of(3).await;
     let follower = cluster.follower().await;
     // Asked on a node that does not lead.
@@ -171,7 +171,7 @@ async fn nodes_that_come_back_at_other_addresses_find_each_other() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_that_all_have_new_addresses_meet_at_one_that_they_are_told() {
+async fn nodes_that_all_moved_reconnect_through_a_seed_address() {
     let mut cluster = Cluster::of(3).await;
     for number in [1, 2, 3] {
         cluster.close(number).await;
@@ -204,7 +204,7 @@ async fn nodes_that_all_have_new_addresses_meet_at_one_that_they_are_told() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_joins_after_the_log_was_purged_takes_a_checkpoint() {
+async fn a_node_that_joins_after_a_purge_installs_a_snapshot() {
     let mut cluster = Cluster::of_one(64 << 10).await;
     let first = cluster.nodes[&1].clone();
     let value = "v".repeat(16 << 10);

@@ -1,4 +1,4 @@
-//! Whole stores over the wire: to who joins late, and to who lost its own.
+//! Snapshot transfer over the network, to late joiners and to nodes that lost their store.
 
 use crate::fixture::{Cluster, read, until, write};
 use std::path::Path;
@@ -6,10 +6,10 @@ use std::time::Duration;
 use vivarium_consensus::Node;
 use vivarium_storage::runtime;
 
-/// Small, so that the log forgets soon.
+/// Small, so that the log is purged early.
 const SEGMENT_BYTES: u64 = 64 << 10;
 
-/// Writes until the log of every node has forgotten its beginning.
+/// Writes until every node has purged the start of its log.
 async fn outgrow_the_log(cluster: &Cluster) {
     let node = &cluster.nodes[&cluster.leader(None).await];
     let enough = 200;
@@ -31,7 +31,7 @@ async fn agree(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_joins_when_the_log_has_forgotten_its_beginning_takes_a_checkpoint() {
+async fn a_late_joiner_installs_a_snapshot() {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
     outgrow_the_log(&cluster).await;
     for _ in 0..2 {
@@ -42,7 +42,7 @@ async fn who_joins_when_the_log_has_forgotten_its_beginning_takes_a_checkpoint()
         write(node, "joined", &number.to_string()).await.unwrap();
     }
     agree(&cluster).await;
-    // What was installed is what a restart opens on.
+    // The installed snapshot survives a restart.
     cluster.close(3).await;
     cluster.open(3).await;
     agree(&cluster).await;
@@ -95,7 +95,7 @@ async fn a_store_that_is_corrupt_or_gone_is_fetched_from_a_peer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_finds_no_peer_to_make_up_for_its_store_waits_for_one() {
+async fn a_node_without_a_store_waits_for_a_peer() {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
     cluster.grow().await;
     outgrow_the_log(&cluster).await;
@@ -110,7 +110,7 @@ async fn who_finds_no_peer_to_make_up_for_its_store_waits_for_one() {
         std::fs::File::open(cluster.path(2).join("lock")).unwrap().try_lock().is_ok()
     })
     .await;
-    // The other one cannot lead without it, and has all the same.
+    // The peer cannot lead without this node, but can still serve a snapshot.
     cluster.open(1).await;
     cluster.open(2).await;
     write(&cluster.nodes[&cluster.leader(None).await], "after", "1").await.unwrap();
@@ -118,7 +118,7 @@ async fn who_finds_no_peer_to_make_up_for_its_store_waits_for_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_checkpoint_is_sent_no_faster_than_it_may_be() {
+async fn a_snapshot_transfer_respects_the_rate_limit() {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
     outgrow_the_log(&cluster).await;
     cluster.close(1).await;
@@ -126,15 +126,15 @@ async fn a_checkpoint_is_sent_no_faster_than_it_may_be() {
     cluster.open(1).await;
     let began = runtime::now();
     cluster.grow().await;
-    // 800 kB, of which the last chunk is paid for by nobody.
+    // 800 kB; the rate limit does not delay anything for the last chunk.
     assert!(began.elapsed() > Duration::from_millis(400), "{:?}", began.elapsed());
     agree(&cluster).await;
 }
 
-/// What a checkpoint of some 50 MB that is sent to one node costs those who write meanwhile.
+/// The effect of a 50 MB snapshot transfer on write latency.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "a measurement"]
-async fn what_a_checkpoint_costs_those_who_write() {
+async fn measure_write_latency_during_a_transfer() {
     let mut cluster = Cluster::of_one(8 << 20).await;
     cluster.grow().await;
     for nth in 0..500 {
@@ -180,7 +180,7 @@ async fn what_a_checkpoint_costs_those_who_write() {
     }
 }
 
-/// What writes take one after the other: at least 300, and as long as somebody says so.
+/// The latencies of sequential writes: at least 300, and for as long as the condition holds.
 async fn latencies(node: &Node, goes_on: impl Fn() -> bool) -> String {
     let mut all = Vec::new();
     while all.len() < 300 || goes_on() {

@@ -55,7 +55,7 @@ async fn later_readers_see_only_links_that_came_back() {
     let mut earlier = node.begin(Consistency::At(linked), soon()).await.unwrap();
     earlier.read_only();
     assert_eq!(posts(&mut earlier).await, 3);
-    // Once more: what came back goes, though its tombstone is there already.
+    // Unlink again: the revived link is hidden although a tombstone already exists.
     let mut again = begin(&node).await;
     again.unlink(&of(TAG)).unwrap();
     commit(again).await.unwrap();
@@ -63,7 +63,7 @@ async fn later_readers_see_only_links_that_came_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn links_are_there_again_when_a_tombstone_is_taken_back() {
+async fn rolling_back_a_tombstone_restores_its_links() {
     let (_dir, node, _) = tagged().await;
     let mut transaction = begin(&node).await;
     transaction.savepoint();

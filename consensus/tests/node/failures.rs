@@ -1,4 +1,4 @@
-//! A node that cannot keep its promises stops, says why, and leaves nobody waiting.
+//! A node that cannot guarantee durability stops, reports why, and fails all waiters.
 
 use crate::fixture::*;
 use std::time::Duration;
@@ -12,7 +12,7 @@ async fn a_failed_write_of_the_log_stops_the_node() {
     let wal = WalOptions { segment_bytes: 256 << 10, ..WalOptions::default() };
     let node = Node::open(NodeOptions { wal, ..options(dir.path()) }).await.unwrap();
     write(&node, "a", "1").await;
-    // The next segment has nowhere to go.
+    // The next segment cannot be created.
     std::fs::remove_dir_all(dir.path().join("log")).unwrap();
     let mut stopped = tokio::task::JoinSet::new();
     for _ in 0..2 {
@@ -37,7 +37,7 @@ async fn a_failed_write_of_the_log_stops_the_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_closes_finishes_what_it_took() {
+async fn closing_completes_accepted_commits() {
     let (_dir, node) = new_node().await;
     let before = node.status().last_index;
     let mut tasks = tokio::task::JoinSet::new();
@@ -56,7 +56,7 @@ async fn a_node_that_closes_finishes_what_it_took() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn more_writers_than_the_driver_takes_are_told_to_come_back() {
+async fn writers_beyond_the_queue_limit_get_a_retry_hint() {
     let (_dir, node) = new_node().await;
     let mut tasks = tokio::task::JoinSet::new();
     for nth in 0..6000 {

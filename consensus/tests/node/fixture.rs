@@ -1,4 +1,4 @@
-//! A node in a folder of its own, and a few words to talk to it.
+//! A node in a temporary folder, with shorthands for reading and writing.
 
 use std::path::Path;
 use std::time::Duration;

@@ -2,13 +2,13 @@
 #![cfg(not(madsim))]
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
-mod certificate;
 mod dead_links;
 mod failures;
 mod fixture;
+mod idempotency;
 mod measure;
-mod outcomes;
 mod reads;
 mod recovery;
+mod serializability;
 mod snapshots;
 mod transactions;

@@ -8,7 +8,7 @@ use vivarium_storage::runtime::now;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "a measurement"]
-async fn what_reads_and_commits_cost() {
+async fn measure_reads_and_commits() {
     let (dir, node) = new_node().await;
     write(&node, "a", "1").await;
     const READS: u32 = 200_000;

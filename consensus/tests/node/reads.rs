@@ -1,4 +1,4 @@
-//! Long reads: whole, although they are made in pieces; bounded; and others have their turn between the pieces.
+//! Long reads are complete, bounded, and yield between pieces.
 
 use crate::fixture::*;
 use std::sync::Arc;
@@ -95,9 +95,9 @@ async fn reads_end_at_their_limit() {
     assert!(matches!(transaction.scan_many(ROWS, &[all]).await, Err(Error::DeadlineExceeded)));
 }
 
-/// On one thread: what does not give way is alone.
+/// Single-threaded: a read that does not yield starves the other task.
 #[tokio::test]
-async fn others_have_their_turn_while_a_transaction_reads() {
+async fn a_long_read_yields_to_other_tasks() {
     let (_dir, node) = new_node().await;
     fill(&node).await;
     let turns = Arc::new(AtomicU64::new(0));

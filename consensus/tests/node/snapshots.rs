@@ -91,7 +91,7 @@ async fn the_watermark_refuses_older_reads() {
 #[test]
 fn the_leader_moves_the_watermark_and_leaves_the_newest_version_readable() {
     let dir = tempfile::TempDir::new().unwrap();
-    let (first, second) = crate::outcomes::run(async {
+    let (first, second) = crate::idempotency::run(async {
         let node = open(dir.path()).await;
         (write(&node, "a", "1").await, write(&node, "a", "2").await)
     });
@@ -112,8 +112,8 @@ fn the_leader_moves_the_watermark_and_leaves_the_newest_version_readable() {
             assert_eq!(read(&node, "a").await.as_deref(), Some("2"));
         }
     };
-    crate::outcomes::run(check());
-    crate::outcomes::run(check());
+    crate::idempotency::run(check());
+    crate::idempotency::run(check());
 }
 
 type Model = BTreeMap<String, String>;

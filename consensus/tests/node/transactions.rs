@@ -6,7 +6,7 @@ use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::{DatabaseId, Space};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_commit_is_read_by_whoever_begins_after_it() {
+async fn a_commit_is_visible_to_later_transactions() {
     let (_dir, node) = new_node().await;
     assert_eq!(read(&node, "a").await, None);
     let first = write(&node, "a", "1").await;
@@ -56,7 +56,7 @@ async fn a_read_that_was_overwritten_conflicts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_key_that_was_missing_and_came_conflicts() {
+async fn inserting_a_key_that_was_read_as_missing_conflicts() {
     let (_dir, node) = new_node().await;
     let mut late = begin(&node).await;
     assert_eq!(get(&mut late, "a").await, None);
@@ -106,7 +106,7 @@ async fn a_phantom_in_a_range_aborts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_limit_ends_what_was_looked_at() {
+async fn a_scan_limit_bounds_the_read_set() {
     let (_dir, node) = new_node().await;
     for text in ["m1", "m3", "m5", "m7"] {
         write(&node, text, "x").await;
@@ -171,7 +171,7 @@ async fn a_change_of_the_catalog_aborts_what_was_planned_before() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_too_large_is_refused_before_it_is_handed_over() {
+async fn an_oversized_commit_is_refused_before_submission() {
     let (_dir, node) = new_node().await;
     let mut large = begin(&node).await;
     large.put(ROWS, key("a"), vec![0; vivarium_consensus::TRANSACTION_BYTES_MAX]);
@@ -227,7 +227,7 @@ fn written_blocks(dir: &std::path::Path) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_written_since_a_savepoint_can_be_taken_back() {
+async fn writes_since_a_savepoint_can_be_rolled_back() {
     let (_dir, node) = new_node().await;
     write(&node, "a", "old").await;
     let mut transaction = begin(&node).await;

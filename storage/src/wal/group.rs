@@ -1,4 +1,4 @@
-//! What the log holds of one Raft group: its entries' places and its latest markers.
+//! The in-memory index of one Raft group: the locations of its entries, and its latest marker records.
 //!
 //! Invariant: entry `first.index + 1 + n` is `slots[n]`; `last` is the last slot, or `first` when there is none.
 
@@ -21,11 +21,11 @@ pub(super) struct GroupLog {
     pub slots: VecDeque<Slot>,
     pub hard_state: Option<Arc<Vec<u8>>>,
     pub checkpoint: Option<(u64, u64, Arc<Vec<u8>>)>,
-    /// While recovering a log whose oldest segments were deleted: what was purged since may be missing.
+    /// Set while recovering a log whose oldest segments were deleted, so that purged entries may be missing.
     prefix_deleted: bool,
-    /// `first` was guessed from the entry after it, and a later purge must confirm it.
+    /// `first` was inferred from the next entry, and a later purge record must confirm it.
     first_inferred: bool,
-    /// The last marker that was met, which may lie before a guessed `first`.
+    /// The last purge or checkpoint record, which may precede an inferred `first`.
     marked: (u64, u64),
 }
 
@@ -59,10 +59,10 @@ impl GroupLog {
         }
         self.slot(index).map(|slot| slot.term)
     }
-    /// Takes a record into account. `location` is known when it comes from disk.
+    /// Applies a record to the index. `location` is set if it was read from disk.
     ///
     /// # Errors
-    /// What is wrong when the record cannot follow those before it.
+    /// The record is inconsistent with the preceding ones.
     pub fn apply(&mut self, item: &FlatRecord, location: Option<Location>) -> Result<(), String> {
         match item.kind {
             Kind::Entry => return self.apply_entry(item, location),
@@ -86,8 +86,7 @@ impl GroupLog {
             self.truncate(item.index)?;
         }
         if self.prefix_deleted && item.index > self.last_index() + 1 {
-            // The entries between lay in a deleted segment: so these, those before, and all up to some later
-            // purge, are not needed.
+            // The gap was in a deleted segment, so a later purge record covers it and everything before it.
             self.slots.clear();
             self.first = (item.index - 1, 0);
             self.first_inferred = true;
@@ -136,7 +135,7 @@ impl GroupLog {
     /// Ends recovery.
     ///
     /// # Errors
-    /// What is missing when entries begin later than the prefix that was purged ends.
+    /// Entries are missing between the purged prefix and the first entry.
     pub fn finish_recovery(&mut self) -> Result<(), String> {
         if self.first_inferred && self.first.0 > 0 {
             return Err(format!(
@@ -158,7 +157,7 @@ impl GroupLog {
     }
 }
 
-/// What of a group is on disk, and in which segments: what a deletion of segments must not lose.
+/// Which segments hold a group's live records, so that deleting segments loses none.
 #[derive(Debug, Default)]
 pub(super) struct SegmentUsage {
     markers: [Option<(u32, FlatRecord)>; 3],
@@ -168,7 +167,7 @@ pub(super) struct SegmentUsage {
 }
 
 impl SegmentUsage {
-    /// Takes a record that was written to `segment`.
+    /// Accounts for a record written to `segment`.
     pub fn note(&mut self, item: &FlatRecord, segment: u32) {
         match item.kind {
             Kind::Entry => {
@@ -180,7 +179,7 @@ impl SegmentUsage {
             }
             Kind::TruncateSuffix => self.truncate(item.index),
             Kind::PurgePrefix => self.purge(item.index),
-            // Entries after it that another term wrote are voided by those that follow.
+            // Later entries from another term are truncated by the records that follow.
             Kind::Checkpoint => self.purge(item.index),
             Kind::HardState => {}
         }

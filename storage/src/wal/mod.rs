@@ -24,21 +24,21 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use writer::Writer;
 
-/// A Raft group on this node. At stage 1 there is one, number 1.
+/// Identifies a Raft group in the log and on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
 
 /// The Raft group that orders all commits of a cluster.
 pub const GROUP: GroupId = GroupId(1);
 
-/// What a record says. Tags are for ever: docs/format.md.
+/// A log record. Tags are never reused: docs/format.md.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
     /// An entry of the group's log.
     Entry {
         /// Its Raft term.
         term: u64,
-        /// Its place; one more than the entry before, unless a suffix was truncated.
+        /// Its index: one more than the previous entry's, unless a suffix was truncated.
         index: u64,
         /// Opaque to the log.
         payload: Vec<u8>,
@@ -48,21 +48,21 @@ pub enum Record {
         /// Opaque to the log.
         payload: Vec<u8>,
     },
-    /// Entries from `index` on are void: a leader wrote others.
+    /// Discards the entries from `index` on, which a leader has overwritten.
     TruncateSuffix {
-        /// The first entry that goes.
+        /// The first entry discarded.
         index: u64,
     },
     /// Entries up to and including `index` are in a durable store and may be deleted.
     PurgePrefix {
-        /// The last entry that goes.
+        /// The last entry purged.
         index: u64,
         /// Its term.
         term: u64,
     },
-    /// The group's state up to and including `index` came as a checkpoint; the log goes on after it.
+    /// A snapshot supplies the state up to and including `index`; the log continues after it.
     Checkpoint {
-        /// The last entry that the checkpoint holds.
+        /// The last entry that the snapshot includes.
         index: u64,
         /// Its term.
         term: u64,
@@ -76,7 +76,7 @@ pub enum Record {
 pub struct WalOptions {
     /// Bytes of a segment, zero-filled ahead so that fdatasync carries no metadata. 64 MiB.
     pub segment_bytes: u64,
-    /// Newest segments whose entries nobody purges, so that nodes which are a little behind need no checkpoint. 2.
+    /// The newest segments that are never purged, so that a slightly lagging node needs no snapshot. 2.
     pub segments_kept: u32,
     /// Bytes of newest entries kept in memory.
     pub cache_bytes: usize,
@@ -91,7 +91,7 @@ impl Default for WalOptions {
     }
 }
 
-/// What one group left in the log.
+/// The recovered state of one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
     /// The last hard state.
@@ -104,17 +104,17 @@ pub struct Recovered {
     pub last: (u64, u64),
 }
 
-/// What waits for the writer of a log.
+/// The fill level of the log's write queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backlog {
-    /// Bytes of records that wait.
+    /// Bytes queued.
     pub bytes: usize,
-    /// The most that should.
+    /// The soft limit.
     pub bytes_max: usize,
 }
 
 impl Backlog {
-    /// True when so many bytes more may wait. When nothing does, anything may: else the largest entry might never get in.
+    /// True if `bytes` more fit. An empty queue accepts any size, so that the largest entry can always be written.
     pub fn takes(self, bytes: usize) -> bool {
         self.bytes == 0 || self.bytes + bytes <= self.bytes_max
     }
@@ -134,7 +134,7 @@ struct Inner {
     writing: Mutex<Option<WriterHandle>>,
 }
 
-/// What runs the writer.
+/// The thread or task that runs the writer.
 #[cfg(not(madsim))]
 type WriterHandle = std::thread::JoinHandle<()>;
 #[cfg(madsim)]
@@ -165,7 +165,7 @@ impl Wal {
     pub fn is_there(dir: &Path) -> Result<bool> {
         Ok(dir.exists() && !segment::list(dir)?.is_empty())
     }
-    /// Reads what can be read of a group in a log that no process has open, be it damaged.
+    /// Reads the intact records of a group from a closed, possibly damaged log.
     ///
     /// # Errors
     /// [`crate::Error::Newer`], [`crate::Error::Foreign`], [`crate::Error::Io`]; never that it is damaged.
@@ -175,11 +175,11 @@ impl Wal {
     /// Reads the files of this log anew, as the next opening will find them.
     ///
     /// # Errors
-    /// Those of [`Wal::salvage`].
+    /// As [`Wal::salvage`].
     pub fn reread(&self, group: GroupId) -> Result<Salvage> {
         Salvage::read(self.inner.shared.dir(), group)
     }
-    /// What a group left in the log, with what was appended since.
+    /// The current state of a group, including records appended since opening.
     pub fn recovered(&self, group: GroupId) -> Recovered {
         self.inner.shared.recovered(group)
     }
@@ -196,7 +196,7 @@ impl Wal {
             done(Err(error));
         }
     }
-    /// What waits for the writer. Who appends entries looks at it first.
+    /// The fill level of the write queue. Callers check it before appending entries.
     pub fn backlog(&self) -> Backlog {
         let backlog = self.inner.shared.backlog();
         let is_full = buggify("buggify: the queue of the log is full as soon as something waits")
@@ -215,7 +215,7 @@ impl Wal {
     pub fn term(&self, group: GroupId, index: u64) -> Option<u64> {
         self.inner.shared.term(group, index)
     }
-    /// The last entry that is in none of the segments that are kept. Those up to it may be purged.
+    /// The last entry outside the retained segments, and so the limit for purging.
     pub fn last_unkept(&self, group: GroupId) -> u64 {
         self.inner.shared.last_unkept(group)
     }

@@ -15,7 +15,7 @@ pub(super) const BATCH_HEADER: usize = 40;
 pub(super) const RECORD_HEADER: usize = 29;
 const BATCH_MAGIC: [u8; 4] = *b"VLBT";
 
-/// Tags of records. For ever: docs/format.md.
+/// Record tags. Never reused: docs/format.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Entry = 1,
@@ -38,7 +38,7 @@ impl Kind {
     }
 }
 
-/// A record on its way to the disk, its payload shared with the cache.
+/// A record in the uniform shape that it has on disk. Its payload is shared with the cache.
 #[derive(Clone, Debug)]
 pub(super) struct FlatRecord {
     pub group: GroupId,
@@ -83,7 +83,7 @@ pub(super) struct Location {
 pub(super) struct BatchHeader {
     /// One more than that of the batch before.
     pub sequence: u64,
-    /// Smaller than `sequence` when this batch repeats an earlier one, whose first writing it then replaces.
+    /// The batch that this one represents: less than `sequence` if it rewrites, and so replaces, an earlier batch.
     pub logical_sequence: u64,
     /// The checksum chain before the first record.
     pub previous: u32,
@@ -129,7 +129,7 @@ fn header_crc(log: u64, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&log.to_le_bytes()), bytes)
 }
 
-/// A batch being put together in a buffer that is used again and again.
+/// Assembles batches in a reused buffer.
 pub(super) struct BatchWriter {
     buffer: Vec<u8>,
     count: u32,
@@ -189,14 +189,14 @@ fn record_crc(previous: u32, record: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c_append(previous, &record[..4]), &record[8..])
 }
 
-/// A record as it was found.
+/// A record decoded from a buffer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct DecodedRecord {
     pub group: GroupId,
     pub kind: Kind,
     pub term: u64,
     pub index: u64,
-    /// Where the whole record lies in the bytes that were looked at.
+    /// The record's range in that buffer.
     pub span: Range<usize>,
     pub previous: u32,
 }

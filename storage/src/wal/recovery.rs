@@ -15,7 +15,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// A log as it was found, ready to be written on.
+/// A recovered log, ready for appends.
 pub(super) struct Opened {
     pub groups: BTreeMap<GroupId, GroupLog>,
     pub durable: BTreeMap<GroupId, SegmentUsage>,
@@ -24,7 +24,7 @@ pub(super) struct Opened {
     pub log: u64,
     /// Where the next batch goes.
     pub offset: u64,
-    /// The number of the next batch, what it stands for, and what it is chained to.
+    /// The next batch's sequence, logical sequence and preceding checksum.
     pub sequence: u64,
     pub logical_sequence: u64,
     pub chain: u32,
@@ -46,7 +46,7 @@ pub(super) fn open(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Resul
     }
     sync_parent(dir)?;
     let numbers = segment::list(dir)?;
-    // What a killed process left in the page cache is read as if it were durable; from here on it is.
+    // A killed process may have left unsynced folder entries; make them durable before relying on them.
     sync_folder(dir)?;
     if numbers.is_empty() {
         return create(dir, options, runtime);
@@ -75,7 +75,7 @@ fn create(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<Opened>
     })
 }
 
-/// What is known after the batches read so far.
+/// The recovery state after the batches read so far.
 struct Reader<'a> {
     dir: &'a Path,
     prefix_deleted: bool,
@@ -91,7 +91,7 @@ struct Reader<'a> {
     last: Option<UnsyncedTail>,
 }
 
-/// A batch that is good.
+/// A batch that passed all checks.
 struct ValidBatch {
     header: BatchHeader,
     records: Vec<DecodedRecord>,
@@ -137,7 +137,7 @@ impl<'a> Reader<'a> {
         }
         Ok(())
     }
-    /// Checks that a segment goes on where the one before it ended.
+    /// Checks that a segment continues where the one before it ended.
     fn enter(&mut self, path: &Path, number: u32, bytes: &[u8]) -> Result<()> {
         let header = SegmentHeader::decode(bytes, path)?;
         if header.number != number || self.log.is_some_and(|log| log != header.log) {
@@ -248,7 +248,7 @@ impl<'a> Reader<'a> {
         });
         Ok(())
     }
-    /// Lays zeros over what follows the last good batch, so that the next one is not chained onto garbage.
+    /// Zeroes everything after the last valid batch, so that the next one is not chained onto garbage.
     fn cut(&mut self, path: &Path, number: u32, bytes: &[u8]) -> Result<()> {
         let (file, _) = &self.segments[&number];
         if let Some(last) = bytes[self.offset..].iter().rposition(|byte| *byte != 0) {
@@ -270,8 +270,8 @@ impl<'a> Reader<'a> {
         // A batch in an earlier segment was synced before the next segment was begun, unless that was to repeat it.
         let proven = self.offset == BLOCK && !self.repeating;
         let last = self.last.take().filter(|_| !proven);
-        // A seal that was read back may never have reached the disk either. It has no records to write again: whatever
-        // comes next stands for it.
+        // A seal that was read back may not be durable either. It has no records to rewrite, so the next batch takes
+        // over its logical sequence.
         let (logical_sequence, chain) = match &last {
             Some(seal) if seal.items.is_empty() => (seal.logical_sequence, seal.previous),
             _ => (self.next, self.chain),

@@ -1,6 +1,6 @@
-//! What can be read of a log that is damaged, and what may be missing in it. Nothing on disk is changed.
+//! Reads the intact parts of a damaged log, and bounds what is missing. Read-only.
 //!
-//! Each batch names the checksum that it is chained to, so one behind a damaged batch can be checked all the same.
+//! Each batch stores the preceding checksum, so batches after a damaged one can still be verified.
 
 use super::group::GroupLog;
 use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Kind, Location, read_batch};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// What is left of one group in a log that may be damaged.
 pub struct Salvage {
-    /// Entries without a gap, oldest first; at least one, which may have none.
+    /// Contiguous runs of entries, oldest first. There is at least one, possibly empty.
     runs: Vec<Shared>,
     group: GroupId,
     damage: Vec<String>,
@@ -52,13 +52,12 @@ impl Salvage {
         &self.damage
     }
 
-    /// The end of what is left: entries up to `first` were purged or are not all there, those behind it are.
+    /// The state of the last run: entries after `first` are complete, earlier ones are purged or have gaps.
     pub fn recovered(&self) -> Recovered {
         self.runs.last().expect("there is one").recovered(self.group)
     }
 
-    /// The last entry that the log may have had, which may be later than the last one that is left; `None` when that cannot be
-    /// told.
+    /// An upper bound on the last entry that the log held before the damage; `None` if unknown.
     pub fn last_max(&self) -> Option<u64> {
         self.last_max
     }
@@ -76,12 +75,12 @@ impl Salvage {
     /// Entries that are left, as [`super::Wal::entries`] gives them.
     ///
     /// # Errors
-    /// [`Error::Io`]; [`Error::Corrupt`] when the disk reads otherwise than a moment ago.
+    /// [`Error::Io`]; [`Error::Corrupt`] if a record has changed since it was scanned.
     pub fn entries(&self, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Vec<u8>)>> {
         self.run(range.start).map_or(Ok(Vec::new()), |run| run.entries(self.group, range, bytes_max))
     }
 
-    /// The run that has an entry, or begins behind it.
+    /// The run that contains `index` or starts right after it.
     fn run(&self, index: u64) -> Option<&Shared> {
         self.runs.iter().find(|run| {
             let Recovered { first, last, .. } = run.recovered(self.group);
@@ -90,7 +89,7 @@ impl Salvage {
     }
 }
 
-/// A batch that cannot be read, as far as nothing behind it has told what it was.
+/// An unreadable batch that no later batch has classified yet.
 struct UnreadableBatch {
     path: PathBuf,
     at: usize,
@@ -106,7 +105,7 @@ struct Reader<'a> {
     segments: BTreeMap<u32, (Arc<File>, u64)>,
     damage: Vec<String>,
     last_max: Option<u64>,
-    /// The log's own number, from the first segment that names it.
+    /// The log's id, from the first valid segment header.
     log: Option<u64>,
     /// The number of the next batch; `None` before the first.
     next: Option<u64>,
@@ -191,7 +190,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Tells from a good batch what those before it were that cannot be read: a torn write that this one repeats, or damage.
+    /// Uses a valid batch to classify the unreadable ones before it: a torn write that it rewrites, or damage.
     fn classify_unreadable(&mut self, good: &BatchHeader) {
         let unreadable = std::mem::take(&mut self.unreadable);
         let Some(next) = self.next.filter(|next| good.logical_sequence > *next) else { return };
@@ -240,13 +239,13 @@ impl<'a> Reader<'a> {
             self.begin_run();
         }
         if let Err(detail) = self.entries.apply(&item, Some(location)) {
-            // What it voids lay in what is lost.
+            // The record truncates entries that were lost.
             self.damage.push(format!("log entry {}: {detail}", item.index));
             return;
         }
         match found.kind {
             Kind::Entry => self.last_max = Some(found.index),
-            // The log goes on behind it.
+            // The log continues after this index.
             Kind::PurgePrefix | Kind::Checkpoint => {
                 self.last_max = Some(self.last_max.unwrap_or_default().max(found.index));
             }
@@ -254,7 +253,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Entries are missing before the next one.
+    /// Starts a new run after a gap.
     fn begin_run(&mut self) {
         let mut entries = GroupLog::prefix_deleted();
         entries.hard_state.clone_from(&self.entries.hard_state);

@@ -12,10 +12,10 @@ use std::path::{Path, PathBuf};
 const SEGMENT_MAGIC: [u8; 8] = *b"VIVWAL\r\n";
 const FORMAT_VERSION: u32 = 1;
 const HEADER: usize = 40;
-/// Bytes of zeros that one write lays down.
+/// Bytes per write when zero-filling.
 const FILL_BYTES: usize = 1 << 20;
 
-/// What the first block of a segment says.
+/// The first block of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SegmentHeader {
     /// A random number that all segments of one log share.
@@ -108,7 +108,7 @@ pub(super) fn create(dir: &Path, header: &SegmentHeader, bytes: u64) -> Result<F
     Ok(file)
 }
 
-/// Makes a file of zeros under a name that does not count yet.
+/// Creates a zero-filled file under a temporary name.
 pub(super) fn prepare(dir: &Path, number: u32, bytes: u64) -> Result<File> {
     let path = unfinished(dir, number);
     let mut options = OpenOptions::new();

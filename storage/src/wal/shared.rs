@@ -1,6 +1,6 @@
-//! What the log's callers and its writer share: the queue, and what is known of every group.
+//! The state shared by the log's callers and its writer: the write queue and each group's index.
 //!
-//! Invariant: what is queued is already part of the groups, in memory until the writer has placed it.
+//! Invariant: a queued record is already in its group's index, and stays in memory until it has a location on disk.
 
 use super::group::GroupLog;
 use super::record::{DecodedRecord, FlatRecord, Kind, Location, RECORD_HEADER};
@@ -15,7 +15,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// One append that waits.
+/// An append in the write queue.
 pub(super) struct QueuedAppend {
     pub items: Vec<FlatRecord>,
     pub done: Completion,
@@ -42,7 +42,7 @@ struct State {
     stopped: Option<String>,
 }
 
-/// How the writer learns that something waits.
+/// Wakes the writer.
 #[derive(Default)]
 struct Wake {
     #[cfg(not(madsim))]
@@ -126,7 +126,7 @@ impl Shared {
         }
         jobs
     }
-    /// Records where entries lie, and lets go of the oldest payloads.
+    /// Records the locations of written entries, and evicts the oldest cached payloads.
     pub fn set_locations(&self, items: &[FlatRecord], locations: &[Location]) {
         let mut state = self.state();
         let state = &mut *state;
@@ -216,7 +216,7 @@ impl Shared {
     pub fn last_unkept(&self, group: GroupId) -> u64 {
         let state = self.state();
         let newest = *state.segments.last_key_value().expect("a log has a segment").0;
-        // What has no place yet comes to lie in the newest segment, or after it.
+        // Queued entries will be written to the newest segment or a later one.
         state.groups.get(&group).map_or(0, |log| match newest.checked_sub(self.segments_kept) {
             Some(unkept) if self.segments_kept > 0 => log.last_within(unkept),
             Some(_) => log.last_index(),
@@ -235,7 +235,7 @@ impl Shared {
     pub fn disk_bytes(&self) -> u64 {
         self.state().segments.values().map(|(_, bytes)| bytes).sum()
     }
-    /// Refuses everything from now on, and says why.
+    /// Fails the log permanently, and returns the first failure's reason.
     pub fn stop(&self, error: &Error) -> String {
         tracing::error!(%error, "log stopped");
         let mut state = self.state();

@@ -442,7 +442,7 @@ fn segments_roll_and_a_missing_one_is_noticed() {
 }
 
 #[test]
-fn segments_that_are_made_ahead_are_used_or_made_anew() {
+fn preallocated_segments_are_used_or_recreated() {
     let dir = scratch();
     let options =
         WalOptions { segment_bytes: 1 << 20, cache_bytes: 0, queue_bytes_max: 8 << 20, ..WalOptions::default() };
@@ -489,13 +489,13 @@ fn purged_segments_go_and_the_markers_stay() {
 }
 
 #[test]
-fn who_purges_hears_that_it_failed() {
+fn a_failed_purge_is_reported_to_its_completion() {
     let dir = scratch();
     let wal = open(dir.path(), 16 << 10).unwrap();
     for index in 1..=20 {
         append(&wal, vec![entry(1, index)]).unwrap();
     }
-    // Nobody can delete a file that is a folder.
+    // Deleting the segment fails if it is a folder.
     std::fs::remove_file(segment(dir.path(), 1)).unwrap();
     std::fs::create_dir(segment(dir.path(), 1)).unwrap();
     let purged = append(&wal, vec![Record::PurgePrefix { index: 15, term: 1 }]);
@@ -668,7 +668,7 @@ fn damage_after_opening_is_found_when_an_entry_is_read() {
 }
 
 #[test]
-fn the_bytes_of_a_segment_are_on_record() {
+fn the_segment_encoding_is_stable() {
     let dir = scratch();
     let wal = open(dir.path(), 8 << 10).unwrap();
     append(&wal, vec![Record::Entry { term: 2, index: 1, payload: b"abc".to_vec() }, hard_state(7)]).unwrap();
@@ -685,7 +685,7 @@ fn the_bytes_of_a_segment_are_on_record() {
 }
 
 #[test]
-fn what_is_left_of_a_damaged_log_is_read_and_what_may_be_missing_is_counted() {
+fn salvage_reads_intact_entries_and_bounds_the_loss() {
     let dir = scratch();
     let wal = open(dir.path(), 1 << 20).unwrap();
     // A block each, then a seal.
@@ -695,7 +695,7 @@ fn what_is_left_of_a_damaged_log_is_read_and_what_may_be_missing_is_counted() {
     append(&wal, vec![hard_state(7)]).unwrap();
     wal.close();
     let (in_header, in_record) = (9, 41);
-    /// Entries up to the first are gone, those up to the second are left, and so many there may have been.
+    /// The last missing entry, the last readable one, and the upper bound on the original end.
     type Left = (u64, u64, Option<u64>);
     let cases: [(&[usize], Left); 7] = [
         (&[], (0, 9, Some(9))),
@@ -704,7 +704,7 @@ fn what_is_left_of_a_damaged_log_is_read_and_what_may_be_missing_is_counted() {
         (&[9 * 4096 + in_record], (0, 8, Some(9))),
         (&[9 * 4096 + in_header], (0, 8, None)),
         (&[10 * 4096 + in_record], (0, 9, Some(10))),
-        // What nothing follows is a write that a crash tore.
+        // A damaged final batch counts as a torn write.
         (&[11 * 4096 + in_header], (0, 9, Some(9))),
     ];
     for (locations, (first, last, last_max)) in cases {

@@ -1,4 +1,4 @@
-//! The one writer of a log: takes all that waits, writes once, syncs once, completes all, and begins again.
+//! The log's writer, with group commit: drains the queue, writes once, syncs once and completes every append.
 //!
 //! A failed write or fsync is final: the state of the page cache is unknown, so nothing is ever tried twice.
 
@@ -35,13 +35,13 @@ pub(super) struct Writer {
     number: u32,
     bytes: u64,
     offset: u64,
-    /// The number of the next batch, what it stands for, and what it is chained to.
+    /// The next batch's sequence, logical sequence and preceding checksum.
     sequence: u64,
     logical_sequence: u64,
     chain: u32,
     /// The last batch has records, and nothing behind it shows that it was synced.
     unsynced_tail: bool,
-    /// The next segment, in the making.
+    /// The next segment, being preallocated.
     #[cfg(not(madsim))]
     ahead: Option<std::sync::mpsc::Receiver<Result<File>>>,
 }
@@ -76,8 +76,8 @@ impl Writer {
         }
     }
 
-    /// Writes the last batch once more. It was read back, but that its sync succeeded nobody knows, and after a
-    /// failed fsync the page cache shows what the disk never got.
+    /// Rewrites the last batch. Reading it back does not prove that it is durable: after a failed fsync, the page cache
+    /// holds data that never reached the disk.
     pub fn repeat(&mut self, unsynced_tail: &UnsyncedTail) -> Result<()> {
         sometimes("the last batch is written again");
         let pending = PendingBatch {
@@ -90,8 +90,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Takes a batch off the queue, makes it durable and completes it, in order. Whoever purges is told after the
-    /// segments are gone: when that fails the log has stopped, and nobody else may write for a long time.
+    /// Writes and syncs one batch, and runs its completions in order. A purge completes only after its segments are
+    /// deleted, so that a failure is reported even if no further append follows.
     pub fn write_next_batch(&mut self) {
         let jobs = self.shared.drain(BATCH_BYTES_MAX);
         if jobs.is_empty() {
@@ -124,7 +124,7 @@ impl Writer {
         if due && self.ahead.is_none() && self.shared.stopped().is_none() {
             let (dir, number, bytes) = (self.dir.clone(), self.number + 1, self.segment_bytes);
             let (made, ahead) = std::sync::mpsc::channel();
-            // A writer that has ended in the meantime wants no segment.
+            // The writer may have exited.
             crate::runtime::thread("log-ahead", move || drop(made.send(segment::prepare(&dir, number, bytes))));
             self.ahead = Some(ahead);
         }
@@ -133,11 +133,11 @@ impl Writer {
     /// The file that was made for the next segment.
     #[cfg(not(madsim))]
     fn take_preallocated(&mut self) -> Option<File> {
-        // When it failed, making the segment here and now says why.
+        // On failure the segment is created synchronously, which reports the error.
         self.ahead.take()?.recv().ok()?.ok()
     }
 
-    /// In simulation nothing happens beside the writer.
+    /// The simulator does not preallocate.
     #[cfg(madsim)]
     fn take_preallocated(&mut self) -> Option<File> {
         None
@@ -194,7 +194,7 @@ impl Writer {
         Ok(locations)
     }
 
-    /// Goes on in a new segment, large enough for a batch of `span` bytes.
+    /// Rolls over to a new segment, large enough for a batch of `span` bytes.
     fn roll(&mut self, pending: &PendingBatch<'_>, span: u64) -> Result<()> {
         let number = self.number.checked_add(1).expect("4 billion segments are 256 PiB");
         let header =

@@ -1,6 +1,6 @@
-//! Forced recovery from a lost majority: one survivor becomes the only voter of its cluster, and says what that costs.
+//! Forced recovery from a lost majority: one survivor becomes the sole voter, and the possible data loss is reported.
 //!
-//! Why it is done so: docs/decisions/0008. Before the checkpoint record is in the log nothing has changed; afterwards all has.
+//! The checkpoint record in the log is the atomic commit point. Rationale: docs/decisions/0008.
 
 use crate::address_book::AddressBook;
 use crate::options::NodeOptions;
@@ -23,16 +23,16 @@ use vivarium_storage::{DataFolder, Epoch, Error as StorageError, Identity, Store
 /// Bytes of entries that are read from the log at once.
 const READ_BYTES_MAX: u64 = 4 << 20;
 
-/// What a forced recovery starts from, or came to.
+/// The state before a forced recovery, or its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RecoveryReport {
     /// The cluster's id, which stays.
     pub cluster: String,
     /// The survivor.
     pub node: u64,
-    /// Who voted, as far as the survivor knows.
+    /// The previous voters, as far as the survivor knows.
     pub voters: Vec<u64>,
-    /// The nodes that the cluster does without from then on.
+    /// The nodes that the recovery removes.
     pub others: Vec<u64>,
     /// The last entry in the survivor's store.
     pub applied_index: u64,
@@ -41,24 +41,24 @@ pub struct RecoveryReport {
     /// The newest commit in the survivor's store: before the recovery, or after it when it was done. Versions are
     /// microseconds since 1970.
     pub version: Version,
-    /// Whether it was done.
+    /// False for a dry run.
     pub forced: bool,
-    /// Why its log cannot be used, if so: the survivor goes on with its store and what is left behind that in the log.
+    /// Why the log is unusable, if it is. The survivor then continues with its store and the readable entries after it.
     pub damage: Option<String>,
-    /// Entries of the log that are lost with it, at most; `None` when that cannot be told.
+    /// An upper bound on the lost log entries; `None` if unknown.
     pub entries_lost: Option<u64>,
 }
 
-/// Makes the node in a folder that no process has open the only voter of its cluster, when `force` is true; else only
-/// says what that would mean. Whatever only the others acknowledged is lost. They must never run again with what they
-/// have: two of them together would still be the old majority, though the recovered cluster does not talk to them.
+/// Makes the node in a closed data folder the sole voter of its cluster; without `force`, only reports the
+/// consequences. Writes that only other nodes hold are lost. Those nodes must never restart with their old data:
+/// together they could still form the old majority, although the recovered cluster rejects them.
 ///
-/// A node whose log is damaged goes on with its store, and one that was alone needs nothing else.
+/// A node with a damaged log continues from its store. For a single node, that is the whole recovery.
 ///
 /// # Errors
-/// `Refused` when the folder holds no node, or one that decides alone already; those of the folder, the log, the store.
+/// `Refused` if the folder holds no node, or one that is already the sole voter; storage errors.
 pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryReport> {
-    // To open it would make a data folder of it.
+    // Opening it would create a data folder.
     if DataFolder::is_vacant(&options.dir)? {
         return Err(Error::Refused(format!(
             "the folder {} holds no node: it is empty (is a disk not mounted?)",
@@ -74,7 +74,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
             let Some(salvageable) = recovery::assess_salvage(&folder, options, identity.node)? else {
                 return Err(error.into());
             };
-            // Without advice: this is what it leads to.
+            // Omit the error's advice, which is to run this command.
             let reason = recovery::lost_log(&folder, options)?.unwrap_or_else(|| error.to_string());
             let damage = LogDamage { reason, lost: salvageable.lost };
             if !force {
@@ -91,7 +91,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
     let snapshot = found.store.snapshot();
     let member_table = MemberTable::read(&snapshot)?;
     let stored = stored_configuration(&snapshot)?.or_else(|| found.recovered.checkpoint.clone());
-    // After a crash the store may be far behind its log, up to knowing nobody at all.
+    // After a crash the store may lag far behind the log, and may not contain any member yet.
     let logged = logged_changes(&found, snapshot.position().index)?;
     let mut named: BTreeSet<u64> = member_table.present().map(|(node, _)| node).collect();
     let (mut voters, mut learners) = match stored {
@@ -125,14 +125,14 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
     };
     drop(snapshot);
     if force {
-        // First: raised too early it keeps this node from those that it is to do without anyway. Raised too late, one of
-        // them might be heard.
+        // Raise the epoch first. Too early, it only cuts off nodes that are being removed anyway; too late, one of them
+        // might be accepted.
         let epoch = Epoch(options.runtime.now_micros().max(identity.epoch.0 + 1));
         if !mutant("epoch-02") {
             folder.raise_epoch(epoch)?;
         }
         let position = force_single_voter(&folder, found, options, identity.node).await?;
-        // The same step that any start takes after a decision: it puts the new store in place.
+        // Ordinary startup recovery installs the new store.
         let recovered = recovery::recover(&folder, options)?;
         assert!(recovered.store.position() == position, "what was decided is installed");
         recovered.wal.close();
@@ -158,7 +158,7 @@ fn logged_changes(found: &Recovery, applied: u64) -> Result<Vec<Vec<u8>>> {
     Ok(changes)
 }
 
-/// Makes the store that the node goes on with, beside the present one, and decides it in the log.
+/// Builds the new store next to the current one, and commits to it with a checkpoint record.
 async fn force_single_voter(folder: &DataFolder, found: Recovery, options: &NodeOptions, own: u64) -> Result<Position> {
     let Recovery { store, wal, recovered } = found;
     let hard_state = recovered.hard_state.as_deref();
@@ -203,10 +203,10 @@ impl LogDamage {
     }
 }
 
-/// Lets the log begin at a store that is beside it, durably, and closes it.
+/// Durably restarts the log at `position`, and closes it.
 ///
 /// # Errors
-/// Those of the log.
+/// Log I/O errors.
 pub(super) async fn write_checkpoint_record(
     wal: Wal,
     position: Position,
@@ -220,7 +220,7 @@ pub(super) async fn write_checkpoint_record(
         Record::HardState { payload: advance_hard_state },
     ];
     let (done, durable) = oneshot::channel();
-    // This function waits for it, unless it is dropped: then the next one finds what is there.
+    // The receiver may be dropped; the next start then recovers from what is on disk.
     wal.append(GROUP, records, Box::new(move |written| drop(done.send(written))));
     let written = durable.await;
     wal.close();
@@ -228,8 +228,7 @@ pub(super) async fn write_checkpoint_record(
     Ok(())
 }
 
-/// Applies what the log has and the store has not, but for changes of the configuration: they would bring the others
-/// back.
+/// Applies the entries that the store lacks, except configuration changes, which would bring the other nodes back.
 fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Result<()> {
     let mut next = store.position().index + 1;
     while next <= last {
@@ -239,7 +238,7 @@ fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Resu
         let tasks = entries.into_iter().map(|(index, term, bytes)| {
             let payload = match raft::payload(bytes) {
                 Payload::Configuration(_) => Payload::Nothing,
-                // A planted bug: what the store does not have is taken for what nobody committed.
+                // A planted bug: unapplied entries are treated as uncommitted.
                 Payload::Command(_) if mutant("epoch-03") => Payload::Nothing,
                 payload => payload,
             };
@@ -250,14 +249,14 @@ fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Resu
     Ok(())
 }
 
-/// What the survivor is from here on.
+/// The survivor's id, new term and new configuration.
 struct Survivor<'a> {
     own: u64,
     term: u64,
     configuration: &'a [u8],
 }
 
-/// Two more entries, which are in no log: the others have left, and this node votes alone.
+/// Applies two synthetic entries: one marks all other members removed, one makes this node the sole voter.
 fn remove_other_members(store: &Store, wal: &Wal, options: &NodeOptions, alone: Survivor<'_>) -> Result<Position> {
     let Position { index, version, .. } = store.position();
     let Survivor { own, term, configuration } = alone;

@@ -47,7 +47,7 @@ async fn survivor(options: &NodeOptions) -> Position {
 }
 
 #[tokio::test]
-async fn a_survivor_keeps_what_its_log_has_and_decides_alone() {
+async fn a_survivor_keeps_its_log_and_becomes_the_sole_voter() {
     let dir = TempDir::new().unwrap();
     let options = options(&dir);
     let before = survivor(&options).await;
@@ -78,12 +78,12 @@ async fn a_survivor_keeps_what_its_log_has_and_decides_alone() {
 }
 
 #[tokio::test]
-async fn until_it_is_decided_nothing_has_changed() {
+async fn a_crash_before_the_checkpoint_record_changes_nothing() {
     let dir = TempDir::new().unwrap();
     let options = options(&dir);
     survivor(&options).await;
     let told = recover(&options, false).await.unwrap();
-    // As after a crash just before the decision: the store that was made is there, and the log knows nothing of it.
+    // Simulates a crash just before the checkpoint record: the new store exists, and the log does not refer to it.
     let folder = DataFolder::open(&options.dir).unwrap();
     let found = recovery::recover(&folder, &options).unwrap();
     let made = Store::restore(&folder.incoming(), options.store.clone(), &mut found.store.snapshot().export()).unwrap();
@@ -96,7 +96,7 @@ async fn until_it_is_decided_nothing_has_changed() {
 }
 
 #[tokio::test]
-async fn a_survivor_whose_store_knows_nobody_yet_learns_from_its_log_who_votes() {
+async fn a_survivor_with_a_lagging_store_reads_the_voters_from_its_log() {
     let dir = TempDir::new().unwrap();
     let options = options(&dir);
     let node = Node::open(options.clone()).await.unwrap();
@@ -117,7 +117,7 @@ async fn a_survivor_whose_store_knows_nobody_yet_learns_from_its_log_who_votes()
 }
 
 #[tokio::test]
-async fn one_that_decides_alone_and_a_folder_without_a_node_are_left_alone() {
+async fn a_sole_voter_and_an_empty_folder_are_refused() {
     let dir = TempDir::new().unwrap();
     let options = options(&dir);
     let refused = recover(&options, true).await.unwrap_err();

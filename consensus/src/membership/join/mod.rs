@@ -1,6 +1,6 @@
-//! Making a folder into a node: the first of a new cluster, or one more of a cluster that is there.
+//! Initializes a data folder as the first node of a new cluster, or as a new member of an existing one.
 //!
-//! Each step may be repeated after a crash: the card that names the attempt is on disk before it is shown.
+//! Each step can be repeated after a crash: the join id is durable before it is sent.
 
 use super::token::Token;
 use crate::options::ClusterOptions;
@@ -13,21 +13,21 @@ use std::path::Path;
 use vivarium_storage::runtime::{Instant, Runtime, now};
 use vivarium_storage::{DataFolder, Epoch, Identity, Leftovers};
 
-/// Makes a folder ready for a cluster: a new folder becomes the first node of a new one, a node that was alone
-/// gets a secret. Returns what others need to join, the same whenever it is called.
+/// Prepares a folder for clustering: a new folder becomes the first node of a new cluster, and a standalone node gets a
+/// secret. Returns the join token. Idempotent.
 ///
 /// # Errors
-/// Those of the data folder: locked, foreign, corrupt, or what the operating system refuses.
+/// The data folder is locked, foreign or corrupt; I/O errors.
 pub fn initialise(dir: &Path, runtime: &Runtime) -> Result<Token> {
     let folder = DataFolder::open(dir)?;
     let identity = recovery::identify(&folder, runtime)?;
     prepare(&folder, &identity, runtime)
 }
 
-/// What others need to join the cluster of a folder, which a node may have open; `None` when it is of no cluster.
+/// The join token of a folder's cluster; `None` for a standalone node. The folder may be in use.
 ///
 /// # Errors
-/// Those of reading the folder.
+/// Data folder errors.
 pub fn token(dir: &Path) -> Result<Option<Token>> {
     let Some(folder) = DataFolder::look(dir)? else { return Ok(None) };
     let identity = folder.identity()?.zip(folder.secret()?);
@@ -37,7 +37,7 @@ pub fn token(dir: &Path) -> Result<Option<Token>> {
 /// The token of a folder's cluster; the first node's folder gets its secret here.
 ///
 /// # Errors
-/// Those of the data folder.
+/// Data folder errors.
 pub(crate) fn prepare(folder: &DataFolder, identity: &Identity, runtime: &Runtime) -> Result<Token> {
     let secret = match folder.secret()? {
         Some(secret) => secret,
@@ -49,12 +49,12 @@ pub(crate) fn prepare(folder: &DataFolder, identity: &Identity, runtime: &Runtim
 /// Gives the first node of a cluster its secret.
 ///
 /// # Errors
-/// `Refused` for a node that had one; those of the data folder.
+/// `Refused` for a node that had one; data folder errors.
 fn make_secret(folder: &DataFolder, identity: &Identity, runtime: &Runtime) -> Result<[u8; 32]> {
     recovery::lost_log_and_secret(folder, identity.node)?;
     let has_met_others = folder.peers()?.keys().any(|peer| *peer != identity.node);
     if has_met_others || identity.node != recovery::FIRST_NODE {
-        // A new one would make it a stranger to all others.
+        // With a new secret, all peers would reject this node.
         return Err(Error::Refused(
             "it has lost its secret, by which the nodes of its cluster know each other: copy the file `secret` from the data \
              folder of another node, with the same rights, and start again"
@@ -69,12 +69,12 @@ fn make_secret(folder: &DataFolder, identity: &Identity, runtime: &Runtime) -> R
     Ok(secret)
 }
 
-/// Makes a new folder a node of the cluster that `token` is of, by asking the member at `member` for a number.
-/// Returns the number. The node takes part as soon as it is opened.
+/// Joins a new folder to the cluster of `token` by requesting a node id from the member at address `member`. Returns
+/// the id. The node participates once it is opened.
 ///
 /// # Errors
-/// `Refused` when the folder holds another node, the cluster is full, or the member refuses; `Unavailable` when
-/// the member or its leader cannot be reached; those of the data folder.
+/// `Refused` when the folder holds another node, the cluster is full, or the member refuses; `Unavailable` when the
+/// member or its leader cannot be reached; data folder errors.
 pub async fn join(
     dir: &Path,
     options: &ClusterOptions,
@@ -109,19 +109,19 @@ pub async fn join(
         JoinClient { options, token, runtime }.request_id(&request, member, deadline).await?;
     folder.set_secret(&token.secret.0)?;
     folder.set_peers(&peers)?;
-    // Last: it makes the folder a node.
+    // Written last: the identity is what makes the folder a node.
     folder.set_identity(&Identity { cluster: token.cluster, node, epoch })?;
     Ok(node)
 }
 
-/// Who asks for a number, as a member or before it is one.
+/// Requests a node id from a member, for a join or a replacement.
 pub(super) struct JoinClient<'a> {
     pub options: &'a ClusterOptions,
     pub token: &'a Token,
     pub runtime: &'a Runtime,
 }
 
-/// A number, the cluster's epoch, and where the others are.
+/// An assigned node id, the cluster's epoch and the peers' addresses.
 pub(super) struct NodeAssignment {
     pub node: u64,
     pub epoch: Epoch,
@@ -129,10 +129,10 @@ pub(super) struct NodeAssignment {
 }
 
 impl JoinClient<'_> {
-    /// Asks the member at an address for a number.
+    /// Sends `request` to the member at an address.
     ///
     /// # Errors
-    /// What the member fails with; `Peer` when it cannot be reached, `UnknownOutcome` when its answer was lost.
+    /// The member's error; `Peer` if it is unreachable, `UnknownOutcome` if the response was lost.
     pub async fn request_id(&self, request: &Request, member: &str, deadline: Instant) -> Result<NodeAssignment> {
         let body = request.encode(deadline.saturating_duration_since(now()));
         let Token { cluster, secret } = self.token;

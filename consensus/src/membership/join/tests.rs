@@ -1,4 +1,4 @@
-//! A node that joins while the one that it asks is told to go.
+//! Joining through a member that is being removed.
 
 use super::*;
 use crate::Node;
@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use vivarium_storage::runtime::timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_last_voter_lets_its_heir_in_though_it_is_to_go() {
+async fn a_leaving_last_voter_still_admits_its_successor() {
     let dir = TempDir::new().unwrap();
     let soon = || now() + Duration::from_secs(30);
     let first = free_address();
@@ -22,7 +22,7 @@ async fn the_last_voter_lets_its_heir_in_though_it_is_to_go() {
     // As if the answer had been lost.
     std::fs::remove_file(new.dir.join("identity")).unwrap();
     std::fs::remove_file(new.dir.join("peers")).unwrap();
-    // Who removes asks the leader first, which counts voters only; two that are removed at once get past that.
+    // The leader's removal check counts only voters; two concurrent removals get past it.
     mark_removed(&leaving.running().unwrap(), 1, soon()).await.unwrap();
     assert_eq!(request_id().await.unwrap(), 2, "it has its number already");
     let successor = Node::open(new.clone()).await.unwrap();

@@ -1,6 +1,6 @@
-//! A node whose log is lost has the cluster put another number in its place, and begins anew under that: docs/decisions/0009.
+//! Replaces a node whose log is lost: it obtains a new id from the cluster and starts empty. See docs/decisions/0009.
 //!
-//! Each step may be repeated after a crash. From the note in the folder on there is no way back to the old number.
+//! Each step can be repeated after a crash. Once the replacement marker is written, the old id is never used again.
 
 use super::changes::REMOVED;
 use super::join::{JoinClient, NodeAssignment};
@@ -13,20 +13,19 @@ use std::time::Duration;
 use vivarium_storage::runtime::{Runtime, mutant, now, sleep, sometimes};
 use vivarium_storage::{DataFolder, Identity, Replacement};
 
-/// How long peers are asked: a majority of them may be starting at the same time, or be repaired.
+/// How long to keep trying: a majority of the peers may be starting or under repair.
 const REPLACE_TIME_MAX: Duration = Duration::from_secs(30 * 60);
-/// The longest that one of them may take.
+/// The timeout for a single peer.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
-/// Between two rounds of asking all of them.
+/// The pause between rounds over all peers.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
-/// How often it is said that it still waits.
+/// How often the wait is logged.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Notes that the folder's node cannot go on under its number, when its log is lost and others know it. False when it
-/// may, or when there is nobody to ask.
+/// Writes the replacement marker if the log is lost. False if the log is intact or no peer is known.
 ///
 /// # Errors
-/// Those of storage.
+/// Storage errors.
 pub(crate) fn begin_replacement(folder: &DataFolder, identity: &Identity, options: &NodeOptions) -> Result<bool> {
     let has_seed_addresses = options.cluster.as_ref().is_some_and(|cluster| !cluster.others.is_empty());
     if !has_seed_addresses && folder.peers()?.keys().all(|peer| *peer == identity.node) {
@@ -43,11 +42,11 @@ pub(crate) fn begin_replacement(folder: &DataFolder, identity: &Identity, option
     Ok(true)
 }
 
-/// Completes a replacement that was begun: asks until the cluster has put another number in the place of this node's,
-/// and makes the folder that of a new node. Returns whose the folder is then.
+/// Completes a pending replacement: obtains a new id and resets the folder for it. Returns the folder's resulting
+/// identity.
 ///
 /// # Errors
-/// `Refused` when the node was removed, `Stopped` when nobody gave a number in time; those of the folder.
+/// `Refused` if the node was removed, `Stopped` if no peer assigned an id in time; data folder errors.
 pub(crate) async fn replace(
     folder: &DataFolder,
     identity: Identity,
@@ -57,7 +56,7 @@ pub(crate) async fn replace(
 ) -> Result<Identity> {
     let Some(Replacement { node: old, card: join_id }) = folder.replacement()? else { return Ok(identity) };
     let new = if mutant("raft-10") {
-        // A planted bug: it begins anew as the node that it was.
+        // A planted bug: the node starts empty under its old id.
         identity
     } else if identity.node == old {
         let request = Request::Replace {

@@ -1,4 +1,4 @@
-//! A node that dies between any two steps of its replacement, and the number that it gets.
+//! Crashes between the steps of a replacement, and the id that the node ends up with.
 
 use super::*;
 use crate::membership::fixture::three_voters;
@@ -9,7 +9,7 @@ use vivarium_storage::runtime::timeout;
 use vivarium_storage::{Epoch, Space};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_that_dies_after_any_step_gets_the_same_number_and_never_the_old_one() {
+async fn a_crash_after_any_step_yields_the_same_new_id() {
     let dir = TempDir::new().unwrap();
     let (mut nodes, options, token) = three_voters(&dir).await;
     let options = &options[2];
@@ -18,7 +18,7 @@ async fn one_that_dies_after_any_step_gets_the_same_number_and_never_the_old_one
     drop(node);
     let opened = timeout(Duration::from_secs(10), async {
         loop {
-            // Its tasks let the folder go in a moment.
+            // The node's tasks release the folder lock shortly.
             match DataFolder::open(&options.dir) {
                 Ok(folder) => return folder,
                 Err(_) => sleep(Duration::from_millis(20)).await,
@@ -64,7 +64,7 @@ async fn one_that_dies_after_any_step_gets_the_same_number_and_never_the_old_one
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_that_comes_back_with_an_older_copy_of_its_folder_begins_anew() {
+async fn a_node_restored_from_an_older_copy_is_replaced() {
     let dir = TempDir::new().unwrap();
     let (mut nodes, options, _token) = three_voters(&dir).await;
     let soon = || now() + Duration::from_secs(30);
@@ -112,7 +112,7 @@ async fn one_that_comes_back_with_an_older_copy_of_its_folder_begins_anew() {
     }
 }
 
-/// Closes a node, and waits until its tasks have let its folder go.
+/// Closes a node, and waits until its folder lock is released.
 async fn close(node: Node, folder: &Path) {
     node.close().await.unwrap();
     drop(node);

@@ -1,6 +1,6 @@
-//! A new cluster of one node that begins with what a backup holds.
+//! Restores a backup as a new single-node cluster.
 //!
-//! Its log begins where the backup ends, so that no node ever takes an empty store for all that there was.
+//! The log starts at the backup's position, so that no node can mistake an empty store for the complete state.
 
 use super::forced_recovery::{applier, write_checkpoint_record};
 use crate::Result;
@@ -13,21 +13,20 @@ use serde::Serialize;
 use vivarium_storage::engine::Position;
 use vivarium_storage::{Restoring, Result as StorageResult, Store, Version, Wal};
 
-/// What a restored data folder is.
+/// The result of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Restored {
     /// The new cluster's id.
     pub cluster: String,
-    /// The newest commit of what it began with: the time of the restore, or later than all that the backup holds. Nothing
-    /// older can be read.
+    /// The oldest readable version: the time of the restore, and in any case later than every commit in the backup.
     pub version: Version,
 }
 
-/// Makes a new data folder, with the chunks of a store, the first node of a new cluster. The folder must be missing, empty,
-/// or left by an attempt that was broken off. Until all is there it is no data folder; when this fails it is as it was.
+/// Creates the first node of a new cluster from the chunks of a store. The folder must be missing, empty, or left by an
+/// interrupted restore. It becomes a valid data folder only on completion; a failure leaves it as it was.
 ///
 /// # Errors
-/// Those of the folder; `Corrupt` for a chunk that is damaged, missing or out of order; whatever `chunks` yields.
+/// Data folder errors; `Corrupt` for a chunk that is damaged, missing or out of order; whatever `chunks` yields.
 pub async fn restore(
     options: &NodeOptions,
     chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),
@@ -43,7 +42,7 @@ pub async fn restore(
     drop(store);
     closed.await;
     write_checkpoint_record(wal, position, raft::configuration_of(vec![FIRST_NODE]), None).await?;
-    // As any start does: what cannot be opened is not handed over.
+    // Verify that the folder opens before declaring it complete.
     let opened = recovery::recover(folder, options)?;
     assert!(opened.store.position() == position, "the log begins where the store ends");
     opened.wal.close();
@@ -54,8 +53,8 @@ pub async fn restore(
     Ok(Restored { cluster: identity.cluster.to_string(), version: position.version })
 }
 
-/// Entries that are in no log: the nodes of the cluster that was copied are forgotten, this one votes alone, and what was
-/// before now cannot be read. Commits and answers from here on are later than whatever that cluster gave out.
+/// Applies synthetic entries that clear the member table, move the watermark to now and make this node the sole voter.
+/// New versions are later than all that the source cluster issued.
 fn reset_membership(store: &Store, wal: &Wal, options: &NodeOptions) -> Result<Position> {
     let Position { index, term, version } = store.position();
     let encoded = MemberTable::read(&store.snapshot())?.clear_command(version);

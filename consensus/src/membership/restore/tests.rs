@@ -1,4 +1,4 @@
-//! What a new cluster takes over of the one that was copied, and what it does not.
+//! Which state a restored cluster inherits from its source.
 
 use super::*;
 use crate::{CommitOptions, Consistency, Error, IdempotencyKey, Node, Role};
@@ -74,7 +74,7 @@ async fn a_new_cluster_has_the_data_and_not_the_nodes() {
         assert_eq!(status.voters, [1]);
         assert_eq!(node.members().unwrap().len(), 1, "whoever was in the other cluster is unknown");
         assert_eq!(read(&node, "a").await.unwrap(), b"1");
-        // What was answered before is answered again, and not done again.
+        // A retried mutation returns its original outcome and is not applied again.
         let again = node.outcome(&IdempotencyKey(b"once".to_vec()), soon()).await.unwrap().unwrap();
         assert!(again.answer == b"1" && again.version < version);
         let before = node.begin(Consistency::At(version), soon()).await;
@@ -96,7 +96,7 @@ async fn a_log_that_is_lost_is_not_taken_for_a_new_one() {
 }
 
 #[tokio::test]
-async fn what_fails_on_the_way_leaves_nothing() {
+async fn a_failed_restore_leaves_nothing_behind() {
     let dir = TempDir::new().unwrap();
     let (chunks, _) = copied(&dir.path().join("old")).await;
     let new = dir.path().join("new");

@@ -1,4 +1,4 @@
-//! Three whole nodes in one process: the way of a commit when others vote, and what a change of leaders leaves.
+//! Three complete nodes in one process: replicated commits, leader changes and reopening.
 
 mod state_transfer;
 mod test_network;
@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use test_network::TestNetwork;
 use vivarium_storage::{Key, Space, StoreOptions, Version, WalOptions};
 
-/// What brings a request to a peer and its answer back.
+/// Delivers a request to a peer and returns the response.
 type Deliver<'a> = &'a dyn Fn() -> Answer;
 type Answer = std::result::Result<Vec<u8>, RequestError>;
 
@@ -36,7 +36,7 @@ impl Cluster {
         Cluster::with(1 << 20, |_, deliver| deliver()).await
     }
 
-    /// Three nodes with segments of so many bytes, and what becomes of each request for a part of a checkpoint.
+    /// Three nodes with the given segment size and a fault injector for snapshot requests.
     async fn with(
         segment_bytes: u64,
         message_fault: impl Fn(&TestNetwork, Deliver) -> Answer + Clone + Send + Sync + 'static,
@@ -211,7 +211,7 @@ async fn reopen(node: &Node) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_is_opened_again_serves_on_and_what_ran_before_learns_it() {
+async fn a_reopened_node_keeps_serving_and_fails_older_transactions() {
     let dir = TempDir::new().unwrap();
     let options = NodeOptions {
         dir: dir.path().join("data"),
@@ -246,7 +246,7 @@ async fn a_node_that_is_opened_again_serves_on_and_what_ran_before_learns_it() {
         assert!(matches!(refused, Err(Error::Reopened)), "{refused:?}");
         assert!(old.upgrade().is_some(), "a reader holds it");
         assert_eq!(node.status().version, written);
-        // Who begins now waits, and meets the node that was opened again.
+        // A transaction that begins now waits for the reopened node.
         let (begun, ()) = tokio::join!(node.begin(Consistency::Strong, soon()), async { drop(reader) });
         assert!(old.upgrade().is_none());
         drop(begun.unwrap());
@@ -267,7 +267,7 @@ async fn a_node_that_is_opened_again_serves_on_and_what_ran_before_learns_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_may_be_closed_at_any_moment_while_it_is_opened_again() {
+async fn a_node_can_be_closed_at_any_point_of_reopening() {
     let dir = TempDir::new().unwrap();
     let options = NodeOptions {
         dir: dir.path().join("data"),
@@ -290,7 +290,7 @@ async fn a_node_may_be_closed_at_any_moment_while_it_is_opened_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_cannot_be_opened_again_stops_the_node_and_says_why() {
+async fn a_failed_reopen_stops_the_node_with_its_reason() {
     let dir = TempDir::new().unwrap();
     let options = NodeOptions {
         dir: dir.path().join("data"),
@@ -314,14 +314,14 @@ async fn what_cannot_be_opened_again_stops_the_node_and_says_why() {
 }
 
 #[tokio::test]
-async fn a_checkpoint_that_comes_while_a_node_opens_does_not_keep_it_from_opening() {
+async fn a_snapshot_during_startup_does_not_block_opening() {
     let cluster = Cluster::new().await;
     let lifecycle = &cluster.nodes[&1].handle.lifecycle;
     let running = lifecycle.running().unwrap();
     running.progress.begin_reopening();
     running.notify(DriverMessage::Applied);
     drop(running);
-    // One thread: whoever waits here must let the others have theirs.
+    // Single-threaded: a wait that does not yield would hang.
     let node = &cluster.nodes[&1];
     node.caught_up(soon()).await.unwrap();
     assert!(!node.running().unwrap().progress.is_reopening());

@@ -1,11 +1,11 @@
-//! A follower that was away for longer than the log reaches back takes the leader's store.
+//! A follower that lags behind the start of the leader's log installs a snapshot.
 
 use super::*;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::task::JoinSet;
 
-/// Small, so that the log forgets soon.
+/// Small, so that the log is purged early.
 const SEGMENT_BYTES: u64 = 64 << 10;
 
 impl Cluster {
@@ -18,17 +18,17 @@ impl Cluster {
             write(node, &format!("outrun {}", nth % 50), &"v".repeat(20_000)).await.unwrap();
             nth += 1;
         }
-        // A few more, so that a checkpoint has several chunks.
+        // A few more, so that the snapshot has several chunks.
         for nth in 0..60 {
             write(node, &format!("more {nth}"), &"w".repeat(20_000)).await.unwrap();
         }
     }
 
-    /// Waits until all nodes are at the same place, and compares all that they have.
+    /// Waits until all nodes are at the same position, and compares their stores.
     async fn agree(&self) {
-        // Whole stores may have to come, one after the other.
+        // Several snapshot transfers may be needed.
         let deadline = runtime::now() + Duration::from_secs(60);
-        // What is compared is what was at the same place: what nobody waits for any more may still be committed.
+        // Compare only at equal positions: abandoned proposals may still commit.
         let snapshots = loop {
             let found = self.nodes.values().map(|node| node.store().ok().map(|store| store.snapshot()));
             let found: Vec<_> = found.collect();
@@ -53,7 +53,7 @@ impl Cluster {
     }
 }
 
-/// Writes to whoever leads until it is told to stop. Returns how many commits were acknowledged.
+/// Writes to the current leader until stopped. Returns the number of acknowledged commits.
 fn writing(cluster: &Cluster, stop: &Arc<AtomicU64>) -> JoinSet<u64> {
     let (nodes, stop) = (cluster.nodes.clone(), stop.clone());
     JoinSet::from_iter([async move {
@@ -79,7 +79,7 @@ async fn gone(old: &Weak<RunningNode>) {
     }
 }
 
-/// A follower is cut off, outrun, and comes back; requests for checkpoints meet this fate.
+/// Partitions a follower until the log is purged past it, then heals, with this fault on snapshot requests.
 async fn comes_back(
     message_fault: impl Fn(&TestNetwork, Deliver) -> Answer + Clone + Send + Sync + 'static,
 ) -> Cluster {
@@ -111,14 +111,14 @@ async fn comes_back(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_that_was_outrun_takes_a_checkpoint_while_commits_go_on() {
+async fn a_lagging_follower_installs_a_snapshot_under_load() {
     let cluster = comes_back(|_, deliver| deliver()).await;
     for dir in &cluster.dirs {
         for name in ["incoming", "incoming.new", "store.replaced", "removed"] {
             assert!(!dir.path().join("data").join(name).exists(), "{name}");
         }
     }
-    // What it installed is what it opens on.
+    // The installed snapshot survives a restart.
     for node in cluster.nodes.values() {
         node.close().await.unwrap();
     }
@@ -134,7 +134,7 @@ async fn a_follower_that_was_outrun_takes_a_checkpoint_while_commits_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_checkpoint_comes_over_a_way_that_breaks_again_and_again() {
+async fn a_snapshot_transfer_survives_repeated_disconnects() {
     let nth = Arc::new(AtomicU64::new(0));
     comes_back(move |_, deliver| {
         let answer = deliver();
@@ -144,7 +144,7 @@ async fn a_checkpoint_comes_over_a_way_that_breaks_again_and_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_goes_in_the_middle_is_followed_by_another_checkpoint() {
+async fn a_leader_change_during_a_transfer_starts_a_new_one() {
     let (nth, doomed) = (AtomicU64::new(0), Arc::new(AtomicU64::new(0)));
     let cluster = Cluster::with(SEGMENT_BYTES, {
         let (nth, doomed) = (Arc::new(nth), doomed.clone());
@@ -172,7 +172,7 @@ async fn a_leader_that_goes_in_the_middle_is_followed_by_another_checkpoint() {
     cluster.agree().await;
 }
 
-/// Nodes fall behind and come back, leaders change, and every fifth request for a part of a checkpoint is lost.
+/// Nodes lag and catch up, leaders change, and every fifth snapshot request is lost.
 async fn survives(rounds: u64, seed: u64) {
     let chance = Runtime::seeded(seed);
     let lossy = {

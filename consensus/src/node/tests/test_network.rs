@@ -1,4 +1,4 @@
-//! Connects nodes of one process, and cuts some of them off.
+//! An in-process network that can isolate nodes.
 
 use crate::node::lifecycle::NodeLifecycle;
 use crate::raft::Message;

@@ -1,4 +1,4 @@
-//! Disks that are slower than the network: no failure, and no reason to be silent.
+//! A disk slower than the network must neither fail nor silence a node.
 
 use super::*;
 
@@ -6,7 +6,7 @@ use super::*;
 struct Stall(#[expect(dead_code, reason = "dropping it ends the stall")] mpsc::Sender<()>);
 
 impl Cluster {
-    /// The disk of a node stands still from now on.
+    /// Stalls the disk of a node.
     fn stall(&mut self, id: u64) -> Stall {
         let (stall, end) = mpsc::channel();
         let (began, begun) = mpsc::channel();
@@ -20,7 +20,7 @@ impl Cluster {
         Stall(stall)
     }
 
-    /// The disks go on, and so does whoever waited for them.
+    /// Resumes the stalled disks and the nodes waiting on them.
     fn resume(&mut self, stalls: Vec<Stall>) {
         drop(stalls);
         self.stalled.clear();
@@ -74,7 +74,7 @@ fn a_leader_proposes_no_more_than_its_log_has_room_for() {
 }
 
 #[test]
-fn a_leader_goes_on_while_the_disks_of_all_others_stand_still() {
+fn a_leader_keeps_its_role_while_all_follower_disks_stall() {
     let mut cluster = Cluster::new(3);
     let (leader, followers) = cluster.others();
     let term = cluster.node(leader).group.term();
@@ -112,7 +112,7 @@ fn an_election_waits_until_what_is_committed_is_applied() {
 }
 
 #[test]
-fn who_is_asked_to_lead_does_so_whatever_it_has_yet_to_apply() {
+fn a_leadership_transfer_succeeds_despite_unapplied_entries() {
     let mut cluster = Cluster::new(3);
     let (leader, followers) = cluster.others();
     cluster.node(followers[0]).lags = true;
@@ -126,7 +126,7 @@ fn who_is_asked_to_lead_does_so_whatever_it_has_yet_to_apply() {
 }
 
 #[test]
-fn a_follower_that_has_enough_to_apply_answers_and_takes_entries_all_the_same() {
+fn a_follower_with_apply_paused_still_responds_and_appends() {
     let mut cluster = Cluster::new(3);
     let (leader, followers) = cluster.others();
     cluster.node(followers[0]).group.pause_apply(true);

@@ -22,7 +22,7 @@ struct Node {
     persisted: (mpsc::Sender<u64>, mpsc::Receiver<u64>),
     /// It applies nothing for now.
     lags: bool,
-    /// Writes of which nothing was heard yet.
+    /// Writes whose completion is outstanding.
     unsynced: usize,
     committed: Vec<Committed>,
     reads: Vec<(u64, u64)>,
@@ -33,9 +33,9 @@ struct Cluster {
     nodes: BTreeMap<u64, Node>,
     messages: VecDeque<Message>,
     cut_off: BTreeSet<u64>,
-    /// Those whose disks stand still.
+    /// Nodes with stalled disks.
     stalled: BTreeSet<u64>,
-    /// Those that found that their past is not that of their leader. They are cut off from then on.
+    /// Nodes that detected divergence. They are isolated from then on.
     divergences: Vec<(u64, Divergence)>,
 }
 
@@ -66,8 +66,7 @@ fn open(dir: &TempDir, node: u64, voters: &[u64]) -> Node {
 }
 
 impl Node {
-    /// Performs one set of effects, without waiting for the disk. Returns what may be sent, and the number of
-    /// what was written.
+    /// Handles one `Ready` without waiting for the disk. Returns the sendable messages and the number of the write.
     fn perform(&mut self) -> Option<(Vec<Message>, Option<u64>)> {
         let ready = self.group.ready().unwrap()?;
         let is_idle = ready.is_idle();
@@ -96,7 +95,7 @@ impl Node {
         (!is_idle).then_some((ready.messages, written))
     }
 
-    /// Waits for everything that was written, and returns what may be said then.
+    /// Waits for all writes, and returns the messages that they release.
     fn sync(&mut self) -> Vec<Message> {
         let mut requires_sync = Vec::new();
         while self.unsynced > 0 {
@@ -135,7 +134,7 @@ impl Cluster {
         self.nodes.get_mut(&id).unwrap()
     }
 
-    /// Lets everything happen that does not need time to pass.
+    /// Runs until quiescent, without ticking.
     fn settle(&mut self) {
         loop {
             let mut idle = true;
@@ -221,7 +220,7 @@ fn a_follower_neither_proposes_nor_forwards() {
 }
 
 #[test]
-fn what_a_cut_off_leader_wrote_is_replaced_when_it_comes_back() {
+fn a_partitioned_leaders_entries_are_overwritten() {
     let mut cluster = Cluster::new(3);
     let old = cluster.elect();
     cluster.cut_off.insert(old);
@@ -271,7 +270,7 @@ fn leader_and_follower_learn_an_index_that_covers_every_commit() {
 }
 
 #[test]
-fn no_promise_leaves_before_what_it_promises_is_durable() {
+fn no_vote_or_acknowledgement_is_sent_before_it_is_durable() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect();
     let follower = if leader == 1 { 2 } else { 1 };
@@ -289,7 +288,7 @@ fn no_promise_leaves_before_what_it_promises_is_durable() {
 }
 
 #[test]
-fn a_group_goes_on_where_its_log_ends() {
+fn a_group_resumes_from_its_log() {
     let dir = TempDir::new().unwrap();
     let mut node = open(&dir, 1, &[1]);
     node.group.step(Input::Campaign).unwrap();
@@ -351,7 +350,7 @@ fn with_an_old_copy() -> (Cluster, Node, TempDir) {
 }
 
 #[test]
-fn a_node_learns_of_its_leader_that_it_has_forgotten_what_it_acknowledged() {
+fn a_heartbeat_reveals_lost_acknowledged_entries() {
     let (mut cluster, old, _copy) = with_an_old_copy();
     let (last, acknowledged) = (old.group.last_index(), cluster.node(3).group.last_index());
     cluster.nodes.insert(3, old);
@@ -362,7 +361,7 @@ fn a_node_learns_of_its_leader_that_it_has_forgotten_what_it_acknowledged() {
 }
 
 #[test]
-fn what_only_one_node_remembers_is_not_given_up_for_a_leader_that_never_had_it() {
+fn a_committed_entry_is_not_overwritten_by_a_diverged_leader() {
     let (mut cluster, old, _copy) = with_an_old_copy();
     let lost = old.group.last_index() + 1;
     cluster.nodes.insert(3, old);
@@ -379,7 +378,7 @@ fn what_only_one_node_remembers_is_not_given_up_for_a_leader_that_never_had_it()
 }
 
 #[test]
-fn a_follower_that_needs_a_checkpoint_is_told_until_it_has_one() {
+fn the_snapshot_notice_repeats_until_the_follower_installs_one() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect();
     let follower = if leader == 1 { 2 } else { 1 };
@@ -391,7 +390,7 @@ fn a_follower_that_needs_a_checkpoint_is_told_until_it_has_one() {
     let applied = cluster.node(leader).store.position();
     cluster.node(leader).group.purged(applied.index);
     cluster.cut_off.clear();
-    // A word may be lost, and what follows it: it comes again.
+    // The notice is repeated, since it or its response may be lost.
     for _ in 0..3 {
         let mut ticks = 0;
         let required = loop {
@@ -424,7 +423,7 @@ fn a_follower_that_needs_a_checkpoint_is_told_until_it_has_one() {
     let requires_sync = node.group.step(Input::Persisted(ready.number)).unwrap();
     assert_eq!((node.group.first_index(), node.group.committed_index()), (applied.index, applied.index));
     assert!(!node.group.offer_snapshot(required, &meta).unwrap(), "it has it already");
-    // From its answer on the leader sends what comes after.
+    // After the response, the leader replicates the following entries.
     cluster.messages.extend(requires_sync);
     cluster.node(leader).group.propose(vec![1, 77]).unwrap().unwrap();
     cluster.settle();

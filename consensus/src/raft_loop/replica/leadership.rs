@@ -10,20 +10,20 @@ use tokio::sync::oneshot;
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{mutant, now, sometimes};
 
-/// Bytes that a new leader reads at once of what it has not applied.
+/// Bytes of unapplied entries that a new leader reads at once.
 const SCAN_BYTES_MAX: u64 = 4 << 20;
 
 impl Replica {
-    /// Somebody wants another voter to lead. Whether it does shows later.
+    /// Starts a leadership transfer, and responds without waiting for its completion.
     pub fn transfer(&mut self, to: u64, caller: oneshot::Sender<Result<()>>) -> StepResult {
         let leads = self.group.role() == Role::Leader;
         let answer = if leads { Ok(()) } else { Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }) };
-        // Whoever gave up in between hears nothing.
+        // The receiver may be dropped.
         let _ = caller.send(answer);
         if leads { self.step(Input::Transfer(to)) } else { Ok(()) }
     }
 
-    /// A lone voter has nobody to wait for: it leads at once, when the store has all that is known to be committed.
+    /// A sole voter campaigns without a timeout, as soon as all committed entries are applied.
     pub(super) fn campaign_alone(&mut self) -> StepResult<bool> {
         if !self.group.is_lone_voter() || self.group.role() == Role::Leader {
             return Ok(false);
@@ -33,11 +33,11 @@ impl Replica {
         }
         self.step(Input::Applied(self.context.progress.applied()))?;
         self.step(Input::Campaign)?;
-        // It does not while entries of an earlier leader are on their way to the disk. Their arrival wakes the driver.
+        // The campaign is deferred while earlier entries are not yet durable. Their completion wakes the driver.
         Ok(self.group.role() == Role::Leader)
     }
 
-    /// Notices that this node began or ceased to lead.
+    /// Creates or drops the leader state after a role change.
     pub(super) fn track_leadership(&mut self) -> StepResult {
         let leads = self.group.role() == Role::Leader;
         if leads && (self.leader_state.is_none() || self.leader_term != self.group.term()) {
@@ -79,8 +79,8 @@ impl Replica {
         Ok(newest)
     }
 
-    /// Lets readers trust this node alone, or no more. Whoever follows, with a vote or without, answers reads as well, and may
-    /// have applied what this node has not yet.
+    /// Enables or disables strong reads without a read index. They are unsafe with any follower, even a learner, since
+    /// it serves reads too and may have applied more than this node.
     pub(super) fn publish_leadership(&mut self) {
         let is_backpressured = self.is_backpressured();
         let Some(leader_state) = &mut self.leader_state else { return };

@@ -1,4 +1,4 @@
-//! This node's part in one Raft group: proposals in, effects out, and who waits for them.
+//! This node's replica of one Raft group: connects the group to the log, the network, the applier and waiting clients.
 //!
 //! Invariant: purged <= checkpoint <= applied <= committed <= last.
 
@@ -30,10 +30,10 @@ use vivarium_storage::{Store, Wal};
 
 /// Bytes of committed entries that may wait for the applier.
 const QUEUED_BYTES_MAX: usize = 64 << 20;
-/// Bytes of log that are kept for nodes that pull a checkpoint, beyond what else is kept.
+/// The log size up to which entries are retained for nodes that are fetching a snapshot.
 const PINNED_LOG_BYTES_MAX: u64 = 1 << 30;
 
-/// What a replica needs of its node.
+/// The node's components that a replica uses.
 #[derive(Clone)]
 pub(super) struct ReplicaContext {
     pub wal: Wal,
@@ -47,12 +47,12 @@ pub(super) struct ReplicaContext {
     pub snapshot_sender: Arc<SnapshotSender>,
 }
 
-/// This node's part in one group.
+/// This node's replica of one group.
 pub(super) struct Replica {
     id: GroupId,
     group: Group,
     context: ReplicaContext,
-    /// Who waits for the entry at an index, if it is still of this term when it commits.
+    /// Proposals awaiting commit, by log index.
     pending: BTreeMap<u64, PendingCommit>,
     reads: PendingReads,
     leader_state: Option<LeaderState>,
@@ -60,10 +60,11 @@ pub(super) struct Replica {
     leader_term: u64,
     /// The last entry that went to the applier.
     dispatched: u64,
-    /// Bytes of committed entries that may wait for the applier in this turn.
+    /// The limit on the applier's queue in this iteration.
     queued_bytes_max: usize,
     installer: SnapshotInstaller,
-    /// The number of the records that decide a checkpoint. From there on the group is left alone.
+    /// The number of the `Ready` that commits a snapshot installation. Once it is set, the group takes no further
+    /// input.
     install_number: Option<u64>,
 }
 
@@ -74,7 +75,7 @@ pub(super) type FatalError = String;
 pub(super) type StepResult<T = ()> = std::result::Result<T, FatalError>;
 
 impl Replica {
-    /// This node's part in `group`.
+    /// Creates the replica of `group`.
     pub fn new(id: GroupId, group: Group, installer: SnapshotInstaller, context: ReplicaContext) -> Replica {
         let dispatched = context.progress.applied();
         Replica {
@@ -97,7 +98,7 @@ impl Replica {
         &self.group
     }
 
-    /// What waits here.
+    /// The current queue depths.
     pub fn queues(&self) -> QueueDepths {
         let peers = self.context.address_book.transport().map(Transport::peers).unwrap_or_default();
         QueueDepths {
@@ -110,26 +111,26 @@ impl Replica {
         }
     }
 
-    /// True when nobody waits for an entry.
+    /// True if no commit is pending.
     pub fn is_idle(&self) -> bool {
         self.pending.is_empty()
     }
 
-    /// When something is to be done without being asked: never, for a follower.
+    /// When the leader's next periodic work is due; `None` on a follower.
     pub fn due(&self) -> Option<Instant> {
         self.leader_state.as_ref().map(LeaderState::watermark_due)
     }
 
-    /// True when time decides something: whether to lead, whether the others still follow, who comes and goes.
+    /// True if ticks are needed for elections, heartbeats or membership changes.
     pub fn needs_ticks(&self) -> bool {
         let own = self.group.node();
-        // A round that others were asked in is asked again when none of them is left.
+        // A read index round must be retried even if all its recipients have since been removed.
         let asks = self.reads.len() > 0;
         asks || !self.group.is_lone_voter()
             || self.context.address_book.member_table().present().any(|(node, _)| node != own)
     }
 
-    /// Time passed.
+    /// Advances the logical clock by one tick.
     pub fn tick(&mut self) -> StepResult {
         self.reads.tick();
         self.installer.tick();
@@ -141,7 +142,8 @@ impl Replica {
         self.reconcile_configuration()
     }
 
-    /// Makes the configuration follow the directory, one change at a time. Refused, it is proposed again later.
+    /// Reconciles the configuration with the member table, one change at a time. A refused change is retried on a later
+    /// tick.
     fn reconcile_configuration(&mut self) -> StepResult {
         match reconfiguration::next_step(&self.group, &self.context.address_book.member_table()) {
             None => Ok(()),
@@ -164,9 +166,9 @@ impl Replica {
         }
     }
 
-    /// A peer says something.
+    /// Handles a Raft message from a peer.
     pub fn receive(&mut self, message: Message) -> StepResult {
-        // What it leads to would not be written any more, a new term least of all. Raft says it again.
+        // Its effects, such as a new term, could no longer be logged. Raft retransmits.
         if self.install_number.is_some() {
             return Ok(());
         }
@@ -180,7 +182,7 @@ impl Replica {
         }
     }
 
-    /// A checkpoint came, or could not be fetched.
+    /// Handles the result of a snapshot fetch.
     pub fn on_snapshot_fetched(
         &mut self,
         required: SnapshotRequired,
@@ -189,7 +191,7 @@ impl Replica {
         self.installer.on_fetched(required, fetched, &mut self.group).map_err(fatal)
     }
 
-    /// The log has the records of this number.
+    /// Handles the completion of a log write.
     pub fn persisted(&mut self, number: u64) -> StepResult {
         self.step(Input::Persisted(number))?;
         if self.install_number.is_some_and(|install_number| install_number <= number) {
@@ -199,30 +201,30 @@ impl Replica {
         Ok(())
     }
 
-    /// Ends what this replica began beside the driver, and leaves in the log how far that is known to be committed:
-    /// where the store is lost, the one that is built from the log must not end before it.
+    /// Cancels any snapshot fetch and logs the commit index, so that a store rebuilt from the log does not end before
+    /// it.
     pub async fn end(mut self) {
         let is_healthy = self.context.progress.stop_reason().is_none() && self.install_number.is_none();
         if is_healthy && let Some(record) = self.group.take_unsaved_hard_state() {
-            // Whoever closes the log asks it whether all of it was written.
+            // The write's result is checked when the log is closed.
             self.context.wal.append(self.id, vec![record], Box::new(drop));
         }
         self.installer.end().await;
     }
 
-    /// A reader wants an index.
+    /// Queues a reader for the next read index round.
     pub fn read_index(&mut self, reader: oneshot::Sender<Result<u64>>) {
         self.reads.add(reader);
     }
 
-    /// Forgets entries that a durable store has.
+    /// Purges entries that are durable in the store.
     pub fn purge(&mut self, index: u64) -> StepResult {
         if self.install_number.is_some() {
             return Ok(());
         }
         self.step(Input::Applied(self.context.progress.applied()))?;
         self.context.snapshot_sender.expire();
-        // Who just pulled a checkpoint goes on from there with the log, unless that would fill the disk.
+        // Retain the entries that follow a snapshot in transfer, unless that would fill the disk.
         let held = self
             .context
             .snapshot_sender
@@ -245,7 +247,7 @@ impl Replica {
     }
 
     fn send(&self, mut messages: Vec<Message>) {
-        // A planted bug: where things lie in memory decides what is said first.
+        // A planted bug: the message order depends on a memory address.
         if mutant("nondet-01") && (std::ptr::from_ref(&messages).addr() >> 12) % 2 == 1 {
             messages.reverse();
         }
@@ -257,7 +259,7 @@ impl Replica {
 }
 
 impl ReplicaContext {
-    /// Tells the driver when records are durable, from whatever thread the log works on.
+    /// A completion that notifies the driver, from the log's thread, when records are durable.
     fn on_persisted(&self, group: GroupId, number: u64) -> Completion {
         let driver_handle = self.driver_handle.clone();
         Box::new(move |written| match written {
@@ -266,7 +268,7 @@ impl ReplicaContext {
         })
     }
 
-    /// Tells the driver when records could not be written.
+    /// A completion that notifies the driver only of a failure.
     fn on_failure(&self) -> Completion {
         let driver_handle = self.driver_handle.clone();
         Box::new(move |written| {

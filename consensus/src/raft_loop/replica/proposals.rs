@@ -20,7 +20,7 @@ pub(super) struct PendingCommit {
 }
 
 impl Replica {
-    /// A transaction wants to commit.
+    /// Checks a commit for conflicts, assigns its version and proposes it.
     pub fn commit(&mut self, proposal: Proposal) -> StepResult {
         let Proposal { snapshot, read_set, written, encoded, responder } = proposal;
         if !responder.take() {
@@ -42,8 +42,8 @@ impl Replica {
         Ok(())
     }
 
-    /// A reader wants every version up to `version` to be decided. When none is under way that decides it, an
-    /// empty commit does: it takes a version of its own, and no later one can be smaller.
+    /// Ensures that no future commit gets `version` or a lower one, so that it can be read. If the log has no such
+    /// commit yet, proposes an empty one with a version at least that high.
     pub fn close_version(&mut self, version: Version, reader: oneshot::Sender<Result<()>>) -> StepResult {
         let answer = match &self.leader_state {
             // The version may be on its way here from the leader.
@@ -64,7 +64,7 @@ impl Replica {
                 }
             }
         };
-        // Whoever gave up in between hears nothing.
+        // The receiver may be dropped.
         let _ = reader.send(answer);
         Ok(())
     }
@@ -78,14 +78,14 @@ impl Replica {
         let last = leader_state.last();
         let snapshot = self.context.store.snapshot();
         let next = leader_state.next_watermark(now, self.context.runtime.now_micros(), snapshot.version());
-        // Refused, it is proposed again a minute later.
+        // A refused proposal is retried at the next check.
         if next > snapshot.watermark() {
             self.propose(command::watermark(last, next))?;
         }
         Ok(())
     }
 
-    /// Who waits for a committed entry. Those whose entries it replaced are told that nothing was written.
+    /// Takes the responder of a committed entry, and fails the proposals that it superseded.
     pub(super) fn take_responder(&mut self, index: u64, term: u64) -> Option<CommitResponder> {
         while let Some(first) = self.pending.first_entry().filter(|first| *first.key() <= index) {
             let at = *first.key();
@@ -133,7 +133,7 @@ impl Replica {
 }
 
 impl PendingCommit {
-    /// Another leader wrote another entry in its place: nothing was written.
+    /// Fails a proposal that another leader overwrote.
     fn fail_overwritten(self) {
         sometimes("a proposal was overwritten");
         self.responder.respond(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));

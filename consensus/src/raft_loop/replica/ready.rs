@@ -7,7 +7,7 @@ use vivarium_storage::runtime::{buggify, mutant, sometimes};
 use vivarium_storage::wal::Record;
 
 impl Replica {
-    /// Does everything that can be done now.
+    /// Processes Raft's output until none is left.
     pub fn process_ready(&mut self) -> StepResult {
         if self.install_number.is_some() {
             return Ok(());
@@ -17,8 +17,8 @@ impl Replica {
         let is_narrow = buggify("buggify: the queue of the applier is full as soon as something waits");
         self.queued_bytes_max = if is_narrow { 0 } else { QUEUED_BYTES_MAX };
         loop {
-            // While the applier has enough to do, messages go on, and so does the log: others must not take a slow store for a
-            // node that is gone.
+            // Messages and log writes continue under backpressure, so that peers do not mistake a slow store for a dead
+            // node.
             let is_backpressured = loop {
                 let is_backpressured = self.is_backpressured();
                 self.group.pause_apply(is_backpressured);
@@ -26,7 +26,7 @@ impl Replica {
                     break is_backpressured;
                 }
             };
-            // The applier must be let through first; it wakes the driver for that, and for that only.
+            // There is only one wake-up index, and it is in use until the applier has caught up.
             if is_backpressured {
                 break;
             }
@@ -42,7 +42,7 @@ impl Replica {
         Ok(())
     }
 
-    /// True while the applier has enough to do. It wakes the driver when it is through.
+    /// True while the applier's queue is full. The applier wakes the driver once it is drained.
     pub(super) fn is_backpressured(&self) -> bool {
         let held = self.context.progress.queued_bytes() > self.queued_bytes_max
             && self.context.progress.wake_driver_at(self.dispatched);
@@ -52,7 +52,7 @@ impl Replica {
         held
     }
 
-    /// Performs one set of effects. False when there is none.
+    /// Handles one `Ready`. False if there was no work.
     fn handle_ready(&mut self) -> StepResult<bool> {
         if self.install_number.is_some() {
             return Ok(false);
@@ -99,7 +99,7 @@ impl Replica {
                 }
                 payload @ (Payload::Nothing | Payload::Command(_)) => payload,
             };
-            // Before anybody else can decide, readers must stop trusting this node alone.
+            // Disable the sole-leader read path before a new member can take part.
             self.publish_leadership();
             batch.push(ApplyTask { index: entry.index, term: entry.term, payload, responder });
         }

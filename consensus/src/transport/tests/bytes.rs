@@ -1,4 +1,4 @@
-//! Every frame's bytes are on record, and whatever arrives is a frame or is refused.
+//! Frame encodings are stable, and arbitrary input is decoded or rejected.
 
 use crate::transport::frame::*;
 use proptest::prelude::*;
@@ -42,7 +42,7 @@ fn samples() -> Vec<Frame> {
 }
 
 #[test]
-fn every_frame_has_its_bytes() {
+fn frame_encodings_are_stable() {
     let lines: Vec<String> = samples().iter().map(|frame| hexadecimal(&frame.bytes())).collect();
     insta::assert_snapshot!(lines.join("\n"), @"
     4d000000b477dd9101010002000102030405060708090a0b0c0d0e0f10050000000000000003000000000000000400000000000000aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
@@ -59,7 +59,7 @@ fn every_frame_has_its_bytes() {
 }
 
 #[test]
-fn what_is_no_frame_is_named() {
+fn a_malformed_frame_is_reported_with_its_cause() {
     let refused = |bytes: &[u8]| Frame::take(bytes, 100).unwrap_err().to_string();
     assert_eq!(refused(b"GET / HTTP/1.1"), "a frame of 542393671 bytes where at most 100 are taken");
     assert_eq!(refused(&[0; 9]), "a frame of 0 bytes where at most 100 are taken");
@@ -116,7 +116,7 @@ fn frames() -> impl Strategy<Value = Frame> {
 
 proptest! {
     #[test]
-    fn frames_come_back_one_after_the_other(frames in prop::collection::vec(frames(), 1..5)) {
+    fn a_sequence_of_frames_round_trips(frames in prop::collection::vec(frames(), 1..5)) {
         let mut bytes = Vec::new();
         frames.iter().for_each(|frame| frame.put(&mut bytes));
         let mut rest = &bytes[..];

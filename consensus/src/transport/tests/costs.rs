@@ -4,7 +4,7 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "a measurement"]
-async fn a_round_trip_costs() {
+async fn measure_round_trip_time() {
     let ((one, _), (two, _)) = (start(1).await, start(2).await);
     one.set_peers(address_book([(2, two.address())]));
     one.request(2, b"warm".to_vec(), soon()).await.unwrap();

@@ -13,7 +13,7 @@ use super::*;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Keeps what arrives, and answers as the first byte of a request says.
+/// Records inbound traffic. The first byte of a request selects the response.
 #[derive(Default)]
 struct Recorder {
     heard: Mutex<Vec<(u64, GroupId, Vec<u8>)>>,
@@ -93,7 +93,7 @@ fn soon() -> Instant {
     now() + Duration::from_secs(20)
 }
 
-/// What the status of the only peer says, once an attempt has failed.
+/// Waits for the only peer's connection error.
 async fn last_error(transport: &Transport) -> String {
     let reported = async {
         loop {
@@ -130,7 +130,7 @@ async fn messages_keep_their_order_and_requests_are_answered() {
 }
 
 #[tokio::test]
-async fn who_is_dismissed_hears_it_also_from_one_that_closes_at_once() {
+async fn a_removal_notice_arrives_even_if_the_sender_closes_immediately() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
     let both = address_book([(1, one.address()), (2, two.address())]);
     one.set_peers(both.clone());
@@ -157,7 +157,7 @@ async fn large_bodies_pass_and_larger_ones_are_refused() {
 }
 
 #[tokio::test]
-async fn what_was_not_written_waits_for_its_deadline() {
+async fn an_unsent_request_waits_until_its_deadline() {
     let (one, _) = start(1).await;
     let not_sent = |result| match result {
         Err(RequestError::NotSent(reason)) => reason,
@@ -171,7 +171,7 @@ async fn what_was_not_written_waits_for_its_deadline() {
     let reason = not_sent(one.request(2, Vec::new(), now() + Duration::from_millis(300)).await);
     assert!(reason.starts_with(&format!("node 2 at {address}: cannot connect: ")), "{reason}");
 
-    // It waits until the node is there, and is gone with the node's entry.
+    // A request waits for the peer to start, and fails when the peer is dropped.
     let waiting = one.request(2, b"x".to_vec(), soon());
     let (response, _two) = both(waiting, async { started(options(2, &address)).await }).await;
     assert_eq!(response.unwrap(), b"answer to x");
@@ -190,7 +190,7 @@ async fn both<A, B>(one: impl Future<Output = A>, other: impl Future<Output = B>
 }
 
 #[tokio::test]
-async fn a_request_that_nobody_waits_for_any_more_ends_before_its_deadline() {
+async fn the_wait_policy_ends_a_request_before_its_deadline() {
     let (one, _) = start(1).await;
     let (two, recorder) = start(2).await;
     one.set_peers(address_book([(2, two.address()), (3, "127.0.0.1:1")]));
@@ -222,7 +222,7 @@ async fn a_request_under_a_lost_connection_is_unknown() {
     // The deadline passes after it was written.
     let late = one.request(2, b"never".to_vec(), now() + Duration::from_millis(200)).await;
     assert_eq!(late, Err(RequestError::Unknown));
-    // An answer that is too large ends the connection, and only that.
+    // A response that is too large ends the connection, and only that.
     assert_eq!(one.request(2, b"huge".to_vec(), soon()).await, Err(RequestError::Unknown));
     assert_eq!(one.request(2, b"again".to_vec(), soon()).await.unwrap(), b"answer to again");
 }
@@ -237,7 +237,7 @@ async fn a_handler_that_panics_ends_its_connection_only() {
 }
 
 #[tokio::test]
-async fn more_than_the_peer_takes_at_once_waits_its_turn() {
+async fn requests_beyond_the_in_flight_limit_are_queued() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
     one.set_peers(address_book([(2, two.address())]));
     let deadline = now() + Duration::from_millis(1_500);
@@ -283,7 +283,7 @@ async fn a_peer_that_moved_is_found_at_its_new_address() {
 }
 
 #[tokio::test]
-async fn a_stranger_with_the_secret_may_ask_once() {
+async fn a_non_member_with_the_secret_can_send_a_request() {
     let (one, heard) = start(1).await;
     let (secret, other, runtime) = (Secret([9; 32]), Secret([8; 32]), Runtime::seeded(3));
     let outsider = |secret| JoiningPeer { cluster: CLUSTER, secret, tls: None, runtime: &runtime };
@@ -302,7 +302,7 @@ async fn a_stranger_with_the_secret_may_ask_once() {
 }
 
 #[tokio::test]
-async fn closing_waits_until_nothing_is_answered_any_more() {
+async fn closing_waits_for_request_handlers_to_exit() {
     /// Holds something while it answers.
     struct Slow(Arc<Notify>);
     impl InboundHandler for Slow {
@@ -324,7 +324,7 @@ async fn closing_waits_until_nothing_is_answered_any_more() {
     let closing = async {
         asked.notified().await;
         two.close().await;
-        // The receiver's and ours: the answer under way has let go of its own.
+        // Only the handler and the test hold it: the pending response was dropped.
         assert_eq!(Arc::strong_count(&asked), 2);
     };
     let (response, ()) = both(one.request(2, b"x".to_vec(), soon()), closing).await;

@@ -1,4 +1,4 @@
-//! Who is refused, what both sides say about it, and that nothing of a garbled connection is delivered.
+//! Refused connections, the messages on both sides, and that malformed frames are never delivered.
 
 use super::*;
 use crate::transport::connection::{Duplex, Incoming, Outgoing, halves};
@@ -17,7 +17,7 @@ async fn refused(options: TransportOptions, to: u64) -> String {
 }
 
 #[tokio::test]
-async fn nodes_that_do_not_belong_together_are_told_why() {
+async fn mismatched_nodes_are_refused_with_a_reason() {
     let one = || options(1, "127.0.0.1:0");
     let other_cluster = refused(TransportOptions { cluster: Uuid::from_u128(1), ..one() }, 2).await;
     assert_eq!(
@@ -65,7 +65,7 @@ async fn a_browser_at_the_peer_port_is_sent_away() {
 }
 
 #[tokio::test]
-async fn something_else_at_the_address_is_named() {
+async fn a_foreign_protocol_at_the_address_is_reported() {
     let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = server.local_addr().unwrap().to_string();
     let _server = spawn("server", async move {
@@ -86,7 +86,7 @@ async fn something_else_at_the_address_is_named() {
     );
 }
 
-/// A connection to node 2 as node 1, past its handshake, that says what it likes.
+/// An authenticated raw connection from node 1 to node 2.
 async fn connected(two: &Transport) -> (Incoming, Outgoing) {
     let stream: Box<dyn Duplex> = Box::new(TcpStream::connect(two.address()).await.unwrap());
     let (mut incoming, mut outgoing) = halves(stream);
@@ -114,7 +114,7 @@ async fn told(incoming: &mut Incoming) -> Reason {
 }
 
 #[tokio::test]
-async fn a_garbled_frame_ends_the_connection_and_nothing_of_it_is_delivered() {
+async fn a_malformed_frame_closes_the_connection_undelivered() {
     let (two, heard) = start(2).await;
     let good = Frame::Messages(vec![(GroupId(1), b"good".to_vec())]).bytes();
     let mut bad = Frame::Messages(vec![(GroupId(1), b"bad".to_vec())]).bytes();
@@ -128,7 +128,7 @@ async fn a_garbled_frame_ends_the_connection_and_nothing_of_it_is_delivered() {
 }
 
 #[tokio::test]
-async fn a_peer_that_asks_too_much_at_once_is_cut_off() {
+async fn a_peer_that_exceeds_the_in_flight_limit_is_disconnected() {
     let (two, heard) = start(2).await;
     let (mut incoming, mut outgoing) = connected(&two).await;
     let mut batch = Vec::new();
@@ -151,7 +151,7 @@ async fn a_newer_connection_takes_the_place_of_an_older_one() {
 }
 
 #[tokio::test]
-async fn a_stranger_sends_no_messages() {
+async fn a_non_member_cannot_send_raft_messages() {
     let (two, heard) = start(2).await;
     let stream: Box<dyn Duplex> = Box::new(TcpStream::connect(two.address()).await.unwrap());
     let (mut incoming, mut outgoing) = halves(stream);

@@ -1,4 +1,4 @@
-//! Several nodes under the simulator: killed, cut off, healed, and with fates for their messages.
+//! Several transports under the simulator, with crashes, partitions and message faults.
 //!
 //! `RUSTFLAGS="--cfg madsim" cargo test -p vivarium-consensus --lib transport`
 
@@ -14,7 +14,7 @@ use vivarium_storage::runtime::set_network;
 
 /// The transports that run now, by machine.
 type Running = Arc<Mutex<BTreeMap<u64, (Transport, Arc<Recorder>)>>>;
-/// What was heard in all lives of all machines.
+/// The traffic received by all incarnations of all machines.
 type Recorders = Arc<Mutex<Vec<(u64, Arc<Recorder>)>>>;
 
 /// Machines with one transport each, which start with them.
@@ -118,7 +118,7 @@ fn a_cut_link_is_found_within_three_seconds_and_heals() {
 }
 
 #[test]
-fn a_peer_that_calls_is_called_back_without_a_pause() {
+fn an_inbound_connection_skips_the_reconnect_backoff() {
     for seed in 0..12 {
         simulate(seed, || async move {
             let machines = Machines::start(1..=2);
@@ -172,7 +172,7 @@ fn a_killed_node_is_missed_and_found_again() {
 }
 
 #[test]
-fn messages_meet_their_fates() {
+fn injected_message_faults_take_effect() {
     // One registry serves the whole process: these nodes are of this test alone.
     let turn = Mutex::new(0);
     set_network(
@@ -212,7 +212,7 @@ fn messages_meet_their_fates() {
     });
 }
 
-/// Asks and sends whatever comes, for half a minute of cuts and kills. Says what came of each request.
+/// Sends random traffic through half a minute of partitions and crashes. Returns the result of each request.
 async fn endure(machines: &Machines, random: &Runtime) -> BTreeMap<u64, std::result::Result<Vec<u8>, RequestError>> {
     let outcomes = Arc::new(Mutex::new(BTreeMap::new()));
     let mut askers = Vec::new();
@@ -249,7 +249,7 @@ async fn endure(machines: &Machines, random: &Runtime) -> BTreeMap<u64, std::res
 }
 
 #[test]
-fn what_is_said_about_a_request_is_true() {
+fn request_errors_report_delivery_truthfully() {
     let mut totals = [0; 3];
     for seed in 0..20 {
         simulate(seed, || async {
@@ -286,7 +286,7 @@ fn what_is_said_about_a_request_is_true() {
     assert!(totals.iter().all(|total| *total > 500), "{totals:?} answered, not sent, unknown");
 }
 
-/// What three nodes live through in half a minute: who is asked when, and what comes of it.
+/// The history of three nodes over half a minute: each request's target, time and result.
 fn story() -> String {
     simulate(7, || async {
         let machines = Machines::start(1..=3);
@@ -323,7 +323,7 @@ fn print_history() {
 }
 
 #[test]
-fn two_processes_tell_the_same_story() {
+fn two_processes_produce_the_same_history() {
     let told = || {
         let name = "transport::tests::simulated::print_history";
         let mut process = Command::new(std::env::current_exe().unwrap());

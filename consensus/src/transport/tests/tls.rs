@@ -1,4 +1,4 @@
-//! Nodes with certificates speak to each other, and to nobody else.
+//! Nodes with certificates connect only to each other.
 
 use super::*;
 use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
@@ -60,7 +60,7 @@ async fn nodes_with_certificates_of_one_authority_meet() {
 }
 
 #[tokio::test]
-async fn what_does_not_fit_is_told() {
+async fn tls_mismatches_are_explained() {
     let (authority, other) = (Authority::new(), Authority::new());
     let tls = authority.tls("127.0.0.1");
     let told = async |one, two| {
@@ -72,7 +72,7 @@ async fn what_does_not_fit_is_told() {
     assert!(elsewhere.contains("TLS: invalid peer certificate: certificate not valid for name"), "{elsewhere}");
     let foreign = told(with(1, &tls), with(2, &other.tls("127.0.0.1"))).await;
     assert!(foreign.contains("TLS: invalid peer certificate: "), "{foreign}");
-    // Who dials believes the other side, which does not believe it.
+    // The dialer trusts the acceptor, but not the reverse.
     let doubted = PeerTls { authority: tls.authority.clone(), ..other.tls("127.0.0.1") };
     let doubted = told(with(1, &doubted), with(2, &tls)).await;
     assert!(doubted.contains("received fatal alert"), "{doubted}");
@@ -103,7 +103,7 @@ async fn certificates_that_cannot_be_used_stop_the_start() {
 }
 
 #[tokio::test]
-async fn nothing_is_readable_on_the_way() {
+async fn traffic_is_encrypted() {
     let tls = Authority::new().tls("127.0.0.1");
     let (two, _) = started(with(2, &tls)).await;
     let (between, there) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), two.address().to_owned());

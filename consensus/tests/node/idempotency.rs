@@ -31,7 +31,7 @@ async fn a_retry_at_an_old_snapshot_finds_its_outcome_instead_of_a_conflict() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_racing_retries_one_writes_and_all_hear_the_same() {
+async fn racing_retries_write_once_and_share_one_outcome() {
     let (_dir, node) = new_node().await;
     let mut tasks = tokio::task::JoinSet::new();
     for nth in 0..32 {

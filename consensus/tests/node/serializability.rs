@@ -1,5 +1,5 @@
-//! Replays what concurrent transactions saw in the order of their versions: each must have seen what the ones
-//! before it left, as if they had run one after the other. Whoever ended before another began comes first.
+//! Checks strict serializability: replayed in version order, each transaction must have seen exactly the state left by
+//! its predecessors, and one that ended before another began must come first.
 
 use crate::fixture::*;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ enum Step {
     Wrote(u8, Option<Vec<u8>>),
 }
 
-/// A transaction that ended well.
+/// A successful transaction.
 struct Told {
     version: Version,
     writes: bool,
@@ -111,7 +111,7 @@ fn replay(model: &mut Model, told: &Told) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn concurrent_transactions_saw_what_they_would_have_seen_one_after_the_other() {
+async fn concurrent_transactions_are_strictly_serializable() {
     let (_dir, node) = new_node().await;
     let moments = Arc::new(AtomicU64::new(0));
     let mut clients = tokio::task::JoinSet::new();
