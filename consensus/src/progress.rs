@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::{Instant, now, timeout};
@@ -33,6 +33,8 @@ pub(crate) struct Progress {
     queued_bytes: AtomicUsize,
     /// The applied index at which to wake the driver; `u64::MAX` for none.
     wake_driver_at: AtomicU64,
+    /// Wakes the driver when something that it reads from here has changed.
+    driver_wakeup: Notify,
     lone_leader: AtomicBool,
     /// Mirrors [`NodeState::Reopening`] for reads, which must not take a lock.
     reopening: AtomicBool,
@@ -85,6 +87,7 @@ impl Progress {
             checkpoint: AtomicU64::new(position.index),
             queued_bytes: AtomicUsize::new(0),
             wake_driver_at: AtomicU64::new(u64::MAX),
+            driver_wakeup: Notify::new(),
             lone_leader: AtomicBool::new(false),
             reopening: AtomicBool::new(false),
             waiting: Mutex::default(),
@@ -146,6 +149,16 @@ impl Progress {
     /// Bytes of entries that wait for the applier.
     pub fn queued_bytes(&self) -> usize {
         self.queued_bytes.load(Ordering::Acquire)
+    }
+
+    /// Makes the driver run an iteration. A wake-up while the driver is busy is kept for its next wait.
+    pub fn wake_driver(&self) {
+        self.driver_wakeup.notify_one();
+    }
+
+    /// Resolves after [`Progress::wake_driver`].
+    pub async fn driver_woken(&self) {
+        self.driver_wakeup.notified().await;
     }
 
     /// Asks that the driver be woken once `index` is applied. False when it already is.

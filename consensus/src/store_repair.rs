@@ -4,7 +4,6 @@
 use crate::Result;
 use crate::address_book::AddressBook;
 use crate::progress::Progress;
-use crate::raft_loop::{DriverHandle, DriverMessage};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -17,21 +16,14 @@ pub(crate) struct StoreRepair {
     dir: PathBuf,
     address_book: Arc<AddressBook>,
     progress: Arc<Progress>,
-    driver_handle: DriverHandle,
     wal: Wal,
     /// True when nothing can replace the store. Locked while that is found out: several reads may meet the damage at once.
     is_only_copy: Mutex<bool>,
 }
 
 impl StoreRepair {
-    pub fn new(
-        dir: PathBuf,
-        address_book: Arc<AddressBook>,
-        progress: Arc<Progress>,
-        driver_handle: DriverHandle,
-        wal: Wal,
-    ) -> StoreRepair {
-        StoreRepair { dir, address_book, progress, driver_handle, wal, is_only_copy: Mutex::new(false) }
+    pub fn new(dir: PathBuf, address_book: Arc<AddressBook>, progress: Arc<Progress>, wal: Wal) -> StoreRepair {
+        StoreRepair { dir, address_book, progress, wal, is_only_copy: Mutex::new(false) }
     }
 
     /// Starts a repair if reads found the store corrupt and it can be replaced. True if the node is about to reopen,
@@ -59,7 +51,7 @@ impl StoreRepair {
         sometimes("a store that is damaged is given up");
         self.progress.begin_reopening();
         // The driver may be asleep.
-        self.driver_handle.notify(DriverMessage::Applied);
+        self.progress.wake_driver();
         self.progress.is_reopening()
     }
 }

@@ -6,6 +6,8 @@ use crate::progress::RETRY_WHEN_FULL;
 use crate::raft::{Message, SnapshotRequired};
 use crate::state_transfer::FetchedSnapshot;
 use crate::{Error, Result};
+use futures_util::future::{Either, select};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -37,8 +39,7 @@ pub(crate) enum DriverMessage {
     Persisted(GroupId, u64),
     /// A log write failed; its records may be lost.
     LogFailed(String),
-    /// The applier reached what the driver waits for, or failed.
-    Applied,
+
     /// The store is durable up to this index, and the log is long.
     Purge(u64),
     /// Report the queue depths.
@@ -118,12 +119,15 @@ impl DriverHandle {
 }
 
 impl DriverReceiver {
-    /// Waits up to `wait` for a message, and returns a batch of those that are queued.
-    pub async fn take(&mut self, wait: Duration) -> Vec<DriverMessage> {
+    /// Waits up to `wait` for a message or for `woken`, and returns a batch of those that are queued.
+    pub async fn take(&mut self, wait: Duration, woken: impl Future<Output = ()>) -> Vec<DriverMessage> {
         let mut messages = Vec::new();
         let first = match self.messages.try_recv() {
             Ok(message) => Some(message),
-            Err(_) => timeout(wait, self.messages.recv()).await.ok().flatten(),
+            Err(_) => match timeout(wait, select(pin!(self.messages.recv()), pin!(woken))).await {
+                Ok(Either::Left((message, _))) => message,
+                Ok(Either::Right(_)) | Err(_) => None,
+            },
         };
         messages.extend(first);
         while messages.len() < BATCH_MESSAGES_MAX
@@ -148,10 +152,24 @@ impl DriverReceiver {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::progress::Progress;
+    use futures_util::FutureExt;
+    use std::future::pending;
 
     fn request(driver_handle: &DriverHandle) -> Result<oneshot::Receiver<Result<u64>>> {
         let (reader, index) = oneshot::channel();
         driver_handle.request(DriverMessage::ReadIndex(reader)).map(|()| index)
+    }
+
+    #[tokio::test]
+    async fn a_wake_up_before_the_wait_ends_it_exactly_once() {
+        let (_driver_handle, mut receiver) = driver_channel();
+        let progress = Progress::new(Default::default());
+        progress.wake_driver();
+        let mut is_woken =
+            || receiver.take(Duration::from_secs(3600), progress.driver_woken()).now_or_never().is_some();
+        assert!(is_woken());
+        assert!(!is_woken());
     }
 
     #[tokio::test]
@@ -162,7 +180,7 @@ mod tests {
         }
         assert!(matches!(request(&driver_handle), Err(Error::Unavailable { .. })));
         driver_handle.notify(DriverMessage::Persisted(GroupId(1), 7));
-        let taken = receiver.take(Duration::ZERO).await;
+        let taken = receiver.take(Duration::ZERO, pending()).await;
         assert_eq!(taken.len(), BATCH_MESSAGES_MAX);
         for _ in 0..BATCH_MESSAGES_MAX {
             request(&driver_handle).unwrap();
@@ -170,7 +188,7 @@ mod tests {
         assert!(matches!(request(&driver_handle), Err(Error::Unavailable { .. })));
         let mut told = 0;
         while told == 0 {
-            let messages = receiver.take(Duration::ZERO).await;
+            let messages = receiver.take(Duration::ZERO, pending()).await;
             told = messages.iter().filter(|message| matches!(message, DriverMessage::Persisted(GroupId(1), 7))).count();
         }
     }
@@ -180,6 +198,6 @@ mod tests {
         let (driver_handle, receiver) = driver_channel();
         drop(receiver);
         assert!(matches!(request(&driver_handle), Err(Error::Stopped(_))));
-        driver_handle.notify(DriverMessage::Applied);
+        driver_handle.notify(DriverMessage::Close);
     }
 }

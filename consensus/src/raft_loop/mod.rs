@@ -15,7 +15,7 @@ mod replica;
 mod snapshot_installer;
 mod status;
 
-pub(crate) use applier::{Applier, ApplierConfig, ApplyTask};
+pub(crate) use applier::{Applier, ApplierConfig};
 pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};
@@ -26,6 +26,7 @@ use crate::address_book::AddressBook;
 use crate::progress::{PanicGuard, Progress};
 use crate::raft::Group;
 use crate::state_transfer::{SnapshotFetcher, SnapshotSender};
+use applier::ApplyTask;
 use arc_swap::ArcSwap;
 use message::DriverReceiver;
 use replica::{Replica, ReplicaContext, StepResult};
@@ -118,7 +119,7 @@ impl Driver {
         let panic_guard = PanicGuard::new(self.progress.clone(), "driver");
         let mut iteration = self.process_ready();
         while iteration.is_ok() && !self.progress.is_reopening() && !self.may_close() {
-            let messages = self.receiver.take(self.sleep()).await;
+            let messages = self.receiver.take(self.sleep(), self.progress.driver_woken()).await;
             // A planted bug: the Raft loop blocks on the disk of the store.
             if mutant("stall-01") {
                 disk_latency(DiskWriter::Store).await;
@@ -164,8 +165,7 @@ impl Driver {
             }
             DriverMessage::Persisted(group, number) => self.replica(group).persisted(number),
             DriverMessage::LogFailed(reason) => Err(reason),
-            // Every turn looks at how far the applier is.
-            DriverMessage::Applied => Ok(()),
+
             DriverMessage::Purge(index) => self.replica(GROUP).purge(index),
             DriverMessage::QueueDepths(caller) => {
                 let requests = self.receiver.requests();

@@ -8,7 +8,8 @@ mod snapshot_client;
 
 pub(crate) use commit_forwarding::CommitRequest;
 pub(crate) use leader_client::{LeaderClient, LeaderLocation};
-#[cfg(all(test, not(madsim)))]
-pub(crate) use message::RpcError;
 pub(crate) use message::{QueuePosition, Request, Response};
 pub(crate) use snapshot_client::snapshot_client;
+
+#[cfg(all(test, not(madsim)))]
+pub(crate) use message::RpcError;

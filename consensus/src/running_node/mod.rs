@@ -123,15 +123,9 @@ impl RunningNode {
         let progress = Arc::new(Progress::new(store.position()));
         let (driver_handle, receiver) = driver_channel();
         let (apply_sender, queue) = mpsc::unbounded_channel();
-        let store_repair = StoreRepair::new(
-            folder.store(),
-            access.address_book.clone(),
-            progress.clone(),
-            driver_handle.clone(),
-            wal.clone(),
-        );
+        let store_repair = StoreRepair::new(folder.store(), access.address_book.clone(), progress.clone(), wal.clone());
         let store_repair = Arc::new(store_repair);
-        runtime::spawn("healing", store_repair::watch(Arc::downgrade(&store_repair), store.damaged())).detach();
+        runtime::spawn("store repair", store_repair::watch(Arc::downgrade(&store_repair), store.damaged())).detach();
         let applier = Applier::new(ApplierConfig {
             store: store.clone(),
             wal: wal.clone(),

@@ -1,14 +1,181 @@
-//! The replicated state: commands, and the rows that consensus keeps in the store.
+//! The replicated state machine: applies committed entries to a store, and depends on nothing else.
+//!
+//! Its writes are a function of the log alone, so every replica's store goes through the same states.
 
 pub(crate) mod command;
 mod configuration;
 mod feature_level;
 pub(crate) mod idempotency;
 mod member_table;
+#[cfg(test)]
+mod tests;
 
-pub(crate) use command::{Command, Commit, EncodedCommit, Write, watermark};
-pub(crate) use configuration::{CONFIGURATION_KEY, configuration_mutation, stored_configuration};
+pub(crate) use command::{EncodedCommit, Write, watermark};
+pub(crate) use configuration::stored_configuration;
 pub(crate) use feature_level::FeatureLevel;
-pub(crate) use idempotency::Deduplication;
 pub use idempotency::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
 pub(crate) use member_table::{JoinId, MEMBER_PREFIX, MemberRecord, MemberTable, PriorJoin, member_key, member_scan};
+
+use crate::Result;
+use crate::conflict_check::WriteSet;
+use crate::raft::Payload;
+use command::{Command, Commit};
+use configuration::{CONFIGURATION_KEY, configuration_mutation};
+use idempotency::Deduplication;
+use std::path::PathBuf;
+use vivarium_storage::engine::{Apply, Position};
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{Error, Mutation, Snapshot, Space, Store};
+
+/// Applies entries to a store.
+pub(crate) struct StateMachine {
+    store: Store,
+}
+
+/// A committed entry.
+pub(crate) struct Entry {
+    pub index: u64,
+    pub term: u64,
+    /// For a configuration change, the resulting configuration.
+    pub payload: Payload,
+    /// A client on this node waits for the outcome.
+    pub is_awaited: bool,
+}
+
+/// The result of applying a batch.
+#[derive(Debug)]
+pub(crate) struct Applied {
+    /// The position of the last entry.
+    pub position: Position,
+    /// One item per entry, in order: the outcome if it is an awaited commit.
+    pub outcomes: Vec<Option<Outcome>>,
+    /// The member table or the Raft configuration was written.
+    pub membership_changed: bool,
+}
+
+/// An entry that is decoded and deduplicated.
+struct Prepared {
+    position: Position,
+    mutations: Vec<Mutation>,
+    outcome: Option<Outcome>,
+}
+
+impl Entry {
+    /// An entry that no client waits for.
+    pub fn unawaited(index: u64, term: u64, payload: Payload) -> Entry {
+        Entry { index, term, payload, is_awaited: false }
+    }
+}
+
+impl StateMachine {
+    /// A state machine that resumes at the store's position.
+    pub fn new(store: Store) -> StateMachine {
+        StateMachine { store }
+    }
+
+    /// Applies entries in one store batch, without an fsync.
+    ///
+    /// # Errors
+    /// Storage errors; `Corrupt` for a malformed command.
+    ///
+    /// # Panics
+    /// If the entries do not follow the store's position without a gap, or their versions do not ascend.
+    pub fn apply(&mut self, entries: Vec<Entry>) -> Result<Applied> {
+        let snapshot = self.store.snapshot();
+        let mut position = snapshot.position();
+        let mut records = WriteSet::default();
+        let mut prepared = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let entry = self.prepare(entry, position, &snapshot, &mut records)?;
+            position = entry.position;
+            prepared.push(entry);
+        }
+        drop(snapshot);
+        let applies: Vec<Apply<'_>> =
+            prepared.iter().map(|entry| Apply { position: entry.position, mutations: &entry.mutations }).collect();
+        if applies.len() > 1 {
+            sometimes("entries are applied together");
+        }
+        self.store.apply(&applies)?;
+        let membership_changed = prepared.iter().flat_map(|entry| &entry.mutations).any(changes_members);
+        Ok(Applied {
+            position,
+            outcomes: prepared.into_iter().map(|entry| entry.outcome).collect(),
+            membership_changed,
+        })
+    }
+
+    /// `records` holds the idempotency records that earlier entries of the batch changed.
+    fn prepare(
+        &self,
+        entry: Entry,
+        previous: Position,
+        snapshot: &Snapshot,
+        records: &mut WriteSet,
+    ) -> Result<Prepared> {
+        let Entry { index, term, payload, is_awaited } = entry;
+        assert!(index == previous.index + 1, "entry {index} follows {}", previous.index);
+        let mut position = Position { index, term, version: previous.version };
+        let (mutations, outcome) = match payload {
+            // A planted bug: a leader change erases all idempotency records.
+            Payload::Nothing if mutant("txn-07") => (idempotency::forget_all(snapshot, records)?, None),
+            Payload::Nothing => (Vec::new(), None),
+            Payload::Configuration(voters) => (vec![configuration_mutation(&voters)], None),
+            Payload::Command(bytes) => match Command::decode(&bytes).map_err(|detail| corrupt(index, detail))? {
+                Command::Watermark { oldest, .. } => {
+                    self.store.set_watermark(oldest);
+                    (Vec::new(), None)
+                }
+                // A planted bug: replayed commits are skipped.
+                Command::Commit(commit) if !is_awaited && has_documents(&commit) && mutant("disk-08") => {
+                    (Vec::new(), None)
+                }
+                Command::Commit(mut commit) => {
+                    // A planted bug: the store is assumed to contain replayed commits already.
+                    if !is_awaited && mutant("disk-07") {
+                        commit.mutations.retain(|mutation| mutation.space == Space::Meta);
+                    }
+                    assert!(
+                        commit.version > position.version || mutant("time-01") || mutant("txn-08"),
+                        "versions ascend with the log"
+                    );
+                    position.version = commit.version;
+                    let (mutations, outcome) = commit_mutations(commit, snapshot, records)?;
+                    (mutations, Some(outcome))
+                }
+            },
+        };
+        Ok(Prepared { position, mutations, outcome: outcome.filter(|_| is_awaited) })
+    }
+}
+
+/// The writes of a commit, including its idempotency record; none for a duplicate.
+fn commit_mutations(commit: Commit, snapshot: &Snapshot, records: &mut WriteSet) -> Result<(Vec<Mutation>, Outcome)> {
+    let Commit { version, mut mutations, idempotency, .. } = commit;
+    let Some((key, answer)) = idempotency else { return Ok((mutations, Outcome { version, answer: Vec::new() })) };
+    let outcome = Outcome { version, answer };
+    match idempotency::deduplicate(snapshot, records, &key, outcome.clone())? {
+        Deduplication::First(more) => {
+            mutations.extend(more);
+            Ok((mutations, outcome))
+        }
+        Deduplication::Duplicate(_) if mutant("txn-06") => Ok((mutations, outcome)),
+        Deduplication::Duplicate(first) => {
+            sometimes("a repeated mutation is left out");
+            Ok((Vec::new(), first))
+        }
+    }
+}
+
+/// Restricts a planted bug to document writes: without its schema a database would not open at all.
+fn has_documents(commit: &Commit) -> bool {
+    commit.mutations.iter().any(|mutation| mutation.space == Space::Document)
+}
+
+fn changes_members(mutation: &Mutation) -> bool {
+    mutation.space == Space::Meta && matches!(mutation.key.first(), Some(&(MEMBER_PREFIX | CONFIGURATION_KEY)))
+}
+
+fn corrupt(index: u64, detail: String) -> crate::Error {
+    Error::Corrupt { what: "log entry", path: PathBuf::from(format!("log entry {index}")), detail }.into()
+}

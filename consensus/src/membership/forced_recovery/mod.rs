@@ -2,19 +2,14 @@
 //!
 //! The checkpoint record in the log is the atomic commit point. Rationale: docs/decisions/0008.
 
-use crate::address_book::AddressBook;
 use crate::options::NodeOptions;
-use crate::progress::Progress;
 use crate::raft::{self, Payload};
-use crate::raft_loop::{Applier, ApplierConfig, ApplyTask, driver_channel};
 use crate::recovery::{self, Recovery, Salvageable};
-use crate::state_machine::{MemberTable, stored_configuration};
-use crate::store_repair::StoreRepair;
+use crate::state_machine::{Entry, MemberTable, StateMachine, stored_configuration};
 use crate::{Error, Result};
 use serde::Serialize;
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::wal::{GROUP, Record};
@@ -168,8 +163,7 @@ async fn force_single_voter(folder: &DataFolder, found: Recovery, options: &Node
     drop(chunks);
     apply_log(&incoming, &wal, recovered.last.0, options)?;
     let configuration = raft::configuration_of(vec![own]);
-    let position =
-        remove_other_members(&incoming, &wal, options, Survivor { own, term, configuration: &configuration })?;
+    let position = remove_other_members(&incoming, options, Survivor { own, term, configuration: &configuration })?;
     incoming.persist()?;
     let closed = [store.closed(), incoming.closed()];
     drop((store, incoming));
@@ -235,16 +229,19 @@ fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Resu
         let entries = wal.entries(GROUP, next..last + 1, READ_BYTES_MAX)?;
         assert!(entries.first().is_some_and(|(index, ..)| *index == next), "the log holds what the store lacks");
         next += entries.len() as u64;
-        let tasks = entries.into_iter().map(|(index, term, bytes)| {
+        let entries = entries.into_iter().map(|(index, term, bytes)| {
             let payload = match raft::payload(bytes) {
                 Payload::Configuration(_) => Payload::Nothing,
                 // A planted bug: unapplied entries are treated as uncommitted.
                 Payload::Command(_) if mutant("epoch-03") => Payload::Nothing,
                 payload => payload,
             };
-            ApplyTask { index, term, payload, responder: None }
+            Entry::unawaited(index, term, payload)
         });
-        applier(store, wal, options).replay(tasks.collect())?;
+        StateMachine::new(store.clone()).apply(entries.collect())?;
+        if options.store.workers == 0 {
+            store.maintain()?;
+        }
     }
     Ok(())
 }
@@ -257,43 +254,17 @@ struct Survivor<'a> {
 }
 
 /// Applies two synthetic entries: one marks all other members removed, one makes this node the sole voter.
-fn remove_other_members(store: &Store, wal: &Wal, options: &NodeOptions, alone: Survivor<'_>) -> Result<Position> {
+fn remove_other_members(store: &Store, options: &NodeOptions, alone: Survivor<'_>) -> Result<Position> {
     let Position { index, version, .. } = store.position();
     let Survivor { own, term, configuration } = alone;
     let encoded = MemberTable::read(&store.snapshot())?.remove_others_command(own, version);
     let version = Version(options.runtime.now_micros().max(version.0 + 1));
-    let tasks = vec![
-        ApplyTask { index: index + 1, term, payload: Payload::Command(encoded.finish(version)), responder: None },
-        ApplyTask { index: index + 2, term, payload: Payload::Configuration(configuration.to_vec()), responder: None },
+    let entries = vec![
+        Entry::unawaited(index + 1, term, Payload::Command(encoded.finish(version))),
+        Entry::unawaited(index + 2, term, Payload::Configuration(configuration.to_vec())),
     ];
-    applier(store, wal, options).replay(tasks)?;
+    StateMachine::new(store.clone()).apply(entries)?;
     Ok(store.position())
-}
-
-/// An applier that no driver feeds.
-pub(super) fn applier(store: &Store, wal: &Wal, options: &NodeOptions) -> Applier {
-    let (driver_handle, _) = driver_channel();
-    let (_, queue) = mpsc::unbounded_channel();
-    let (progress, address_book) = (Arc::new(Progress::new(store.position())), Arc::new(AddressBook::alone()));
-    let store_repair = StoreRepair::new(
-        store.dir().into(),
-        address_book.clone(),
-        progress.clone(),
-        driver_handle.clone(),
-        wal.clone(),
-    );
-    Applier::new(ApplierConfig {
-        store: store.clone(),
-        wal: wal.clone(),
-        progress,
-        driver_handle,
-        address_book,
-        store_repair: Arc::new(store_repair),
-        queue,
-        segment_bytes: options.wal.segment_bytes,
-        segments_kept: options.wal.segments_kept,
-        maintains: options.store.workers == 0,
-    })
 }
 
 fn corrupt(store: &Store, detail: String) -> Error {

@@ -2,13 +2,12 @@
 //!
 //! The log starts at the backup's position, so that no node can mistake an empty store for the complete state.
 
-use super::forced_recovery::{applier, write_checkpoint_record};
+use super::forced_recovery::write_checkpoint_record;
 use crate::Result;
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
-use crate::raft_loop::ApplyTask;
 use crate::recovery::{self, FIRST_NODE};
-use crate::state_machine::{MemberTable, watermark};
+use crate::state_machine::{Entry, MemberTable, StateMachine, watermark};
 use serde::Serialize;
 use vivarium_storage::engine::Position;
 use vivarium_storage::{Restoring, Result as StorageResult, Store, Version, Wal};
@@ -36,7 +35,7 @@ pub async fn restore(
     let identity = recovery::identify(folder, &options.runtime)?;
     let store = Store::restore(&folder.store(), options.store.clone(), chunks)?;
     let wal = Wal::open(&folder.log(), options.wal.clone(), &options.runtime)?;
-    let position = reset_membership(&store, &wal, options)?;
+    let position = reset_membership(&store, options)?;
     store.persist()?;
     let closed = store.closed();
     drop(store);
@@ -55,7 +54,7 @@ pub async fn restore(
 
 /// Applies synthetic entries that clear the member table, move the watermark to now and make this node the sole voter.
 /// New versions are later than all that the source cluster issued.
-fn reset_membership(store: &Store, wal: &Wal, options: &NodeOptions) -> Result<Position> {
+fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
     let Position { index, term, version } = store.position();
     let encoded = MemberTable::read(&store.snapshot())?.clear_command(version);
     let version = Version(options.runtime.now_micros().max(version.0 + 1));
@@ -64,9 +63,9 @@ fn reset_membership(store: &Store, wal: &Wal, options: &NodeOptions) -> Result<P
         Payload::Command(watermark(version, version)),
         Payload::Configuration(raft::configuration_of(vec![FIRST_NODE])),
     ];
-    let tasks = payloads.into_iter().zip(index + 1..);
-    let tasks = tasks.map(|(payload, index)| ApplyTask { index, term: term + 1, payload, responder: None });
-    applier(store, wal, options).replay(tasks.collect())?;
+    let entries = payloads.into_iter().zip(index + 1..);
+    let entries = entries.map(|(payload, index)| Entry::unawaited(index, term + 1, payload));
+    StateMachine::new(store.clone()).apply(entries.collect())?;
     Ok(store.position())
 }
 

@@ -203,7 +203,7 @@ async fn a_leader_without_its_majority_serves_no_strong_read_and_still_closes() 
 async fn reopen(node: &Node) {
     let running = node.running().unwrap();
     running.progress.begin_reopening();
-    running.notify(DriverMessage::Applied);
+    running.progress.wake_driver();
     let closed = running.store.closed();
     drop(running);
     closed.await;
@@ -233,7 +233,7 @@ async fn a_reopened_node_keeps_serving_and_fails_older_transactions() {
         {
             let running = node.running().unwrap();
             running.progress.begin_reopening();
-            running.notify(DriverMessage::Applied);
+            running.progress.wake_driver();
         }
         for consistency in [Consistency::Strong, Consistency::At(written)] {
             let begun = node.begin(consistency, runtime::now() + Duration::from_millis(50)).await;
@@ -281,7 +281,7 @@ async fn a_node_can_be_closed_at_any_point_of_reopening() {
         write(&node, "a", &micros.to_string()).await.unwrap();
         let running = node.running().unwrap();
         running.progress.begin_reopening();
-        running.notify(DriverMessage::Applied);
+        running.progress.wake_driver();
         drop(running);
         runtime::sleep(Duration::from_micros(micros)).await;
         node.close().await.unwrap();
@@ -303,7 +303,7 @@ async fn a_failed_reopen_stops_the_node_with_its_reason() {
     let running = node.running().unwrap();
     std::fs::remove_file(options.dir.join("log/00000001.log")).unwrap();
     running.progress.begin_reopening();
-    running.notify(DriverMessage::Applied);
+    running.progress.wake_driver();
     drop(running);
     let reason = node.stopped().await;
     assert!(reason.starts_with("it could not be opened again"), "{reason}");
@@ -319,7 +319,7 @@ async fn a_snapshot_during_startup_does_not_block_opening() {
     let lifecycle = &cluster.nodes[&1].handle.lifecycle;
     let running = lifecycle.running().unwrap();
     running.progress.begin_reopening();
-    running.notify(DriverMessage::Applied);
+    running.progress.wake_driver();
     drop(running);
     // Single-threaded: a wait that does not yield would hang.
     let node = &cluster.nodes[&1];

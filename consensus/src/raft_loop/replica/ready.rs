@@ -3,6 +3,7 @@
 use super::{QUEUED_BYTES_MAX, Replica, StepResult, fatal};
 use crate::raft::{Committed, Input, Payload, Ready};
 use crate::raft_loop::applier::ApplyTask;
+use crate::state_machine::Entry;
 use vivarium_storage::runtime::{buggify, mutant, sometimes};
 use vivarium_storage::wal::Record;
 
@@ -101,7 +102,8 @@ impl Replica {
             };
             // Disable the sole-leader read path before a new member can take part.
             self.publish_leadership();
-            batch.push(ApplyTask { index: entry.index, term: entry.term, payload, responder });
+            let entry = Entry { index: entry.index, term: entry.term, payload, is_awaited: responder.is_some() };
+            batch.push(ApplyTask { entry, responder });
         }
         let answers = batch.iter().any(|task| task.responder.is_some());
         self.context.progress.queue(batch.iter().map(ApplyTask::bytes).sum());
