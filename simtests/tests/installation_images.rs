@@ -85,7 +85,7 @@ fn record(base: &Path, chunks: &[Vec<u8>]) -> (Recording, [u64; 2], [Contents; 2
     let drive = Drive::start("disk", &root, Disk::default());
     initialise(&root, &Runtime::seeded(1)).unwrap();
     let folder = DataFolder::open(&root).unwrap();
-    let entries = (1..=5).map(|index| Record::Entry { term: 1, index, payload: Vec::new() });
+    let entries = (1..=5).map(|index| Record::Entry { term: 1, index, payload: Vec::new().into() });
     log(&root, entries.chain([hard_state(1, 5)]).collect());
     drop(fill(&folder.store(), OLD, 1));
     let untouched = base.join("untouched");

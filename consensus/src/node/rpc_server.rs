@@ -116,8 +116,7 @@ async fn serve_snapshot(
 
 async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: Instant) -> Result<Response> {
     match request {
-        Request::Commit { snapshot, read_set, encoded, queue_position } => {
-            let written = encoded.written();
+        Request::Commit { snapshot, read_set, encoded, written, queue_position } => {
             let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
             let commit = CommitRequest { snapshot, read_set, written, encoded, keyed: false, contender };
             node.leader.commit_forwarded(commit, queue_position, deadline).await

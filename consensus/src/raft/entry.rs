@@ -2,6 +2,7 @@
 //!
 //! The first byte of a payload is its tag: docs/format.md.
 
+use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType};
 
 /// The content of a log entry.
@@ -10,7 +11,7 @@ pub(crate) enum Payload {
     /// The no-op that a new leader appends.
     Nothing,
     /// An encoded state machine command.
-    Command(Vec<u8>),
+    Command(Bytes),
     /// The voters from now on, as [`super::Group`] encodes them.
     Configuration(Vec<u8>),
 }
@@ -28,7 +29,7 @@ impl Payload {
     pub fn to_log(&self) -> Vec<u8> {
         match self {
             Payload::Nothing => Vec::new(),
-            Payload::Command(bytes) => bytes.clone(),
+            Payload::Command(bytes) => bytes.to_vec(),
             Payload::Configuration(change) => [&[CONFIGURATION], &change[..]].concat(),
         }
     }
@@ -38,27 +39,27 @@ impl Payload {
 const CONFIGURATION: u8 = 2;
 
 /// The encoding in the log.
-pub(super) fn to_log(entry: &Entry) -> Vec<u8> {
+pub(super) fn to_log(entry: &Entry) -> Bytes {
     match entry.get_entry_type() {
-        EntryType::EntryNormal => entry.data.to_vec(),
+        EntryType::EntryNormal => entry.data.clone(),
         EntryType::EntryConfChangeV2 => {
             let mut payload = Vec::with_capacity(1 + entry.data.len());
             payload.push(CONFIGURATION);
             payload.extend_from_slice(&entry.data);
-            payload
+            payload.into()
         }
         EntryType::EntryConfChange => unreachable!("changes of voters are proposed in their second version only"),
     }
 }
 
 /// The entry that [`to_log`] wrote.
-pub(super) fn from_log(index: u64, term: u64, mut payload: Vec<u8>) -> Entry {
+pub(super) fn from_log(index: u64, term: u64, mut payload: Bytes) -> Entry {
     let mut entry = Entry { index, term, ..Entry::default() };
     if payload.first() == Some(&CONFIGURATION) {
         entry.set_entry_type(EntryType::EntryConfChangeV2);
-        payload.remove(0);
+        payload = payload.slice(1..);
     }
-    entry.data = payload.into();
+    entry.data = payload;
     entry
 }
 
@@ -68,10 +69,10 @@ pub(crate) fn changes_configuration(bytes: &[u8]) -> bool {
 }
 
 /// Decodes the payload of an entry in the log.
-pub(crate) fn payload(mut bytes: Vec<u8>) -> Payload {
+pub(crate) fn payload(bytes: Bytes) -> Payload {
     match bytes.first() {
         None => Payload::Nothing,
-        Some(&CONFIGURATION) => Payload::Configuration(bytes.split_off(1)),
+        Some(&CONFIGURATION) => Payload::Configuration(bytes[1..].to_vec()),
         Some(_) => Payload::Command(bytes),
     }
 }
@@ -81,12 +82,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_command_is_not_copied_to_or_from_the_log() {
+        let entry = Entry { data: vec![1, 0, 7].into(), ..Entry::default() };
+        assert_eq!(from_log(1, 1, to_log(&entry)).data.as_ptr(), entry.data.as_ptr());
+    }
+
+    #[test]
     fn the_first_byte_tags_the_payload() {
-        assert_eq!(payload(vec![]), Payload::Nothing);
-        assert_eq!(payload(vec![1, 0, 7]), Payload::Command(vec![1, 0, 7]));
-        assert_eq!(payload(vec![CONFIGURATION, 9]), Payload::Configuration(vec![9]));
+        assert_eq!(payload(vec![].into()), Payload::Nothing);
+        assert_eq!(payload(vec![1, 0, 7].into()), Payload::Command(vec![1, 0, 7].into()));
+        assert_eq!(payload(vec![CONFIGURATION, 9].into()), Payload::Configuration(vec![9]));
         for bytes in [vec![], vec![1, 0, 7], vec![CONFIGURATION, 9]] {
-            assert_eq!(payload(bytes.clone()).to_log(), bytes);
+            assert_eq!(payload(bytes.clone().into()).to_log(), bytes);
         }
     }
 

@@ -100,11 +100,11 @@ impl Group {
 }
 
 fn committed(entry: Entry) -> Committed {
-    let bytes = Vec::from(entry.data);
+    let bytes = entry.data;
     let payload = match entry.entry_type {
         EntryType::EntryNormal if bytes.is_empty() => Payload::Nothing,
         EntryType::EntryNormal => Payload::Command(bytes),
-        EntryType::EntryConfChangeV2 | EntryType::EntryConfChange => Payload::Configuration(bytes),
+        EntryType::EntryConfChangeV2 | EntryType::EntryConfChange => Payload::Configuration(bytes.to_vec()),
     };
     Committed { index: entry.index, term: entry.term, payload }
 }

@@ -37,7 +37,8 @@ impl ApplyTask {
         size_of::<ApplyTask>()
             + match &self.entry.payload {
                 Payload::Nothing => 0,
-                Payload::Command(bytes) | Payload::Configuration(bytes) => bytes.len(),
+                Payload::Command(bytes) => bytes.len(),
+                Payload::Configuration(bytes) => bytes.len(),
             }
     }
 }

@@ -8,6 +8,7 @@ use super::log_loss::peer_count;
 use crate::options::NodeOptions;
 use crate::state_machine::{MemberTable, stored_configuration};
 use crate::{Result, raft};
+use bytes::Bytes;
 use std::collections::BTreeSet;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::sometimes;
@@ -41,7 +42,7 @@ impl Salvageable {
     }
 
     /// Visits, in batches, the readable entries after the store's position.
-    fn for_each_remaining(&self, mut take: impl FnMut(Vec<(u64, u64, Vec<u8>)>) -> Result<()>) -> Result<()> {
+    fn for_each_remaining(&self, mut take: impl FnMut(Vec<(u64, u64, Bytes)>) -> Result<()>) -> Result<()> {
         let Some(log) = &self.log else { return Ok(()) };
         let mut next = self.position.index + 1;
         while next <= self.last {

@@ -52,7 +52,7 @@ fn folder(steps: &[Step]) -> (TempDir, NodeOptions) {
     let dir = if memory.is_dir() { TempDir::new_in(memory) } else { TempDir::new() }.unwrap();
     let options = options(&dir);
     drop(DataFolder::open(&options.dir).unwrap());
-    let entry = |index| Record::Entry { term: 1, index, payload: vec![1] };
+    let entry = |index| Record::Entry { term: 1, index, payload: vec![1].into() };
     log(&options, (1..=5).map(entry).collect());
     for step in steps {
         match step {

@@ -8,7 +8,7 @@ use crate::state_machine::{EncodedCommit, FeatureLevel};
 use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use vivarium_storage::Version;
+use vivarium_storage::{Key, Space, Version};
 
 const FORMAT: u8 = 1;
 
@@ -16,7 +16,14 @@ const FORMAT: u8 = 1;
 #[derive(Debug)]
 pub(crate) enum Request {
     /// Commit a transaction (leader only). `queue_position` is `None` from earlier releases.
-    Commit { snapshot: Version, read_set: ReadSet, encoded: EncodedCommit, queue_position: Option<QueuePosition> },
+    Commit {
+        snapshot: Version,
+        read_set: ReadSet,
+        encoded: EncodedCommit,
+        /// The keys in `encoded`, extracted on decoding.
+        written: Vec<(Space, Key)>,
+        queue_position: Option<QueuePosition>,
+    },
     /// Ensure that no future commit gets this version or a lower one (leader only).
     CloseVersion(Version),
     /// Assign a node id to the sender.
@@ -130,7 +137,7 @@ impl Request {
     /// Encodes it for the wire.
     pub fn encode(&self, wait: Duration) -> Vec<u8> {
         let (kind, tail): (RequestKind, &[u8]) = match self {
-            Request::Commit { snapshot, read_set, encoded, queue_position } => {
+            Request::Commit { snapshot, read_set, encoded, queue_position, .. } => {
                 return encode_commit(*snapshot, read_set, encoded, *queue_position, wait);
             }
             Request::CloseVersion(version) => (RequestKind::CloseVersion(version.0), &[]),
@@ -158,8 +165,8 @@ impl Request {
         let rest = strip_format(bytes)?;
         let (head, tail): (RequestHeader, _) = postcard::take_from_bytes(rest).map_err(|error| error.to_string())?;
         let commit = |snapshot, read_set, queue_position| {
-            let encoded = EncodedCommit::of_commit(tail.to_vec())?;
-            Ok::<_, String>(Request::Commit { snapshot: Version(snapshot), read_set, encoded, queue_position })
+            let (encoded, written) = EncodedCommit::parse(tail.to_vec())?;
+            Ok::<_, String>(Request::Commit { snapshot: Version(snapshot), read_set, encoded, written, queue_position })
         };
         // Releases of level 0 send no level with a join, and ignore a trailing one.
         let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);
@@ -264,7 +271,7 @@ mod tests {
     use super::*;
     use crate::state_machine::command::Write;
     use proptest::prelude::*;
-    use vivarium_storage::{Key, KeyRange, Space};
+    use vivarium_storage::KeyRange;
 
     #[test]
     fn a_commit_request_round_trips() {
@@ -274,7 +281,8 @@ mod tests {
         read_set.range(Space::Index, KeyRange { start: [3].into(), end: [4].into() });
         for queue_position in [None, Some(QueuePosition::NotQueued), Some(QueuePosition::Front)] {
             let (read_set, encoded) = (read_set.clone(), encoded());
-            let sent = Request::Commit { snapshot: Version(7), read_set, encoded, queue_position };
+            let written = vec![(Space::Document, key.clone())];
+            let sent = Request::Commit { snapshot: Version(7), read_set, encoded, written, queue_position };
             let bytes = sent.encode(Duration::from_millis(9));
             let (received, wait) = Request::decode(&bytes).unwrap();
             assert_eq!(wait, Duration::from_millis(9));

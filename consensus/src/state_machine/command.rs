@@ -65,32 +65,32 @@ impl EncodedCommit {
             writes: writes.iter().map(|write| (write.space as u8, Raw(write.key), write.value.map(Raw))).collect(),
             idempotency: idempotency.map(|(key, answer)| (Raw(&key.0), Raw(answer))),
         };
-        let encoded = postcard::to_extend(&body, header(COMMIT, Version(0)));
+        // Sized exactly: growing would copy the values again, and the log's cache retains this allocation.
+        let size = postcard::serialize_with_flavor(&body, postcard::ser_flavors::Size::default());
+        let mut bytes = header(COMMIT, Version(0));
+        bytes.reserve_exact(size.expect("bytes in memory can always be encoded"));
+        let encoded = postcard::to_extend(&body, bytes);
         EncodedCommit(encoded.expect("bytes in memory can always be encoded"))
     }
 
-    /// A commit that another node drafted.
+    /// Validates a forwarded commit and extracts the keys that it writes, in one pass that copies no value.
     ///
     /// # Errors
     /// The bytes are malformed.
-    pub fn of_commit(bytes: Vec<u8>) -> std::result::Result<EncodedCommit, String> {
-        match Command::decode(&bytes)? {
-            Command::Commit(_) => Ok(EncodedCommit(bytes)),
-            Command::Watermark { .. } => Err("only a leader moves the watermark".into()),
-        }
+    pub fn parse(bytes: Vec<u8>) -> Result<(EncodedCommit, Vec<(Space, Key)>), String> {
+        let body = match bytes.split_at_checked(HEADER_BYTES) {
+            Some(([FORMAT, COMMIT, ..], body)) => Body::decode(body)?,
+            Some(([FORMAT, WATERMARK, ..], _)) => return Err("only a leader moves the watermark".into()),
+            _ => return Err(format!("{} bytes that are no commit", bytes.len())),
+        };
+        let written: Result<_, String> =
+            body.writes.into_iter().map(|(tag, key, _)| Ok((space(tag)?, key.0.into()))).collect();
+        Ok((EncodedCommit(bytes), written?))
     }
 
     /// The encoding, with a placeholder version.
     pub fn bytes(&self) -> &[u8] {
         &self.0
-    }
-
-    /// The keys that it writes.
-    pub fn written(&self) -> Vec<(Space, Key)> {
-        match Command::decode(&self.0) {
-            Ok(Command::Commit(commit)) => commit.mutations.into_iter().map(|write| (write.space, write.key)).collect(),
-            Ok(Command::Watermark { .. }) | Err(_) => unreachable!("a draft is a commit of ours"),
-        }
     }
 
     /// The command's bytes, with the version that the leader chose.
@@ -132,13 +132,10 @@ impl Command {
 
 impl Commit {
     fn decode(version: Version, bytes: &[u8]) -> Result<Commit, String> {
-        let (body, rest) = postcard::take_from_bytes::<Body<'_>>(bytes).map_err(|error| error.to_string())?;
-        if !rest.is_empty() {
-            return Err(format!("{} bytes follow the command", rest.len()));
-        }
+        let body = Body::decode(bytes)?;
         let mut mutations = Vec::with_capacity(body.writes.len());
         for (tag, key, value) in body.writes {
-            let space = space(tag).ok_or_else(|| format!("a write to the unknown space {tag}"))?;
+            let space = space(tag)?;
             mutations.push(Mutation { space, key: key.0.into(), value: value.map(|value| value.0.into()) });
         }
         let idempotency = body.idempotency.map(|(key, answer)| (IdempotencyKey(key.0.to_vec()), answer.0.to_vec()));
@@ -156,8 +153,11 @@ fn read(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(bytes[..8].try_into().expect("eight bytes"))
 }
 
-fn space(tag: u8) -> Option<Space> {
-    [Space::Meta, Space::Document, Space::Index, Space::KeyValue].into_iter().find(|space| *space as u8 == tag)
+fn space(tag: u8) -> Result<Space, String> {
+    [Space::Meta, Space::Document, Space::Index, Space::KeyValue]
+        .into_iter()
+        .find(|space| *space as u8 == tag)
+        .ok_or_else(|| format!("a write to the unknown space {tag}"))
 }
 
 /// What follows the header of a commit, as postcard encodes it.
@@ -167,6 +167,16 @@ struct Body<'a> {
     #[serde(borrow)]
     writes: Vec<(u8, Raw<'a>, Option<Raw<'a>>)>,
     idempotency: Option<(Raw<'a>, Raw<'a>)>,
+}
+
+impl Body<'_> {
+    fn decode(bytes: &[u8]) -> Result<Body<'_>, String> {
+        let (body, rest) = postcard::take_from_bytes(bytes).map_err(|error| error.to_string())?;
+        if !rest.is_empty() {
+            return Err(format!("{} bytes follow the command", rest.len()));
+        }
+        Ok(body)
+    }
 }
 
 /// Serializes bytes in one copy; serde would treat a plain slice as a sequence.
@@ -199,7 +209,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn drafted(commit: &Commit) -> Vec<u8> {
+    fn encode(commit: &Commit) -> Vec<u8> {
         let writes: Vec<Write<'_>> = commit
             .mutations
             .iter()
@@ -227,7 +237,7 @@ mod tests {
             &[3, 1, b'i', 0],
             &[1, 4, b'o', b'n', b'c', b'e', 3, b'y', b'e', b's'],
         ];
-        assert_eq!(drafted(&commit), expected.concat());
+        assert_eq!(encode(&commit), expected.concat());
         assert_eq!(watermark(Version(2), Version(1)), [1, 2, 2, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0]);
     }
 
@@ -236,6 +246,12 @@ mod tests {
         let whole = watermark(Version(2), Version(1));
         for bytes in [&whole[..9], &whole[..17], &[1, 9, 0, 0, 0, 0, 0, 0, 0, 0], &[7; 20]] {
             assert!(Command::decode(bytes).is_err(), "{bytes:?}");
+            assert!(EncodedCommit::parse(bytes.to_vec()).is_err(), "{bytes:?}");
+        }
+        assert!(EncodedCommit::parse(whole).is_err(), "a watermark cannot be forwarded");
+        for body in [&[0, 1, 9, 1, b'k', 0, 0][..], &[0, 0, 0, 7]] {
+            let bytes = [&header(COMMIT, Version(0)), body].concat();
+            assert!(Command::decode(&bytes).is_err() && EncodedCommit::parse(bytes).is_err(), "{body:?}");
         }
     }
 
@@ -260,8 +276,10 @@ mod tests {
         ) {
             let idempotency = idempotency.map(|(key, answer)| (IdempotencyKey(key), answer));
             let commit = Commit { version: Version(version), snapshot: Version(snapshot), mutations, idempotency };
-            let bytes = drafted(&commit);
+            let bytes = encode(&commit);
             prop_assert_eq!(super::version(&bytes), Some(commit.version));
+            let written: Vec<_> = commit.mutations.iter().map(|write| (write.space, write.key.clone())).collect();
+            prop_assert_eq!(EncodedCommit::parse(bytes.clone()).unwrap().1, written);
             prop_assert_eq!(Command::decode(&bytes), Ok(Command::Commit(commit)));
         }
 

@@ -51,7 +51,7 @@ fn entries(case: &[(Option<u8>, u8)]) -> Vec<Entry> {
         let write = Write { space: Space::KeyValue, key: &[100 + key.unwrap_or(99)], value: Some(&value) };
         let key = key.map(|key| IdempotencyKey(vec![key]));
         let encoded = EncodedCommit::commit(Version(0), &[write], key.as_ref().map(|key| (key, &value[..])));
-        let payload = Payload::Command(encoded.finish(Version(version)));
+        let payload = Payload::Command(encoded.finish(Version(version)).into());
         log.push(Entry::unawaited(index, 1, payload));
     }
     log
@@ -113,7 +113,7 @@ proptest! {
 fn a_watermark_moves_and_takes_no_version() {
     let mut fixture = fixture();
     fixture.apply(entries(&[(None, 0), (None, 0)])).unwrap();
-    let payload = Payload::Command(watermark(Version(2), Version(2)));
+    let payload = Payload::Command(watermark(Version(2), Version(2)).into());
     fixture.apply(vec![Entry::unawaited(3, 1, payload)]).unwrap();
     let snapshot = fixture.machine.store.snapshot();
     assert_eq!((snapshot.version(), snapshot.watermark()), (Version(2), Version(2)));
@@ -133,7 +133,7 @@ fn an_applied_configuration_is_stored() {
 #[test]
 fn a_malformed_entry_is_reported_with_its_index() {
     let mut fixture = fixture();
-    let payload = Payload::Command(vec![1, 9, 0, 0, 0, 0, 0, 0, 0, 0]);
+    let payload = Payload::Command(vec![1, 9, 0, 0, 0, 0, 0, 0, 0, 0].into());
     let error = fixture.apply(vec![Entry::unawaited(1, 1, payload)]).unwrap_err();
     assert!(error.to_string().contains("log entry 1: a command of the unknown kind 9"), "{error}");
 }

@@ -274,7 +274,7 @@ mod tests {
         let options = vivarium_storage::WalOptions { segment_bytes: 1 << 16, ..Default::default() };
         let runtime = vivarium_storage::runtime::Runtime::seeded(1);
         let wal = vivarium_storage::Wal::open(dir.path(), options, &runtime).unwrap();
-        let entry = |index, term, payload: &[u8]| wal::Record::Entry { index, term, payload: payload.to_vec() };
+        let entry = |index, term, payload: &[u8]| wal::Record::Entry { index, term, payload: payload.to_vec().into() };
         let hard_state = [&[1][..], &3_u64.to_le_bytes(), &2_u64.to_le_bytes(), &1_u64.to_le_bytes()].concat();
         wal.append(GroupId(1), vec![entry(1, 1, b"a"), entry(2, 1, b"b")], Box::new(|_| {}));
         wal.append(

@@ -4,6 +4,7 @@
 
 use super::Recovered;
 use super::record::{FlatRecord, Kind, Location};
+use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -12,15 +13,15 @@ use std::sync::Arc;
 pub(super) struct Slot {
     pub term: u64,
     pub location: Option<Location>,
-    pub payload: Option<Arc<Vec<u8>>>,
+    pub payload: Option<Arc<Bytes>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct GroupLog {
     pub first: (u64, u64),
     pub slots: VecDeque<Slot>,
-    pub hard_state: Option<Arc<Vec<u8>>>,
-    pub checkpoint: Option<(u64, u64, Arc<Vec<u8>>)>,
+    pub hard_state: Option<Arc<Bytes>>,
+    pub checkpoint: Option<(u64, u64, Arc<Bytes>)>,
     /// Set while recovering a log whose oldest segments were deleted, so that purged entries may be missing.
     prefix_deleted: bool,
     /// `first` was inferred from the next entry, and a later purge record must confirm it.
@@ -149,7 +150,7 @@ impl GroupLog {
     }
     pub fn recovered(&self) -> Recovered {
         Recovered {
-            hard_state: self.hard_state.as_deref().cloned(),
+            hard_state: self.hard_state.as_ref().map(|payload| payload.to_vec()),
             first: self.first,
             checkpoint: self.checkpoint.as_ref().map(|(_, _, payload)| payload.to_vec()),
             last: self.last(),

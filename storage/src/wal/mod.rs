@@ -17,6 +17,7 @@ pub use salvage::Salvage;
 
 use crate::Result;
 use crate::runtime::{self, Runtime, buggify};
+use bytes::Bytes;
 use record::FlatRecord;
 use shared::Shared;
 use std::ops::Range;
@@ -40,8 +41,8 @@ pub enum Record {
         term: u64,
         /// Its index: one more than the previous entry's, unless a suffix was truncated.
         index: u64,
-        /// Opaque to the log.
-        payload: Vec<u8>,
+        /// Opaque to the log, which shares these bytes with its cache and its readers instead of copying them.
+        payload: Bytes,
     },
     /// The group's hard state (term, vote, commit), opaque to the log. The last one counts.
     HardState {
@@ -208,7 +209,7 @@ impl Wal {
     ///
     /// # Errors
     /// [`crate::Error::Corrupt`] when a record fails its checksum on reading.
-    pub fn entries(&self, group: GroupId, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Vec<u8>)>> {
+    pub fn entries(&self, group: GroupId, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Bytes)>> {
         self.inner.shared.entries(group, range, bytes_max)
     }
     /// The term of an entry, if the log has it, or of the last that was purged.

@@ -4,6 +4,7 @@
 
 use super::{GroupId, Record};
 use crate::runtime::mutant;
+use bytes::Bytes;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -45,17 +46,18 @@ pub(super) struct FlatRecord {
     pub kind: Kind,
     pub term: u64,
     pub index: u64,
-    pub payload: Arc<Vec<u8>>,
+    /// The `Arc` identifies this append, which even an empty payload needs: its index may be overwritten while it is written.
+    pub payload: Arc<Bytes>,
 }
 
 impl FlatRecord {
     pub fn new(group: GroupId, record: Record) -> FlatRecord {
         let (kind, term, index, payload) = match record {
             Record::Entry { term, index, payload } => (Kind::Entry, term, index, payload),
-            Record::HardState { payload } => (Kind::HardState, 0, 0, payload),
-            Record::TruncateSuffix { index } => (Kind::TruncateSuffix, 0, index, Vec::new()),
-            Record::PurgePrefix { index, term } => (Kind::PurgePrefix, term, index, Vec::new()),
-            Record::Checkpoint { index, term, payload } => (Kind::Checkpoint, term, index, payload),
+            Record::HardState { payload } => (Kind::HardState, 0, 0, payload.into()),
+            Record::TruncateSuffix { index } => (Kind::TruncateSuffix, 0, index, Bytes::new()),
+            Record::PurgePrefix { index, term } => (Kind::PurgePrefix, term, index, Bytes::new()),
+            Record::Checkpoint { index, term, payload } => (Kind::Checkpoint, term, index, payload.into()),
         };
         FlatRecord { group, kind, term, index, payload: Arc::new(payload) }
     }

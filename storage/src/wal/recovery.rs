@@ -10,6 +10,7 @@ use super::{GroupId, WalOptions};
 use crate::disk::{io, sync_folder, sync_parent};
 use crate::runtime::{Runtime, mutant, sometimes};
 use crate::{Error, Result};
+use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -216,7 +217,7 @@ impl<'a> Reader<'a> {
                 kind: found.kind,
                 term: found.term,
                 index: found.index,
-                payload: Arc::new(found.payload(bytes).to_vec()),
+                payload: Arc::new(Bytes::copy_from_slice(found.payload(bytes))),
             };
             let location = Location {
                 segment: number,

@@ -9,6 +9,7 @@ use super::shared::Shared;
 use super::{GroupId, Recovered, WalOptions};
 use crate::disk::io;
 use crate::{Error, Result};
+use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::ops::Range;
@@ -76,7 +77,7 @@ impl Salvage {
     ///
     /// # Errors
     /// [`Error::Io`]; [`Error::Corrupt`] if a record has changed since it was scanned.
-    pub fn entries(&self, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Vec<u8>)>> {
+    pub fn entries(&self, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Bytes)>> {
         self.run(range.start).map_or(Ok(Vec::new()), |run| run.entries(self.group, range, bytes_max))
     }
 
@@ -227,7 +228,7 @@ impl<'a> Reader<'a> {
             kind: found.kind,
             term: found.term,
             index: found.index,
-            payload: Arc::new(found.payload(bytes).to_vec()),
+            payload: Arc::new(Bytes::copy_from_slice(found.payload(bytes))),
         };
         let location = Location {
             segment: number,

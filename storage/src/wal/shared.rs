@@ -8,6 +8,7 @@ use super::{Completion, GroupId, Recovered, segment};
 use crate::disk::io;
 use crate::runtime::buggify;
 use crate::{Error, Result};
+use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::ops::Range;
@@ -53,7 +54,7 @@ struct Wake {
 
 /// What an entry is read from.
 enum Source {
-    Memory(Arc<Vec<u8>>),
+    Memory(Arc<Bytes>),
     Disk(Arc<File>, Location),
 }
 
@@ -155,11 +156,11 @@ impl Shared {
             }
         }
     }
-    pub fn entries(&self, group: GroupId, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Vec<u8>)>> {
+    pub fn entries(&self, group: GroupId, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Bytes)>> {
         let sources = self.sources(group, range, bytes_max);
         let read = |(index, term, source)| {
             let payload = match source {
-                Source::Memory(payload) => payload.to_vec(),
+                Source::Memory(payload) => Bytes::clone(&payload),
                 Source::Disk(file, location) => self.read(&file, location, group, index)?,
             };
             Ok((index, term, payload))
@@ -188,14 +189,13 @@ impl Shared {
         }
         sources
     }
-    fn read(&self, file: &File, location: Location, group: GroupId, index: u64) -> Result<Vec<u8>> {
+    fn read(&self, file: &File, location: Location, group: GroupId, index: u64) -> Result<Bytes> {
         let path = segment::path(&self.dir, location.segment);
         let mut bytes = vec![0; location.bytes as usize];
         file.read_exact_at(&mut bytes, u64::from(location.offset)).map_err(io("read", &path))?;
         match DecodedRecord::read(&bytes, 0, location.previous) {
             Some((found, _)) if found.group == group && found.index == index => {
-                bytes.drain(..RECORD_HEADER);
-                Ok(bytes)
+                Ok(Bytes::from(bytes).slice(RECORD_HEADER..))
             }
             _ => {
                 let detail =

@@ -27,7 +27,7 @@ fn append_to(wal: &Wal, group: GroupId, records: Vec<Record>) -> Result<()> {
     receiver.recv().expect("every append is completed")
 }
 
-fn payload(index: u64) -> Vec<u8> {
+fn payload(index: u64) -> Bytes {
     (0..index % 211).map(|byte| (byte ^ index) as u8).collect()
 }
 
@@ -79,7 +79,8 @@ fn what_was_durable_is_read_back_after_reopening() {
 fn entries_are_bounded_by_bytes_but_at_least_one_is_read() {
     let dir = scratch();
     let wal = open(dir.path(), 64 << 10).unwrap();
-    append(&wal, (1..=20).map(|index| Record::Entry { term: 1, index, payload: vec![0; 100] }).collect()).unwrap();
+    append(&wal, (1..=20).map(|index| Record::Entry { term: 1, index, payload: vec![0; 100].into() }).collect())
+        .unwrap();
     assert_eq!(wal.entries(GROUP, 1..21, 0).unwrap().len(), 1);
     assert_eq!(wal.entries(GROUP, 1..21, 250).unwrap().len(), 2);
     assert_eq!(wal.entries(GROUP, 19..40, 1 << 20).unwrap().len(), 2);
@@ -92,7 +93,7 @@ fn a_torn_last_batch_is_cut_at_every_byte() {
     let dir = scratch();
     let wal = open(dir.path(), 32 << 10).unwrap();
     append(&wal, vec![entry(1, 1), hard_state(1)]).unwrap();
-    append(&wal, vec![Record::Entry { term: 1, index: 2, payload: vec![0xAB; 20_000] }]).unwrap();
+    append(&wal, vec![Record::Entry { term: 1, index: 2, payload: vec![0xAB; 20_000].into() }]).unwrap();
     let image = copy(dir.path());
     let path = segment(image.path(), 1);
     let bytes = std::fs::read(&path).unwrap();
@@ -170,7 +171,7 @@ proptest! {
         let old = std::fs::read(&path).unwrap();
         let index = acknowledged + 1;
         let payload = vec![0xCD; bytes];
-        append(&wal, vec![Record::Entry { term: 1, index, payload: payload.clone() }, hard_state(99)]).unwrap();
+        append(&wal, vec![Record::Entry { term: 1, index, payload: payload.clone().into() }, hard_state(99)]).unwrap();
         let image = copy(dir.path());
         let path = segment(image.path(), 1);
         tear(&path, &old, &std::fs::read(&path).unwrap(), &sectors);
@@ -203,7 +204,7 @@ proptest! {
 #[derive(Clone, Debug, Default)]
 struct Expected {
     recovered: Recovered,
-    entries: BTreeMap<u64, (u64, Vec<u8>)>,
+    entries: BTreeMap<u64, (u64, Bytes)>,
 }
 
 impl Expected {
@@ -263,7 +264,7 @@ fn step() -> impl Strategy<Value = Step> {
 /// The records of a step, in the state that a group is in.
 fn records(step: &Step, group: &Expected, term: u64) -> Vec<Record> {
     let (first, last) = (group.recovered.first.0, group.recovered.last.0);
-    let entry = |index, bytes| Record::Entry { term, index, payload: vec![index as u8; bytes] };
+    let entry = |index, bytes| Record::Entry { term, index, payload: vec![index as u8; bytes].into() };
     // An index from `first + 1` to `last`, if there is one.
     let at = |back: &u64| Some(last.saturating_sub(*back)).filter(|index| *index > first);
     match step {
@@ -399,7 +400,7 @@ fn a_seal_that_never_reached_the_disk_is_replaced_by_what_comes_next() {
         wal.close();
         // The page cache shows the seal of the first process to the second, though its sync failed.
         let wal = open(dir.path(), 32 << 10).unwrap();
-        let large = Record::Entry { term: 1, index: 2, payload: vec![7; blocks * 4096] };
+        let large = Record::Entry { term: 1, index: 2, payload: vec![7; blocks * 4096].into() };
         append(&wal, vec![large]).unwrap();
         append(&wal, vec![entry(1, 3)]).unwrap();
         let image = copy(dir.path());
@@ -426,7 +427,7 @@ fn segments_roll_and_a_missing_one_is_noticed() {
         append(&wal, vec![entry(1, index)]).unwrap();
     }
     // Larger than a segment.
-    append(&wal, vec![Record::Entry { term: 1, index: 21, payload: vec![7; 40_000] }]).unwrap();
+    append(&wal, vec![Record::Entry { term: 1, index: 21, payload: vec![7; 40_000].into() }]).unwrap();
     append(&wal, vec![entry(1, 22)]).unwrap();
     wal.close();
     assert!(std::fs::read_dir(dir.path()).unwrap().count() >= 8);
@@ -451,7 +452,7 @@ fn preallocated_segments_are_used_or_recreated() {
         let wal = Wal::open(dir.path(), options.clone(), &Runtime::seeded(7)).unwrap();
         for bytes in [200_000, 300_000, 200_000, 3_000_000, 600_000, 600_000, 10] {
             index += 1;
-            append(&wal, vec![Record::Entry { term: 1, index, payload: vec![index as u8; bytes] }]).unwrap();
+            append(&wal, vec![Record::Entry { term: 1, index, payload: vec![index as u8; bytes].into() }]).unwrap();
         }
         assert_eq!(wal.entries(GROUP, 1..100, u64::MAX).unwrap().len(), index as usize);
     }
@@ -559,7 +560,7 @@ fn an_entry_that_is_replaced_while_it_is_written_keeps_its_own_payload() {
     let options = WalOptions { cache_bytes: 0, ..options(1 << 20) };
     let shared = Shared::new(PathBuf::new(), &options, BTreeMap::new(), BTreeMap::new());
     let queue = |term| {
-        let items = vec![FlatRecord::new(GROUP, Record::Entry { term, index: 1, payload: vec![term as u8] })];
+        let items = vec![FlatRecord::new(GROUP, Record::Entry { term, index: 1, payload: vec![term as u8].into() })];
         assert!(shared.queue(items, Box::new(|_| ())).is_ok());
     };
     queue(1);
@@ -567,7 +568,7 @@ fn an_entry_that_is_replaced_while_it_is_written_keeps_its_own_payload() {
     queue(2);
     let location = record::Location { segment: 1, offset: 4096, bytes: 30, previous: 0 };
     shared.set_locations(&written[0].items, &[location]);
-    assert_eq!(shared.entries(GROUP, 1..2, 1).unwrap(), vec![(1, 2, vec![2])]);
+    assert_eq!(shared.entries(GROUP, 1..2, 1).unwrap(), vec![(1, 2, vec![2].into())]);
 }
 
 #[test]
@@ -608,7 +609,7 @@ fn a_full_queue_says_so_and_refuses_nothing() {
     assert!(begun.recv().unwrap());
     let (sender, receiver) = mpsc::channel();
     for index in 2..=4 {
-        let record = Record::Entry { term: 1, index, payload: vec![7; queue_bytes_max / 2] };
+        let record = Record::Entry { term: 1, index, payload: vec![7; queue_bytes_max / 2].into() };
         let sender = sender.clone();
         wal.append(GROUP, vec![record], Box::new(move |written| sender.send(written.is_ok()).expect("the test waits")));
     }
@@ -658,7 +659,7 @@ fn damage_after_opening_is_found_when_an_entry_is_read() {
     let dir = scratch();
     let wal = open(dir.path(), 64 << 10).unwrap();
     for index in 1..=10 {
-        append(&wal, vec![Record::Entry { term: 1, index, payload: vec![index as u8; 2000] }]).unwrap();
+        append(&wal, vec![Record::Entry { term: 1, index, payload: vec![index as u8; 2000].into() }]).unwrap();
     }
     let path = segment(dir.path(), 1);
     let file = segment::open(&path).unwrap();
@@ -671,7 +672,7 @@ fn damage_after_opening_is_found_when_an_entry_is_read() {
 fn the_segment_encoding_is_stable() {
     let dir = scratch();
     let wal = open(dir.path(), 8 << 10).unwrap();
-    append(&wal, vec![Record::Entry { term: 2, index: 1, payload: b"abc".to_vec() }, hard_state(7)]).unwrap();
+    append(&wal, vec![Record::Entry { term: 2, index: 1, payload: b"abc".to_vec().into() }, hard_state(7)]).unwrap();
     wal.close();
     let bytes = std::fs::read(segment(dir.path(), 1)).unwrap();
     let hex = |range: Range<usize>| bytes[range].iter().map(|byte| format!("{byte:02x}")).collect::<String>();

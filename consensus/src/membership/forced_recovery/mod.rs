@@ -260,7 +260,7 @@ fn remove_other_members(store: &Store, options: &NodeOptions, alone: Survivor<'_
     let encoded = MemberTable::read(&store.snapshot())?.remove_others_command(own, version);
     let version = Version(options.runtime.now_micros().max(version.0 + 1));
     let entries = vec![
-        Entry::unawaited(index + 1, term, Payload::Command(encoded.finish(version))),
+        Entry::unawaited(index + 1, term, Payload::Command(encoded.finish(version).into())),
         Entry::unawaited(index + 2, term, Payload::Configuration(configuration.to_vec())),
     ];
     StateMachine::new(store.clone()).apply(entries)?;

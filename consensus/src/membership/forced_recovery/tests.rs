@@ -19,7 +19,7 @@ fn options(dir: &TempDir) -> NodeOptions {
 }
 
 async fn append(wal: &Wal, entries: Vec<(u64, Vec<u8>)>) {
-    let record = |(index, payload)| Record::Entry { term: 1, index, payload };
+    let record = |(index, payload)| Record::Entry { term: 1, index, payload: Vec::into(payload) };
     let (done, durable) = oneshot::channel();
     wal.append(GROUP, entries.into_iter().map(record).collect(), Box::new(move |written| drop(done.send(written))));
     durable.await.unwrap().unwrap();

@@ -59,8 +59,8 @@ fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
     let encoded = MemberTable::read(&store.snapshot())?.clear_command(version);
     let version = Version(options.runtime.now_micros().max(version.0 + 1));
     let payloads = [
-        Payload::Command(encoded.finish(version)),
-        Payload::Command(watermark(version, version)),
+        Payload::Command(encoded.finish(version).into()),
+        Payload::Command(watermark(version, version).into()),
         Payload::Configuration(raft::configuration_of(vec![FIRST_NODE])),
     ];
     let entries = payloads.into_iter().zip(index + 1..);
