@@ -25,13 +25,13 @@ pub(crate) fn space_index(space: Space) -> usize {
 }
 
 /// The reads of a transaction in all spaces.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReadSet {
     spaces: [SpaceReads; SPACES],
 }
 
 /// The reads in one space.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SpaceReads {
     /// Sorted and free of repeats once [`ReadSet::normalize`] has run.
     keys: Vec<Key>,

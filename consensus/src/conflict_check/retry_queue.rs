@@ -298,16 +298,12 @@ mod tests {
         let (one, other) = (retry_queues.contender(), retry_queues.contender());
         retry_queues.wait(one, contended(1), AccessMode::Writes, soon()).await;
         retry_queues.wait(other, contended(2), AccessMode::Writes, soon()).await;
-        let began = now();
-        let waits = async {
-            retry_queues.wait(one, contended(2), AccessMode::Writes, soon()).await;
-            retry_queues.leave(one);
-        };
-        let lets_go = async {
-            retry_queues.wait(other, contended(1), AccessMode::Writes, soon()).await;
-            retry_queues.leave(other);
-        };
-        tokio::join!(waits, lets_go);
-        assert!(began.elapsed() < LOCAL_HOLD_TIME_MAX, "the second gave up the queue behind");
+        let mut first = retry_queues.enqueue(one, contended(2), AccessMode::Writes).unwrap();
+        assert!(first.try_recv().is_err());
+        let mut second = retry_queues.enqueue(other, contended(1), AccessMode::Writes).unwrap();
+        assert!(first.try_recv().is_ok(), "entering the lower range releases the higher one");
+        assert!(second.try_recv().is_err());
+        retry_queues.leave(one);
+        assert!(second.try_recv().is_ok());
     }
 }

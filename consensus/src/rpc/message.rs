@@ -13,7 +13,7 @@ use vivarium_storage::{Key, Space, Version};
 const FORMAT: u8 = 1;
 
 /// A request to a peer. A large payload follows the encoded header verbatim.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Request {
     /// Commit a transaction (leader only). `queue_position` is `None` from earlier releases.
     Commit {
@@ -286,7 +286,7 @@ mod tests {
             let bytes = sent.encode(Duration::from_millis(9));
             let (received, wait) = Request::decode(&bytes).unwrap();
             assert_eq!(wait, Duration::from_millis(9));
-            assert_eq!(format!("{received:?}"), format!("{sent:?}"));
+            assert_eq!(received, sent);
         }
     }
 

@@ -50,7 +50,7 @@ pub(crate) struct Write<'a> {
 }
 
 /// An encoded commit whose version the leader has yet to assign.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct EncodedCommit(Vec<u8>);
 
 impl EncodedCommit {

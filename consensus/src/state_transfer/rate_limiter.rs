@@ -54,9 +54,13 @@ impl RateLimiter {
 impl Permit<'_> {
     /// Charges the bytes sent, which delays the next permit.
     pub fn consume(mut self, bytes: usize) {
+        self.charge(bytes, now());
+    }
+
+    fn charge(&mut self, bytes: usize, now: Instant) {
         let nanos = (bytes as u128) * 1_000_000_000 / u128::from(self.bytes_per_second_max);
         let takes = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
-        let now = now();
+
         let from = match *self.free_at {
             Some(at) if now.saturating_duration_since(at) <= CREDIT_MAX => at,
             _ => now,
@@ -71,41 +75,38 @@ mod tests {
     use super::*;
 
     const MEBIBYTE: usize = 1 << 20;
-
-    fn soon() -> Instant {
-        now() + Duration::from_secs(10)
-    }
+    const HOUR: Duration = Duration::from_secs(3600);
 
     #[tokio::test]
-    async fn many_parts_take_as_long_as_their_bytes() {
-        let limiter = RateLimiter::new(64 << 20);
-        let began = now();
+    async fn chunks_are_spaced_by_their_size_even_if_timers_fire_late() {
+        let (limiter, start) = (RateLimiter::new(64 << 20), now());
+        let mut permit = limiter.acquire(start + HOUR).await.unwrap();
         for _ in 0..64 {
-            limiter.acquire(soon()).await.unwrap().consume(MEBIBYTE / 4);
+            let woken = permit.free_at.map_or(start, |at| at + Duration::from_millis(1));
+            permit.charge(MEBIBYTE / 4, woken);
         }
-        let took = began.elapsed();
-        assert!((Duration::from_millis(200)..Duration::from_secs(2)).contains(&took), "16 MiB took {took:?}");
+        let end = start + Duration::from_millis(250);
+        assert_eq!(*permit.free_at, Some(end));
+        drop(permit);
+        limiter.acquire(start + HOUR).await.unwrap();
+        assert!(now() >= end);
     }
 
     #[tokio::test]
-    async fn a_part_of_any_size_goes_out_and_those_behind_it_pay() {
-        let limiter = RateLimiter::new(1 << 20);
-        limiter.acquire(soon()).await.unwrap().consume(16 * MEBIBYTE);
-        assert!(limiter.acquire(now() + Duration::from_secs(1)).await.is_none(), "nobody waits for that");
-        // A refused request is not charged.
-        let free_at = limiter.free_at.lock().await.unwrap();
-        assert!((15..17).contains(&free_at.saturating_duration_since(now()).as_secs()));
+    async fn an_oversized_chunk_is_sent_and_delays_its_successors() {
+        let (limiter, start) = (RateLimiter::new(1 << 20), now());
+        limiter.acquire(start + HOUR).await.unwrap().charge(16 * MEBIBYTE, start);
+        assert!(limiter.acquire(start + Duration::from_secs(15)).await.is_none());
+        assert_eq!(*limiter.free_at.lock().await, Some(start + Duration::from_secs(16)), "a refusal is not charged");
     }
 
     #[tokio::test]
-    async fn what_was_not_sent_for_long_is_no_credit() {
-        let limiter = RateLimiter::new(1 << 20);
-        limiter.acquire(soon()).await.unwrap().consume(1);
-        sleep(Duration::from_millis(120)).await;
-        let began = now();
-        for _ in 0..3 {
-            limiter.acquire(soon()).await.unwrap().consume(MEBIBYTE / 10);
-        }
-        assert!(began.elapsed() >= Duration::from_millis(150), "{:?}", began.elapsed());
+    async fn a_long_idle_time_earns_no_credit() {
+        let (limiter, start) = (RateLimiter::new(1 << 20), now());
+        let mut permit = limiter.acquire(start + HOUR).await.unwrap();
+        permit.charge(1, start);
+        let later = start + 2 * CREDIT_MAX;
+        permit.charge(MEBIBYTE, later);
+        assert_eq!(*permit.free_at, Some(later + Duration::from_secs(1)));
     }
 }

@@ -177,7 +177,9 @@ async fn an_unsent_request_waits_until_its_deadline() {
     assert_eq!(response.unwrap(), b"answer to x");
     one.set_peers(address_book([(3, &address)]));
     let removing = async {
-        sleep(Duration::from_millis(50)).await;
+        while one.peers()[0].queued_bytes == 0 {
+            tokio::task::yield_now().await;
+        }
         one.set_peers(address_book([]));
     };
     let (response, ()) = both(one.request(3, b"x".to_vec(), soon()), removing).await;

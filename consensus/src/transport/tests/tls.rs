@@ -41,12 +41,13 @@ fn with(node: u64, tls: &PeerTls) -> TransportOptions {
 async fn nodes_with_certificates_of_one_authority_meet() {
     let authority = Authority::new();
     let tls = authority.tls("127.0.0.1");
-    let ((one, _), (two, _)) = (started(with(1, &tls)).await, started(with(2, &authority.tls("127.0.0.1"))).await);
+    let ((one, _), (two, recorder)) =
+        (started(with(1, &tls)).await, started(with(2, &authority.tls("127.0.0.1"))).await);
     one.set_peers(address_book([(2, two.address())]));
     assert_eq!(one.request(2, b"l".to_vec(), soon()).await.unwrap().len(), frame::BODY_BYTES_MAX);
     let address = two.address().to_owned();
     let (response, ()) = both(one.request(2, b"never".to_vec(), soon()), async {
-        sleep(Duration::from_millis(100)).await;
+        recorder.until(|recorder| recorder.asked.lock().unwrap().len() == 2).await;
         two.close().await;
     })
     .await;
