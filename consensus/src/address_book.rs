@@ -43,7 +43,7 @@ impl Network {
 
 impl AddressBook {
     /// The address book of a standalone node.
-    pub fn alone() -> AddressBook {
+    pub fn standalone() -> AddressBook {
         AddressBook { member_table: ArcSwap::default(), network: None }
     }
 
@@ -71,11 +71,11 @@ impl AddressBook {
     /// I/O errors on the saved peer list.
     pub fn load_saved(&self) -> Result<Vec<u64>> {
         let peers = self.others()?;
-        let numbers = peers.keys().copied().collect();
+        let ids = peers.keys().copied().collect();
         if let Some(network) = &self.network {
             network.transport.set_peers(peers);
         }
-        Ok(numbers)
+        Ok(ids)
     }
 
     /// The peers and addresses saved in the data folder.

@@ -35,7 +35,7 @@ pub(crate) struct Progress {
     wake_driver_at: AtomicU64,
     /// Wakes the driver when something that it reads from here has changed.
     driver_wakeup: Notify,
-    lone_leader: AtomicBool,
+    sole_leader: AtomicBool,
     /// Mirrors [`NodeState::Reopening`] for reads, which must not take a lock.
     reopening: AtomicBool,
     waiting: Mutex<Waiters>,
@@ -88,7 +88,7 @@ impl Progress {
             queued_bytes: AtomicUsize::new(0),
             wake_driver_at: AtomicU64::new(u64::MAX),
             driver_wakeup: Notify::new(),
-            lone_leader: AtomicBool::new(false),
+            sole_leader: AtomicBool::new(false),
             reopening: AtomicBool::new(false),
             waiting: Mutex::default(),
         }
@@ -174,14 +174,14 @@ impl Progress {
     /// True while this node is the only member, leads, and has applied all entries of earlier terms. Every acknowledged
     /// commit is then already applied locally.
     pub fn is_sole_leader(&self) -> bool {
-        self.lone_leader.load(Ordering::Acquire)
+        self.sole_leader.load(Ordering::Acquire)
     }
 
     /// Sets [`Progress::is_sole_leader`].
     pub fn set_sole_leader(&self, alone: bool) {
         // Under the lock, so that a node that has stopped never leads again.
         let waiting = self.waiting();
-        self.lone_leader.store(alone && matches!(waiting.state, NodeState::Running), Ordering::Release);
+        self.sole_leader.store(alone && matches!(waiting.state, NodeState::Running), Ordering::Release);
     }
 
     /// Records that all commits acknowledged before `asked` are readable locally.
@@ -200,7 +200,7 @@ impl Progress {
     /// # Errors
     /// `DeadlineExceeded`, `Stopped`, `Unavailable` when too many wait.
     pub async fn wait_for_index(&self, index: u64, deadline: Instant) -> Result<()> {
-        self.reach(Target::Index(index), deadline).await
+        self.wait_for(Target::Index(index), deadline).await
     }
 
     /// Waits until `version` is applied.
@@ -208,10 +208,10 @@ impl Progress {
     /// # Errors
     /// As [`Progress::wait_for_index`].
     pub async fn wait_for_version(&self, version: Version, deadline: Instant) -> Result<()> {
-        self.reach(Target::Version(version), deadline).await
+        self.wait_for(Target::Version(version), deadline).await
     }
 
-    async fn reach(&self, target: Target, deadline: Instant) -> Result<()> {
+    async fn wait_for(&self, target: Target, deadline: Instant) -> Result<()> {
         let Some((_entry, woken)) = self.register(target)? else { return Ok(()) };
         match with_deadline(deadline, woken).await {
             Some(Ok(())) => Ok(()),
@@ -245,7 +245,7 @@ impl Progress {
     /// Stops the node: new work is refused and all waiters fail. The first reason is kept.
     pub fn stop(&self, reason: String) {
         let mut waiting = self.waiting();
-        self.lone_leader.store(false, Ordering::Release);
+        self.sole_leader.store(false, Ordering::Release);
         if !matches!(waiting.state, NodeState::Stopped(_)) {
             tracing::error!(%reason, "the node stops");
             waiting.state = NodeState::Stopped(reason);
@@ -256,7 +256,7 @@ impl Progress {
     /// Refuses new work from now on.
     pub fn begin_closing(&self) {
         let mut waiting = self.waiting();
-        self.lone_leader.store(false, Ordering::Release);
+        self.sole_leader.store(false, Ordering::Release);
         if matches!(waiting.state, NodeState::Running | NodeState::Reopening) {
             waiting.state = NodeState::Closing;
         }
@@ -265,7 +265,7 @@ impl Progress {
     /// Refuses work and reads from now on, until the node is open again. A node that closes does not reopen.
     pub fn begin_reopening(&self) {
         let mut waiting = self.waiting();
-        self.lone_leader.store(false, Ordering::Release);
+        self.sole_leader.store(false, Ordering::Release);
         if matches!(waiting.state, NodeState::Running) {
             waiting.state = NodeState::Reopening;
             self.reopening.store(true, Ordering::Release);
@@ -442,7 +442,7 @@ mod tests {
         for target in [Target::Index(2), Target::Index(3), Target::Version(Version(20))] {
             let progress = progress.clone();
             waiting.spawn(async move {
-                progress.reach(target, soon()).await.unwrap();
+                progress.wait_for(target, soon()).await.unwrap();
                 (progress.applied(), progress.version())
             });
         }

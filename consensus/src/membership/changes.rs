@@ -29,16 +29,16 @@ pub(crate) async fn admit_member(
 ) -> Result<u64> {
     check_address(address)?;
     change(node, Some(level), deadline, |member_table| match member_table.prior_join(join_id, address) {
-        Some(PriorJoin::Removed(number)) => {
-            Err(Error::Refused(format!("node {number} was removed from this cluster; join with a new, empty folder")))
+        Some(PriorJoin::Removed(id)) => {
+            Err(Error::Refused(format!("node {id} was removed from this cluster; join with a new, empty folder")))
         }
-        Some(PriorJoin::Known(number, rows)) => Ok((number, rows)),
+        Some(PriorJoin::Known(id, rows)) => Ok((id, rows)),
         None if member_table.present().count() >= NODES_MAX => {
             Err(Error::Refused(format!("the cluster has {NODES_MAX} nodes, which is the most; remove one first")))
         }
         None => {
-            let number = member_table.next_id();
-            Ok((number, vec![(number, MemberRecord::new(join_id, address))]))
+            let id = member_table.next_id();
+            Ok((id, vec![(id, MemberRecord::new(join_id, address))]))
         }
     })
     .await
@@ -61,13 +61,13 @@ pub(crate) async fn replace_member(
     change(node, Some(level), deadline, |member_table| {
         match (member_table.prior_join(join_id, address), member_table.get(old)) {
             (Some(PriorJoin::Removed(_)), _) => Err(Error::Refused(REMOVED.into())),
-            (Some(PriorJoin::Known(number, rows)), _) => Ok((number, rows)),
+            (Some(PriorJoin::Known(id, rows)), _) => Ok((id, rows)),
             (None, None) => Err(Error::Refused(format!("the cluster has no node {old}"))),
             (None, Some(row)) if row.removed => Err(Error::Refused(REMOVED.into())),
             (None, Some(row)) => {
-                let number = member_table.next_id();
+                let id = member_table.next_id();
                 let new = MemberRecord { replaces: Some(old), ..MemberRecord::new(join_id, address) };
-                Ok((number, vec![(old, MemberRecord { removed: true, ..row.clone() }), (number, new)]))
+                Ok((id, vec![(old, MemberRecord { removed: true, ..row.clone() }), (id, new)]))
             }
         }
     })
@@ -89,9 +89,9 @@ fn check_address(address: &str) -> Result<()> {
 ///
 /// # Errors
 /// `Refused`.
-pub(crate) fn check_not_removed(node: &RunningNode, number: u64) -> Result<()> {
-    match node.address_book.member_table().get(number) {
-        Some(row) if !row.belongs(node.raft_status.load().has(number)) => Err(Error::Refused(REMOVED.into())),
+pub(crate) fn check_not_removed(node: &RunningNode, id: u64) -> Result<()> {
+    match node.address_book.member_table().get(id) {
+        Some(row) if !row.belongs(node.raft_status.load().has(id)) => Err(Error::Refused(REMOVED.into())),
         _ => Ok(()),
     }
 }
@@ -100,22 +100,17 @@ pub(crate) fn check_not_removed(node: &RunningNode, number: u64) -> Result<()> {
 ///
 /// # Errors
 /// `Refused` if it was removed; transaction errors.
-pub(crate) async fn update_address(
-    node: &Arc<RunningNode>,
-    number: u64,
-    address: &str,
-    deadline: Instant,
-) -> Result<()> {
-    check_not_removed(node, number)?;
-    let announced = change(node, None, deadline, |member_table| match member_table.get(number) {
+pub(crate) async fn update_address(node: &Arc<RunningNode>, id: u64, address: &str, deadline: Instant) -> Result<()> {
+    check_not_removed(node, id)?;
+    let announced = change(node, None, deadline, |member_table| match member_table.get(id) {
         // Its vote may be needed until it has left the configuration, even to commit that change.
-        Some(row) if row.removed && node.raft_status.load().has(number) => {
+        Some(row) if row.removed && node.raft_status.load().has(id) => {
             Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })
         }
         Some(row) if row.removed => Err(Error::Refused(REMOVED.into())),
-        Some(row) if row.address == address => Ok((number, Vec::new())),
-        Some(row) => Ok((number, vec![(number, MemberRecord { address: address.into(), ..row.clone() })])),
-        None => Ok((number, vec![(number, MemberRecord::new(JoinId::default(), address))])),
+        Some(row) if row.address == address => Ok((id, Vec::new())),
+        Some(row) => Ok((id, vec![(id, MemberRecord { address: address.into(), ..row.clone() })])),
+        None => Ok((id, vec![(id, MemberRecord::new(JoinId::default(), address))])),
     });
     announced.await.map(|_| ())
 }
@@ -124,15 +119,15 @@ pub(crate) async fn update_address(
 ///
 /// # Errors
 /// `Refused` if there is no such node; transaction errors.
-pub(crate) async fn mark_removed(node: &Arc<RunningNode>, number: u64, deadline: Instant) -> Result<()> {
-    let removed = change(node, None, deadline, |member_table| match member_table.get(number) {
-        None => Err(Error::Refused(format!("the cluster has no node {number}"))),
-        Some(row) if row.removed => Ok((number, Vec::new())),
+pub(crate) async fn mark_removed(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<()> {
+    let removed = change(node, None, deadline, |member_table| match member_table.get(id) {
+        None => Err(Error::Refused(format!("the cluster has no node {id}"))),
+        Some(row) if row.removed => Ok((id, Vec::new())),
         // The leader's check may have missed a concurrent removal.
-        Some(_) if member_table.present().count() == 1 => Err(Error::Refused(format!(
-            "node {number} is the only one that stays in its cluster and cannot be removed"
-        ))),
-        Some(row) => Ok((number, vec![(number, MemberRecord { removed: true, ..row.clone() })])),
+        Some(_) if member_table.present().count() == 1 => {
+            Err(Error::Refused(format!("node {id} is the only one that stays in its cluster and cannot be removed")))
+        }
+        Some(row) => Ok((id, vec![(id, MemberRecord { removed: true, ..row.clone() })])),
     });
     removed.await.map(|_| ())
 }
@@ -148,20 +143,20 @@ async fn change(
     loop {
         let mut transaction = Transaction::begin(node.clone(), Consistency::Strong, deadline).await?;
         let member_table = read_table(&mut transaction).await?;
-        let (number, rows) = decide(&member_table)?;
+        let (id, rows) = decide(&member_table)?;
         if rows.is_empty() {
-            return Ok(number);
+            return Ok(id);
         }
         for (changed, row) in rows {
             transaction.put(Space::Meta, member_key(changed), row.encode());
         }
         if let Some(level) = new_member_level {
-            transaction.put(Space::Meta, FeatureLevel::key(number), level.encode());
+            transaction.put(Space::Meta, FeatureLevel::key(id), level.encode());
             // The founder never joined, so its level is first recorded here.
             transaction.put(Space::Meta, FeatureLevel::key(node.identity.node), FeatureLevel::CURRENT.encode());
         }
         match transaction.commit(CommitOptions::default(), deadline).await {
-            Ok(_) => return Ok(number),
+            Ok(_) => return Ok(id),
             // Reading the table again resolves an unknown outcome.
             Err(Error::Conflict | Error::UnknownOutcome) => {}
             Err(error) => return Err(error),

@@ -26,10 +26,10 @@ pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> 
             continue;
         }
         match transport.find(address).await {
-            Ok(Endpoint::Node(number)) if number == node.identity.node => return Some(duplicate(number, address)),
-            Ok(Endpoint::Node(number)) => {
+            Ok(Endpoint::Node(id)) if id == node.identity.node => return Some(duplicate(id, address)),
+            Ok(Endpoint::Node(id)) => {
                 sometimes("a node is found at an address that the operator named");
-                node.address_book.learn(number, address);
+                node.address_book.learn(id, address);
             }
             Ok(Endpoint::Itself) => {}
             Err(error) => tracing::debug!(address, error, "no node of the cluster is there"),
@@ -38,9 +38,9 @@ pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> 
     None
 }
 
-fn duplicate(number: u64, address: &str) -> String {
+fn duplicate(id: u64, address: &str) -> String {
     format!(
-        "node {number} runs at {address} already, so that this data folder is a copy of its folder. Two processes under one number \
+        "node {id} runs at {address} already, so that this data folder is a copy of its folder. Two processes under one number \
          could vote twice: keep one of them and delete the folder of the other. For one more node, run `vivarium cluster join` with a \
          new, empty folder"
     )

@@ -64,11 +64,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
     let raft_status = node.raft_status.load();
     let member_table = node.address_book.member_table();
-    let registered = member_table.present().map(|(number, _)| number);
+    let registered = member_table.present().map(|(id, _)| id);
     let configured = raft_status.voters.iter().chain(&raft_status.learners).copied();
-    let mut numbers: Vec<u64> = registered.chain(configured).collect();
-    numbers.sort_unstable();
-    numbers.dedup();
+    let mut ids: Vec<u64> = registered.chain(configured).collect();
+    ids.sort_unstable();
+    ids.dedup();
     let peers = node.address_book.transport().map(Transport::peers).unwrap_or_default();
     let connection = |peer: &PeerStatus| Connection {
         connected: peer.connected,
@@ -77,41 +77,41 @@ pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
         queued_bytes: peer.queued_bytes,
         dropped_messages: peer.dropped_messages,
     };
-    let member = |number: u64| {
-        let follower = raft_status.followers.iter().find(|follower| follower.node == number);
-        let part = match number {
-            _ if member_table.is_removed(number) => MemberState::Leaving,
-            _ if raft_status.voters.contains(&number) => MemberState::Voter,
-            _ if raft_status.learners.contains(&number) => MemberState::Learner,
+    let member = |id: u64| {
+        let follower = raft_status.followers.iter().find(|follower| follower.node == id);
+        let part = match id {
+            _ if member_table.is_removed(id) => MemberState::Leaving,
+            _ if raft_status.voters.contains(&id) => MemberState::Voter,
+            _ if raft_status.learners.contains(&id) => MemberState::Learner,
             _ => MemberState::Pending,
         };
         Member {
-            node: number,
-            address: member_table.get(number).map(|row| row.address.clone()),
+            node: id,
+            address: member_table.get(id).map(|row| row.address.clone()),
             part,
-            replaces: member_table.get(number).and_then(|row| row.replaces),
+            replaces: member_table.get(id).and_then(|row| row.replaces),
             matched_index: follower.map(|follower| follower.matched),
             active: follower.map(|follower| follower.active),
-            connection: peers.iter().find(|peer| peer.node == number).map(connection),
+            connection: peers.iter().find(|peer| peer.node == id).map(connection),
         }
     };
-    numbers.into_iter().map(member).collect()
+    ids.into_iter().map(member).collect()
 }
 
 /// See [`crate::Node::remove_member`].
 ///
 /// # Errors
 /// As [`crate::Node::remove_member`].
-pub(crate) async fn remove(node: &Arc<RunningNode>, number: u64, deadline: Instant) -> Result<()> {
-    node.leader.call_leader(&Request::Remove(number), deadline).await?;
-    mark_removed(node, number, deadline).await?;
-    while node.raft_status.load().has(number) {
+pub(crate) async fn remove(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<()> {
+    node.leader.call_leader(&Request::Remove(id), deadline).await?;
+    mark_removed(node, id, deadline).await?;
+    while node.raft_status.load().has(id) {
         if now() + POLL_INTERVAL >= deadline {
             return Err(Error::DeadlineExceeded);
         }
         match node.progress.check() {
             // A node that learns that it was removed stops.
-            Err(Error::Stopped(_)) if number == node.identity.node => return Ok(()),
+            Err(Error::Stopped(_)) if id == node.identity.node => return Ok(()),
             running => running?,
         }
         runtime::sleep(POLL_INTERVAL).await;

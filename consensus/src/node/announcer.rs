@@ -57,16 +57,16 @@ fn silent_followers(node: &RunningNode) -> Vec<u64> {
     let raft_status = node.raft_status.load();
     let peers = node.address_book.transport().map(Transport::peers).unwrap_or_default();
     let silent = raft_status.followers.iter().filter(|follower| !follower.active).map(|follower| follower.node);
-    silent.filter(|number| peers.iter().any(|peer| peer.node == *number && peer.connected)).collect()
+    silent.filter(|id| peers.iter().any(|peer| peer.node == *id && peer.connected)).collect()
 }
 
 async fn announce_once(node: &Arc<RunningNode>, address: &str) -> Result<()> {
-    let number = node.identity.node;
+    let id = node.identity.node;
     let deadline = now() + ANNOUNCE_TIME_MAX;
-    check_not_removed(node, number)?;
+    check_not_removed(node, id)?;
     let member_table = node.address_book.member_table();
     node.leader.notify_peers(&silent_followers(node), &Request::Announce(address.to_owned())).await;
-    let is_known = member_table.get(number).is_some_and(|row| row.address == address);
+    let is_known = member_table.get(id).is_some_and(|row| row.address == address);
     match node.leader.location() {
         // The leader may lack this address, or may have removed this node; either way it will not make contact.
         LeaderLocation::Unknown => {
@@ -74,6 +74,6 @@ async fn announce_once(node: &Arc<RunningNode>, address: &str) -> Result<()> {
             node.leader.call_any_peer(&request, deadline).await.map(|_| ())
         }
         LeaderLocation::Local | LeaderLocation::Remote(_) if is_known => Ok(()),
-        LeaderLocation::Local | LeaderLocation::Remote(_) => update_address(node, number, address, deadline).await,
+        LeaderLocation::Local | LeaderLocation::Remote(_) => update_address(node, id, address, deadline).await,
     }
 }

@@ -223,8 +223,8 @@ impl Node {
     /// # Errors
     /// `Refused` if there is no such node or the rest would lack a quorum; `Unavailable`; `DeadlineExceeded`, after
     /// which the removal may still complete.
-    pub async fn remove_member(&self, number: u64, deadline: Instant) -> Result<()> {
-        membership::remove(&self.running()?, number, deadline).await
+    pub async fn remove_member(&self, id: u64, deadline: Instant) -> Result<()> {
+        membership::remove(&self.running()?, id, deadline).await
     }
 
     /// Transfers leadership to the voter `to`, or by default to the most up-to-date one, and waits for the transfer.

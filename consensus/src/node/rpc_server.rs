@@ -24,17 +24,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The handler of inbound peer traffic. Drops messages and fails requests until a node is attached.
 pub(crate) struct RpcServer {
-    number: u64,
+    id: u64,
     lifecycle: Mutex<Weak<NodeLifecycle>>,
     /// Limits the bandwidth of outgoing snapshots.
     limiter: Arc<RateLimiter>,
 }
 
 impl RpcServer {
-    /// The server of node `number`, with the given snapshot bandwidth.
-    pub fn new(number: u64, checkpoint_bytes_per_second_max: u64) -> RpcServer {
+    /// The server of node `id`, with the given snapshot bandwidth.
+    pub fn new(id: u64, checkpoint_bytes_per_second_max: u64) -> RpcServer {
         RpcServer {
-            number,
+            id,
             lifecycle: Mutex::default(),
             limiter: Arc::new(RateLimiter::new(checkpoint_bytes_per_second_max)),
         }
@@ -63,7 +63,7 @@ impl InboundHandler for RpcServer {
     fn messages(&self, from: u64, messages: Vec<(GroupId, Vec<u8>)>) {
         let Ok(node) = self.node() else { return };
         for (group, bytes) in messages {
-            match Message::decode(&bytes, from, self.number) {
+            match Message::decode(&bytes, from, self.id) {
                 Ok(message) => node.notify(DriverMessage::Message(group, message)),
                 Err(error) => tracing::warn!(from, error, "a message of another node cannot be read"),
             }
@@ -89,10 +89,10 @@ impl InboundHandler for RpcServer {
                 }
                 // The level is a property of the binary: it is reported even while the node opens.
                 (_, Ok((Request::FeatureLevel, _))) => Ok(Response::FeatureLevel(FeatureLevel::CURRENT.0)),
-                (_, Err(error)) => Err(Error::Refused(format!("the question cannot be read: {error}"))),
+                (_, Err(error)) => Err(Error::Refused(format!("the request cannot be read: {error}"))),
                 (Err(error), _) => Err(error),
                 (Ok(node), Ok((request, wait))) => {
-                    tracing::trace!(from, ?request, "asked");
+                    tracing::trace!(from, ?request, "serving a request");
                     handle(&node, from, request, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
             };
@@ -123,17 +123,17 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
         }
         Request::Join { join_id, address, level } => {
             wait_until_registered(node, deadline).await?;
-            let number = admit_member(node, join_id, &address, level, deadline).await?;
-            Ok(assignment(node, number))
+            let id = admit_member(node, join_id, &address, level, deadline).await?;
+            Ok(assignment(node, id))
         }
         Request::Replace { node: old, join_id, address, level } => {
             wait_until_registered(node, deadline).await?;
             node.leader.call_leader(&Request::Remove(old), deadline).await?;
-            let number = replace_member(node, old, join_id, &address, level, deadline).await?;
-            Ok(assignment(node, number))
+            let id = replace_member(node, old, join_id, &address, level, deadline).await?;
+            Ok(assignment(node, id))
         }
         Request::Snapshot(_) | Request::FeatureLevel => unreachable!("handled by the caller"),
-        Request::Announce(_) if from == 0 => Err(Error::Refused("who is no member has no address here".into())),
+        Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),
         Request::Announce(address) => {
             node.address_book.learn(from, &address);
             update_address(node, from, &address, deadline).await?;
@@ -146,12 +146,12 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
 }
 
 /// The response to a join. It includes leaving members, whose votes the new node may need.
-fn assignment(node: &RunningNode, number: u64) -> Response {
+fn assignment(node: &RunningNode, id: u64) -> Response {
     let (member_table, raft_status) = (node.address_book.member_table(), node.raft_status.load());
-    let others = member_table.rows().filter(|(other, row)| *other != number && row.belongs(raft_status.has(*other)));
+    let others = member_table.rows().filter(|(other, row)| *other != id && row.belongs(raft_status.has(*other)));
     let others = others.filter(|(other, _)| !member_table.has_lost_address(*other));
     let epoch = node.identity.epoch.0;
-    Response::Assigned { node: number, epoch, peers: others.map(|(other, row)| (other, row.address.clone())).collect() }
+    Response::Assigned { node: id, epoch, peers: others.map(|(other, row)| (other, row.address.clone())).collect() }
 }
 
 /// Waits until the member table has the addresses of this node and the leader: a joining node depends on them, and a
@@ -160,7 +160,7 @@ fn assignment(node: &RunningNode, number: u64) -> Response {
 async fn wait_until_registered(node: &RunningNode, deadline: Instant) -> Result<()> {
     loop {
         let (member_table, raft_status) = (node.address_book.member_table(), node.raft_status.load());
-        let known = |number| member_table.get(number).is_some_and(|row| row.belongs(raft_status.has(number)));
+        let known = |id| member_table.get(id).is_some_and(|row| row.belongs(raft_status.has(id)));
         if known(node.identity.node) && raft_status.leader.is_some_and(known) {
             if member_table.is_removed(node.identity.node) {
                 sometimes("a node lets another one in and is to go itself");

@@ -45,6 +45,6 @@ impl Group {
     /// Detects a message to a sole voter from a node that never joined. `knows` looks a node up in the member table as
     /// of the end of the log.
     pub fn unknown_peer(&self, Message(message): &Message, knows: impl FnOnce(u64) -> bool) -> Option<Divergence> {
-        (self.is_lone_voter() && !knows(message.from)).then_some(Divergence::UnknownPeer { peer: message.from })
+        (self.is_sole_voter() && !knows(message.from)).then_some(Divergence::UnknownPeer { peer: message.from })
     }
 }

@@ -225,7 +225,7 @@ impl Group {
     /// [`GroupFailed`].
     pub fn ready(&mut self) -> Result<Option<Ready>, GroupFailed> {
         self.catch_panic(|group| {
-            assert!(group.taken.is_none(), "effects are taken one at a time");
+            assert!(group.taken.is_none(), "only one Ready is taken at a time");
             if !group.raw.has_ready() {
                 return None;
             }
@@ -245,7 +245,7 @@ impl Group {
     /// [`GroupFailed`].
     pub fn advance(&mut self) -> Result<(), GroupFailed> {
         self.catch_panic(|group| {
-            let taken = group.taken.take().expect("effects come before advance");
+            let taken = group.taken.take().expect("a Ready precedes advance");
             if let Some(checkpoint) = taken.checkpoint {
                 (group.raw.mut_store().first, group.raw.mut_store().last) = (checkpoint, checkpoint);
             }

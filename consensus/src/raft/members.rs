@@ -162,13 +162,13 @@ impl Group {
     }
 
     /// True if this node is the only voter.
-    pub fn is_lone_voter(&self) -> bool {
+    pub fn is_sole_voter(&self) -> bool {
         self.raw.raft.prs().is_singleton() && self.is_voter()
     }
 
     /// True if this node is the only voter and there are no learners.
     pub fn is_alone(&self) -> bool {
-        self.is_lone_voter() && self.raw.raft.prs().iter().all(|(node, _)| *node == self.options.node)
+        self.is_sole_voter() && self.raw.raft.prs().iter().all(|(node, _)| *node == self.options.node)
     }
 
     /// True when this node has a vote.

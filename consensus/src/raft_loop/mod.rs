@@ -210,6 +210,6 @@ impl Driver {
     }
 
     fn replica(&mut self, group: GroupId) -> &mut Replica {
-        self.replicas.get_mut(&group).expect("letters are for groups of this node")
+        self.replicas.get_mut(&group).expect("messages are for groups of this node")
     }
 }

@@ -78,8 +78,8 @@ impl PendingReads {
             return Ok(false);
         }
         if !group.can_read_index() {
-            // A lone voter is about to lead; others may be without a leader for long.
-            if !group.is_lone_voter() {
+            // A sole voter is about to lead; others may be without a leader for long.
+            if !group.is_sole_voter() {
                 self.reject_expired();
             }
             return Ok(false);

@@ -223,7 +223,7 @@ impl LeaderClient {
             Ok(bytes) => bytes,
             Err(RequestError::Unknown) => return Err(CallError::OutcomeUnknown),
             Err(error) => {
-                tracing::debug!(to, ?error, "a question could not be asked");
+                tracing::debug!(to, ?error, "a request could not be sent");
                 return Err(CallError::NotExecuted(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
             }
         };

@@ -24,7 +24,7 @@ impl LeaderClient {
     pub async fn execute_locally(&self, request: &Request, deadline: Instant) -> Result<Response> {
         match request {
             Request::CloseVersion(version) => self.close_version(*version, deadline).await?,
-            Request::Remove(number) => self.check_removal(*number)?,
+            Request::Remove(id) => self.check_removal(*id)?,
             Request::Transfer(to) => self.transfer(*to, deadline).await?,
             Request::Commit { .. }
             | Request::Join { .. }
@@ -85,23 +85,21 @@ impl LeaderClient {
     }
 
     /// Checks that removing a node leaves a live quorum. The requesting node updates the member table.
-    fn check_removal(&self, number: u64) -> Result<()> {
+    fn check_removal(&self, id: u64) -> Result<()> {
         let raft_status = self.raft_status.load();
         if raft_status.role != Role::Leader {
             return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
         }
         let member_table = self.address_book.member_table();
         // Already marked: reconfiguration will remove it.
-        if member_table.is_removed(number) {
+        if member_table.is_removed(id) {
             return Ok(());
         }
         // Members that are already leaving do not count either.
-        let stays = |voter: &u64| *voter != number && !member_table.is_removed(*voter);
+        let stays = |voter: &u64| *voter != id && !member_table.is_removed(*voter);
         let voters: Vec<u64> = raft_status.voters.iter().copied().filter(stays).collect();
         if voters.is_empty() {
-            return Err(Error::Refused(format!(
-                "node {number} is the only voter of its cluster and cannot be removed"
-            )));
+            return Err(Error::Refused(format!("node {id} is the only voter of its cluster and cannot be removed")));
         }
         let lives = |voter: &&u64| {
             **voter == self.node
@@ -110,7 +108,7 @@ impl LeaderClient {
         let alive = voters.iter().filter(lives).count();
         if alive <= voters.len() / 2 {
             return Err(Error::Refused(format!(
-                "without node {number} only {alive} of {} voters could be reached, and nothing could be committed any \
+                "without node {id} only {alive} of {} voters could be reached, and nothing could be committed any \
              more; bring others back first",
                 voters.len()
             )));

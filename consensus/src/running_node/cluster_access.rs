@@ -24,7 +24,7 @@ impl ClusterAccess {
         ClusterAccess {
             initial_voters: Vec::new(),
             sink: Arc::new(NoPeers),
-            address_book: Arc::new(AddressBook::alone()),
+            address_book: Arc::new(AddressBook::standalone()),
             client: None,
         }
     }

@@ -118,7 +118,7 @@ impl RunningNode {
     ) -> Result<RunningNode> {
         let group = recovery::open_group(&identity, &recovered, options, access.initial_voters.clone())?;
         access.address_book.refresh(&recovered.store.snapshot())?;
-        let (committed_before, alone) = (group.committed_index(), group.is_lone_voter());
+        let (committed_before, alone) = (group.committed_index(), group.is_sole_voter());
         let Recovery { store, wal, .. } = recovered;
         let progress = Arc::new(Progress::new(store.position()));
         let (driver_handle, receiver) = driver_channel();

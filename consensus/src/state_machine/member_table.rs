@@ -127,13 +127,13 @@ impl MemberTable {
 
     /// Looks up an earlier attempt with the same join id.
     pub fn prior_join(&self, join_id: JoinId, address: &str) -> Option<PriorJoin> {
-        let (number, row) = self.rows.iter().find(|(_, row)| row.join_id == join_id)?;
+        let (id, row) = self.rows.iter().find(|(_, row)| row.join_id == join_id)?;
         if row.removed {
-            return Some(PriorJoin::Removed(*number));
+            return Some(PriorJoin::Removed(*id));
         }
         let moved = MemberRecord { address: address.into(), ..row.clone() };
-        let rows = if moved == *row { Vec::new() } else { vec![(*number, moved)] };
-        Some(PriorJoin::Known(*number, rows))
+        let rows = if moved == *row { Vec::new() } else { vec![(*id, moved)] };
+        Some(PriorJoin::Known(*id, rows))
     }
 }
 
@@ -179,8 +179,8 @@ impl MemberRecord {
         let (replaces, address) = if flags & REPLACES_FLAG == 0 {
             (None, rest)
         } else {
-            let (number, address) = rest.split_first_chunk()?;
-            (Some(u64::from_be_bytes(*number)), address)
+            let (id, address) = rest.split_first_chunk()?;
+            (Some(u64::from_be_bytes(*id)), address)
         };
         Some(MemberRecord {
             address: String::from_utf8(address.to_vec()).ok()?,

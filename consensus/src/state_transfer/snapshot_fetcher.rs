@@ -150,7 +150,7 @@ impl SnapshotFetcher {
             }
             TransferResponse::Status(status) => return Err(FetchError::Transient(format!("the peer says {status:?}"))),
             TransferResponse::Chunk(_) => {
-                return Err(FetchError::Transient("the peer answers what nobody asked".to_owned()));
+                return Err(FetchError::Transient("the peer sent an unexpected chunk".to_owned()));
             }
         }
         self.pull(required.from, part).await

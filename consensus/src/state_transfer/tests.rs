@@ -129,7 +129,7 @@ async fn a_snapshot_is_isolated_from_later_writes() {
     assert_eq!(fetched.meta.position, Position { index: 20, term: 2, version: Version(200) });
     assert_eq!((fetched.meta.configuration, fetched.term), (vec![8, 1], 3));
     assert_eq!(way.incoming(), before);
-    assert_eq!(serving.oldest_pinned_index(), Some(20), "the log is kept for who just pulled");
+    assert_eq!(serving.oldest_pinned_index(), Some(20), "the log is kept for a recent transfer");
     // A new snapshot replaces one that was not installed.
     assert_eq!(way.fetch().await.unwrap().meta.position.index, 21);
     assert_eq!(way.incoming(), chunks(&store));

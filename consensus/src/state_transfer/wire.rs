@@ -63,7 +63,7 @@ impl TransferRequest {
 
     pub fn decode(bytes: &[u8]) -> Option<TransferRequest> {
         match bytes.split_first() {
-            Some((&VERSION, body)) => whole(body),
+            Some((&VERSION, body)) => decode_exact(body),
             _ => None,
         }
     }
@@ -90,13 +90,15 @@ impl TransferResponse {
     pub fn decode(bytes: &[u8]) -> TransferResponse {
         match bytes {
             [VERSION, CHUNK, chunk @ ..] => TransferResponse::Chunk(chunk.to_vec()),
-            [VERSION, STATUS, body @ ..] => TransferResponse::Status(whole(body).unwrap_or(TransferStatus::Unknown)),
+            [VERSION, STATUS, body @ ..] => {
+                TransferResponse::Status(decode_exact(body).unwrap_or(TransferStatus::Unknown))
+            }
             _ => TransferResponse::Status(TransferStatus::Unknown),
         }
     }
 }
 
-fn whole<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Option<T> {
+fn decode_exact<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(body).ok()?;
     rest.is_empty().then_some(value)
 }

@@ -65,7 +65,7 @@ impl Transaction {
         if bytes > limit {
             return Err(Error::TooLarge { bytes, limit });
         }
-        let encoded = self.encoded(idempotency.as_ref().map(|key| (key, &answer[..])))?;
+        let encoded = self.encode(idempotency.as_ref().map(|key| (key, &answer[..])))?;
         let Transaction { node, version: snapshot, writes, mut read_set, snapshot: read, .. } = self;
         if mutant("res-01") {
             spawn("leak", std::future::pending()).detach();
@@ -96,7 +96,7 @@ impl Transaction {
         Ok(record.filter(|record| record.expiry > newest.version()).map(|record| record.outcome))
     }
 
-    fn encoded(&self, idempotency: Option<(&IdempotencyKey, &[u8])>) -> Result<EncodedCommit> {
+    fn encode(&self, idempotency: Option<(&IdempotencyKey, &[u8])>) -> Result<EncodedCommit> {
         let mut writes = Vec::new();
         for (space, key, value) in self.writes.iter() {
             if key.len() > KEY_BYTES_MAX {

@@ -83,7 +83,7 @@ impl Incoming {
             if !MAGIC.starts_with(&self.buffer) {
                 break;
             }
-            self.more(HANDSHAKE_FRAME_BYTES_MAX).await?;
+            self.fill_buffer(HANDSHAKE_FRAME_BYTES_MAX).await?;
         }
         if !self.buffer.starts_with(&MAGIC) {
             let shown = &self.buffer[..self.buffer.len().min(16)];
@@ -107,12 +107,12 @@ impl Incoming {
                     self.start += taken;
                     return Ok(frame);
                 }
-                Err(missing) => self.more(missing).await?,
+                Err(missing) => self.fill_buffer(missing).await?,
             }
         }
     }
 
-    async fn more(&mut self, missing: usize) -> Result<(), DisconnectReason> {
+    async fn fill_buffer(&mut self, missing: usize) -> Result<(), DisconnectReason> {
         self.buffer.drain(..self.start);
         self.start = 0;
         if self.buffer.is_empty() && self.buffer.capacity() > READ_BYTES_MAX {

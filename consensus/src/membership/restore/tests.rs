@@ -72,7 +72,7 @@ async fn a_new_cluster_has_the_data_and_not_the_nodes() {
         let status = node.status();
         assert_eq!((status.cluster, status.node, status.role), (restored.cluster.clone(), 1, Role::Leader));
         assert_eq!(status.voters, [1]);
-        assert_eq!(node.members().unwrap().len(), 1, "whoever was in the other cluster is unknown");
+        assert_eq!(node.members().unwrap().len(), 1, "the old members are gone");
         assert_eq!(read(&node, "a").await.unwrap(), b"1");
         // A retried mutation returns its original outcome and is not applied again.
         let again = node.outcome(&IdempotencyKey(b"once".to_vec()), soon()).await.unwrap().unwrap();

@@ -76,7 +76,7 @@ impl Cluster {
             let answer = message_fault(&network, &deliver);
             Box::pin(async move { answer })
         });
-        let address_book = Arc::new(AddressBook::alone());
+        let address_book = Arc::new(AddressBook::standalone());
         let access = ClusterAccess { initial_voters: vec![1, 2, 3], sink, address_book, client: Some(client) };
         let options = self.options(id);
         let folder = Arc::new(DataFolder::open(&options.dir).unwrap());
@@ -102,7 +102,7 @@ impl Cluster {
             }
             runtime::sleep(Duration::from_millis(20)).await;
         }
-        panic!("nobody leads");
+        panic!("no leader was elected");
     }
 
     fn follower(&self, leader: u64) -> &Node {

@@ -181,7 +181,7 @@ impl Cluster {
             }
             self.tick();
         }
-        panic!("nobody was elected");
+        panic!("no leader was elected");
     }
 
     fn tick(&mut self) {
@@ -205,7 +205,7 @@ fn three_nodes_elect_a_leader_and_apply_the_same() {
         assert!(node.committed.windows(2).all(|pair| pair[1].index == pair[0].index + 1));
         assert_eq!(node.group.leader(), Some(leader));
         assert_eq!(node.group.voters(), [1, 2, 3]);
-        assert!(!node.group.is_lone_voter());
+        assert!(!node.group.is_sole_voter());
     }
 }
 
@@ -399,7 +399,7 @@ fn the_snapshot_notice_repeats_until_the_follower_installs_one() {
                 break required;
             }
             ticks += 1;
-            assert!(ticks < 200, "nobody says that a checkpoint is needed");
+            assert!(ticks < 200, "no snapshot notice arrives");
         };
         assert_eq!((required.from, required.at_least), (leader, applied.index));
         assert_eq!(required.term, cluster.node(leader).group.term());

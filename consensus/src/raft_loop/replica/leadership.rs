@@ -25,7 +25,7 @@ impl Replica {
 
     /// A sole voter campaigns without a timeout, as soon as all committed entries are applied.
     pub(super) fn campaign_alone(&mut self) -> StepResult<bool> {
-        if !self.group.is_lone_voter() || self.group.role() == Role::Leader {
+        if !self.group.is_sole_voter() || self.group.role() == Role::Leader {
             return Ok(false);
         }
         if self.context.progress.wake_driver_at(self.group.committed_index()) {

@@ -126,7 +126,7 @@ impl Replica {
         let own = self.group.node();
         // A read index round must be retried even if all its recipients have since been removed.
         let asks = self.reads.len() > 0;
-        asks || !self.group.is_lone_voter()
+        asks || !self.group.is_sole_voter()
             || self.context.address_book.member_table().present().any(|(node, _)| node != own)
     }
 
