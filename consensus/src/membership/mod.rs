@@ -5,7 +5,8 @@
 mod changes;
 mod discovery;
 mod feature_negotiation;
-#[cfg(all(test, not(madsim)))]
+#[cfg(test)]
+#[cfg(not(madsim))]
 mod fixture;
 mod forced_recovery;
 mod join;
