@@ -1,114 +1,135 @@
-//! Random operations on random records, answered by a real database and by loops over plain maps: they agree.
+//! Differential test: a real database and a reference model answer random operations on random data alike.
 //!
-//! `VIVARIUM_DIFFERENTIAL_SEED` and `VIVARIUM_DIFFERENTIAL_ROUNDS` repeat a run or make a long one. A round asks
-//! two databases about 150 questions; one of them has no index.
+//! `VIVARIUM_DIFFERENTIAL_SEED` and `VIVARIUM_DIFFERENTIAL_ROUNDS` repeat a run or make a long one. A round sends about
+//! 150 queries to two databases, one of which has no indexes.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, clippy::print_stdout, missing_docs)]
 #![allow(clippy::explicit_auto_deref, reason = "`pick` from a list of texts is not inferred without it")]
 
-mod atom;
-mod computed;
-mod draw;
-mod draw_filter;
-mod draw_fold;
-mod draw_index;
-mod draw_write;
-mod evaluate;
-mod fold;
-mod judge;
-mod literal;
+mod compare;
+mod generate;
 mod model;
-mod operation;
+mod mutation;
+mod pagination;
 mod print;
+mod query;
 mod regressions;
-mod relate;
 mod rng;
 mod round;
-mod served;
+mod schema;
+mod server;
 mod shrink;
-mod world;
-mod write;
+mod value;
 
-use round::{PATHS, Round};
+use round::{ACCESS_PATHS, Round};
+use server::run;
 use std::collections::BTreeSet;
 
 /// Rounds of an ordinary run.
 const ROUNDS: u64 = 4;
 
-/// Turns of a round: a write or a walk, and several questions.
+/// Turns per round. Each has several queries, then a mutation or a pagination.
 const TURNS: usize = 12;
 
 /// More than the server reads at once.
 const NOTES: usize = 1_200;
 
-/// Questions of a turn.
-const QUESTIONS: usize = 12;
+/// Queries per turn.
+const QUERIES: usize = 12;
 
-fn number(name: &str, otherwise: u64) -> u64 {
-    std::env::var(name).map_or(otherwise, |text| text.parse().unwrap_or_else(|_| panic!("{name} is no number")))
+/// The seeds of a test: `rounds` of them, unless the environment asks for others.
+fn seeds(rounds: u64) -> std::ops::Range<u64> {
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect(name));
+    let first = number("VIVARIUM_DIFFERENTIAL_SEED").unwrap_or(1);
+    first..first + number("VIVARIUM_DIFFERENTIAL_ROUNDS").unwrap_or(rounds)
 }
 
 #[test]
-fn answers_are_those_of_plain_loops_over_plain_maps() {
-    let seed = number("VIVARIUM_DIFFERENTIAL_SEED", 1);
-    let rounds = number("VIVARIUM_DIFFERENTIAL_ROUNDS", ROUNDS);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+fn answers_are_those_of_the_oracle() {
     let mut paths = BTreeSet::new();
-    for seed in seed..seed + rounds {
-        runtime.block_on(async {
+    for seed in seeds(ROUNDS) {
+        run(async {
             let mut round = Round::open(seed).await;
             round.fill().await;
             assert!(round.size() > 20, "there is something to ask about");
             for turn in 0..TURNS {
                 if turn == TURNS / 2 {
-                    round.swap().await;
+                    round.swap_indexes().await;
                 }
-                for _ in 0..QUESTIONS {
-                    round.ask().await;
+                for _ in 0..QUERIES {
+                    round.query().await;
                 }
                 match turn % 4 {
-                    0 => round.walk().await,
-                    _ => round.change().await,
+                    0 => round.paginate_snapshot().await,
+                    _ => round.mutate().await,
                 }
             }
             round.verify().await;
             let [done, refused] = round.written;
             println!(
                 "seed {seed}: {} questions about {} records, {done} mutations done and {refused} refused",
-                round.questions,
+                round.operations,
                 round.size()
             );
             paths.extend(round.paths);
         });
     }
-    let unseen: Vec<_> = PATHS.into_iter().filter(|path| !paths.contains(path)).collect();
-    assert!(rounds < ROUNDS || unseen.is_empty(), "no question was planned as {unseen:?}");
+    let is_short = (seeds(ROUNDS).count() as u64) < ROUNDS;
+    let unseen: Vec<_> = ACCESS_PATHS.into_iter().filter(|path| !paths.contains(path)).collect();
+    assert!(is_short || unseen.is_empty(), "no question was planned as {unseen:?}");
 }
 
 #[test]
-fn answers_about_more_records_than_are_read_at_once_are_too() {
-    let seed = number("VIVARIUM_DIFFERENTIAL_SEED", 1);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
+fn lists_longer_than_a_read_batch_agree_with_the_oracle() {
+    let seed = seeds(1).start;
+    run(async {
         let mut round = Round::open(seed).await;
         round.fill().await;
-        round.fill_up(NOTES).await;
-        for _ in 0..QUESTIONS {
-            round.ask().await;
+        round.add_notes(NOTES).await;
+        for _ in 0..QUERIES {
+            round.query().await;
         }
-        round.change().await;
-        for _ in 0..QUESTIONS {
-            round.ask().await;
+        round.mutate().await;
+        for _ in 0..QUERIES {
+            round.query().await;
         }
         round.verify().await;
     });
 }
 
 #[test]
-fn the_schema_is_read_as_it_is_written() {
-    let model = model::Model::read();
-    let fields: usize = model.objects.iter().map(|object| object.fields.len()).sum();
-    assert_eq!((model.objects.len(), model.enums.len(), fields), (8, 1, 95));
-    assert!(!model::without_indexes().contains("@index"));
-    assert!(model::without_indexes().contains("@unique"));
+fn the_next_page_starts_at_the_cursor_whatever_was_written() {
+    for seed in seeds(3) {
+        run(async {
+            let mut round = Round::open(seed).await;
+            round.fill().await;
+            let mut followed = 0;
+            for _ in 0..24 {
+                followed += round.paginate_live().await;
+            }
+            assert!(followed > 0, "seed {seed}: every list was empty");
+            println!("seed {seed}: {followed} cursors followed");
+        });
+    }
+}
+
+#[test]
+fn the_whole_database_equals_the_model_after_each_mutation() {
+    for seed in seeds(1) {
+        run(async {
+            let mut round = Round::open(seed).await;
+            round.fill().await;
+            for _ in 0..40 {
+                round.mutate().await;
+                round.check_contents().await;
+                round.verify().await;
+            }
+        });
+    }
+}
+
+#[test]
+fn the_second_database_has_unique_keys_but_no_other_index() {
+    assert!(!schema::without_indexes().contains("@index"));
+    assert!(schema::without_indexes().contains("@unique"));
 }

@@ -1,6 +1,6 @@
-//! Chance from a seed: splitmix64, so that a run is the same on every machine.
+//! A seeded random number generator (splitmix64), so that a run is the same on every machine.
 
-/// A stream of chance.
+/// The generator's state.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 
@@ -27,7 +27,7 @@ impl Rng {
         low + self.below(high - low + 1)
     }
 
-    /// True so many times of a hundred.
+    /// True with this probability, in percent.
     pub fn percent(&mut self, percent: usize) -> bool {
         self.below(100) < percent
     }

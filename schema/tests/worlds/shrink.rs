@@ -1,20 +1,23 @@
-//! Simpler operations: each call makes one thing less, wherever it stands in the tree.
+//! Shrinks a failing query: each candidate lacks one element of its syntax tree.
 
-use super::operation::*;
+use crate::query::{Arguments, List, Operation, Selection};
+use vivarium_oracle::filter::{Predicate, Quantifier, Where};
+use vivarium_oracle::operator::{ListOperator, Operator};
+use vivarium_oracle::order::{Direction, OrderKey};
 
 /// The operation with the `at`-th thing left out; `None` when there are fewer.
-pub fn simpler(operation: &Operation, at: usize) -> Option<Operation> {
+pub fn shrink(operation: &Operation, at: usize) -> Option<Operation> {
     let mut smaller = operation.clone();
-    let mut cut = Cut { left: at };
-    cut.selections(&mut smaller.selections).then_some(smaller)
+    let mut shrinker = Shrinker { left: at };
+    shrinker.selections(&mut smaller.selections).then_some(smaller)
 }
 
-/// Counts down to the thing that is left out. Every function says whether it was there.
-struct Cut {
+/// Counts down to the element to remove. Each method returns whether it removed it.
+struct Shrinker {
     left: usize,
 }
 
-impl Cut {
+impl Shrinker {
     fn here(&mut self) -> bool {
         let here = self.left == 0;
         self.left = self.left.wrapping_sub(1);
@@ -74,6 +77,7 @@ impl Cut {
         match arguments {
             Arguments::List(list) => self.list(list),
             Arguments::Groups(groups) => {
+                let groups = &mut groups.group_by;
                 self.element(&mut groups.by, 1)
                     || self.element(&mut groups.order, 0)
                     || self.option(&mut groups.having)
@@ -108,14 +112,14 @@ impl Cut {
     }
 
     fn filter(&mut self, filter: &mut Where) -> bool {
-        if self.element(&mut filter.members, 1) {
+        if self.element(&mut filter.predicates, 1) {
             return true;
         }
-        for at in 0..filter.members.len() {
-            // What stands inside may be the whole.
-            let inner: Vec<Where> = match &filter.members[at] {
-                Member::And(parts) | Member::Or(parts) => parts.clone(),
-                Member::Not(part) => vec![part.as_ref().clone()],
+        for at in 0..filter.predicates.len() {
+            // Try replacing the filter by one of its operands.
+            let inner: Vec<Where> = match &filter.predicates[at] {
+                Predicate::And(parts) | Predicate::Or(parts) => parts.clone(),
+                Predicate::Not(part) => vec![part.as_ref().clone()],
                 _ => Vec::new(),
             };
             for inner in inner {
@@ -124,51 +128,51 @@ impl Cut {
                     return true;
                 }
             }
-            if self.member(&mut filter.members[at]) {
+            if self.predicate(&mut filter.predicates[at]) {
                 return true;
             }
         }
         false
     }
 
-    fn member(&mut self, member: &mut Member) -> bool {
-        match member {
-            Member::And(parts) | Member::Or(parts) => {
+    fn predicate(&mut self, predicate: &mut Predicate) -> bool {
+        match predicate {
+            Predicate::And(parts) | Predicate::Or(parts) => {
                 self.element(parts, 1) || parts.iter_mut().any(|part| self.filter(part))
             }
-            Member::Not(part) => self.filter(part),
-            Member::IsNull(_) => false,
-            Member::Id(tests) => self.tests(tests),
-            Member::Value { tests, ignore_case, .. } => self.option(ignore_case) || self.tests(tests),
-            Member::List { tests, .. } => {
-                self.element(tests, 1)
-                    || tests.iter_mut().any(|test| match test {
-                        ListTest::HasAny(many) | ListTest::HasAll(many) | ListTest::ContainedIn(many) => {
+            Predicate::Not(part) => self.filter(part),
+            Predicate::IsNull(_) => false,
+            Predicate::Id(operators) => self.operators(operators),
+            Predicate::Value { operators, ignore_case, .. } => self.option(ignore_case) || self.operators(operators),
+            Predicate::List { operators, .. } => {
+                self.element(operators, 1)
+                    || operators.iter_mut().any(|operator| match operator {
+                        ListOperator::HasAny(many) | ListOperator::HasAll(many) | ListOperator::ContainedIn(many) => {
                             self.element(many, 0)
                         }
-                        ListTest::Length(tests) => self.tests(tests),
-                        ListTest::Has(_) | ListTest::IsEmpty(_) | ListTest::IsNull(_) => false,
+                        ListOperator::Length(operators) => self.operators(operators),
+                        ListOperator::Has(_) | ListOperator::IsEmpty(_) | ListOperator::IsNull(_) => false,
                     })
             }
-            Member::Json { path, tests, .. } => self.element(path, 0) || self.element(tests, 1),
-            Member::Embedded { inner, .. } | Member::ToOne { inner, .. } => self.filter(inner),
-            Member::Many { tests, .. } => {
-                self.element(tests, 1)
-                    || tests.iter_mut().any(|test| match test {
-                        Quantified::Some(inner) | Quantified::Every(inner) | Quantified::None(inner) => {
+            Predicate::Json { path, operators, .. } => self.element(path, 0) || self.element(operators, 1),
+            Predicate::Embedded { inner, .. } | Predicate::ToOne { inner, .. } => self.filter(inner),
+            Predicate::ToMany { operators, .. } => {
+                self.element(operators, 1)
+                    || operators.iter_mut().any(|operator| match operator {
+                        Quantifier::Some(inner) | Quantifier::Every(inner) | Quantifier::None(inner) => {
                             self.filter(inner)
                         }
-                        Quantified::Count(tests) => self.tests(tests),
-                        Quantified::IsNull(_) => false,
+                        Quantifier::Count(operators) => self.operators(operators),
+                        Quantifier::IsNull(_) => false,
                     })
             }
         }
     }
 
-    fn tests(&mut self, tests: &mut Vec<Test>) -> bool {
-        self.element(tests, 1)
-            || tests.iter_mut().any(|test| match test {
-                Test::In(many) | Test::NotIn(many) => self.element(many, 0),
+    fn operators(&mut self, operators: &mut Vec<Operator>) -> bool {
+        self.element(operators, 1)
+            || operators.iter_mut().any(|operator| match operator {
+                Operator::In(many) | Operator::NotIn(many) => self.element(many, 0),
                 _ => false,
             })
     }

@@ -1,21 +1,20 @@
-//! Queries by chance: selections of every shape over what the schema has.
+//! Random queries: selections of every shape.
 //!
-//! A field with arguments stands without an alias once at most, so that merged selections never contradict.
+//! A field with arguments appears at most once without an alias, so merged selections never conflict.
 
-use super::atom;
-use super::draw_filter::Drawing;
-use super::evaluate::roots;
-use super::model::{Kind, Object};
-use super::operation::*;
-use super::rng::Rng;
-use super::world::{Value, field};
+use super::filter::Generator;
+use super::scalar::random_scalar;
+use crate::query::{Arguments, Condition, Field, Fragment, Key, KeyPart, List, Operation, Selection, leaf, select};
+use crate::rng::Rng;
+use crate::schema::{Kind, Object, SCHEMA};
+use crate::value::{Value, field};
 use std::collections::BTreeSet;
 
 /// Draws one operation.
-pub struct Drawer<'a> {
-    pub(super) drawing: Drawing<'a>,
+pub struct QueryGenerator<'a> {
+    pub(super) generator: Generator<'a>,
     pub(super) rng: Rng,
-    /// Makes names and numbers that no other has.
+    /// The source of unique aliases and list numbers.
     pub(super) counter: usize,
     /// Fields with arguments that stand without an alias already.
     bare: BTreeSet<(String, String)>,
@@ -27,20 +26,28 @@ pub struct Drawer<'a> {
     pub(super) cursors: bool,
 }
 
-impl<'a> Drawer<'a> {
-    pub fn new(drawing: Drawing<'a>, rng: Rng) -> Drawer<'a> {
-        Drawer { drawing, rng, counter: 0, bare: BTreeSet::new(), left: 60, filter_depth_max: 3, cursors: true }
+impl<'a> QueryGenerator<'a> {
+    pub fn new(generator: Generator<'a>, rng: Rng) -> QueryGenerator<'a> {
+        QueryGenerator {
+            generator,
+            rng,
+            counter: 0,
+            bare: BTreeSet::new(),
+            left: 60,
+            filter_depth_max: 3,
+            cursors: true,
+        }
     }
 
-    /// Draws what can be worked out for very many records.
-    pub fn of_many(self) -> Drawer<'a> {
-        Drawer { left: 4, filter_depth_max: 1, ..self }
+    /// Generates only queries that the model can evaluate quickly on many records.
+    pub fn for_large_world(self) -> QueryGenerator<'a> {
+        QueryGenerator { left: 4, filter_depth_max: 1, ..self }
     }
 
-    /// Draws a payload's selections: a mutation has several, whose names may not meet, and no cursors to begin at.
-    pub fn of_payload(mut self) -> Drawer<'a> {
+    /// Generates a payload's selections: without cursors, and with names that differ from those of other payloads.
+    pub fn for_payload(mut self) -> QueryGenerator<'a> {
         let counter = self.rng.below(1 << 20) << 8;
-        Drawer { cursors: false, counter, ..self }
+        QueryGenerator { cursors: false, counter, ..self }
     }
 
     /// A query.
@@ -48,24 +55,24 @@ impl<'a> Drawer<'a> {
         let count = *self.rng.pick(&[1, 1, 1, 2, 3]);
         let mut selections: Vec<Selection> = (0..count).map(|_| self.root()).collect();
         if self.rng.percent(5) {
-            selections.push(plain("__typename"));
+            selections.push(leaf("__typename"));
         }
         let selections = self.varied("Query", selections);
         Operation { selections, style: self.rng.next() }
     }
 
     fn root(&mut self) -> Selection {
-        let objects: Vec<&Object> = self.drawing.model.collections().collect();
+        let objects: Vec<&Object> = SCHEMA.collections().collect();
         if self.rng.percent(12) {
-            let families: Vec<&Object> = self.drawing.model.families.iter().collect();
-            let object = families[*self.rng.pick(&[0, 0, 0, 1])];
+            let abstract_types: Vec<&Object> = SCHEMA.abstract_types.iter().collect();
+            let object = abstract_types[*self.rng.pick(&[0, 0, 0, 1])];
             let arguments = Arguments::List(Box::new(self.list(object)));
             let selections = self.connection(object, 2);
-            return self.with_arguments("Query", roots(object).1, arguments, selections);
+            return self.with_arguments("Query", object.root_fields().1, arguments, selections);
         }
         let weights = [0, 0, 0, 0, 1, 2, 3, 4, 4, 4];
         let object = objects[*self.rng.pick(&weights)];
-        let (one, many) = roots(object);
+        let (one, many) = object.root_fields();
         let (name, arguments) = match self.rng.below(20) {
             0..13 => (many, Arguments::List(Box::new(self.list(object)))),
             13..17 => (one, Arguments::By(self.key(object))),
@@ -78,13 +85,13 @@ impl<'a> Drawer<'a> {
         let selections = match &arguments {
             Arguments::List(_) => self.connection(object, 3),
             Arguments::By(_) => self.record(object, 3),
-            _ => self.of_node(object),
+            _ => self.node_interface(object),
         };
         self.with_arguments("Query", name, arguments, selections)
     }
 
-    /// Selections of a `Node`: what all have, and what one kind has.
-    fn of_node(&mut self, object: &Object) -> Vec<Selection> {
+    /// Selections on `Node`: shared fields, and a fragment on one type.
+    fn node_interface(&mut self, object: &Object) -> Vec<Selection> {
         let inner = self.record(object, 2);
         let on = |on: &str, selections| {
             Selection::Fragment(Fragment {
@@ -95,19 +102,19 @@ impl<'a> Drawer<'a> {
                 selections,
             })
         };
-        let mut selections = vec![plain("id"), on(&object.name, inner)];
+        let mut selections = vec![leaf("id"), on(&object.name, inner)];
         if self.rng.percent(30) {
             selections.push(on("Label", vec![self.aliased("name")]));
         }
         if self.rng.percent(30) {
-            selections.insert(0, plain("__typename"));
+            selections.insert(0, leaf("__typename"));
         }
         selections
     }
 
     fn any_id(&mut self, object: &Object) -> String {
-        let other = if self.rng.percent(20) { self.rng.pick(&self.drawing.model.objects) } else { object };
-        let found = if self.rng.percent(95) { self.drawing.id(other, &mut self.rng) } else { None };
+        let other = if self.rng.percent(20) { self.rng.pick(&SCHEMA.objects) } else { object };
+        let found = if self.rng.percent(95) { self.generator.id(other, &mut self.rng) } else { None };
         found.unwrap_or_else(|| "nobody".to_owned())
     }
 
@@ -117,23 +124,23 @@ impl<'a> Drawer<'a> {
             return Key::Id(self.any_id(object));
         }
         let names = self.rng.pick(&object.keys).clone();
-        let all: Vec<_> = self.drawing.world.all(&object.name).map(|(_, record)| record).collect();
+        let all: Vec<_> = self.generator.world.all(&object.name).map(|(_, record)| record).collect();
         let record = if all.is_empty() || self.rng.percent(15) { None } else { Some(*self.rng.pick(&all)) };
         let mut parts = Vec::new();
         for name in names {
             let declared = object.field(&name);
             let form = self.rng.below(3);
             let part = match record.map(|record| field(record, &name)) {
-                Some(Value::Atom(atom)) => Part::Atom(atom.as_ref().clone(), form),
-                Some(Value::Reference(id)) => Part::Reference(id.clone()),
+                Some(Value::Scalar(scalar)) => KeyPart::Scalar(scalar.as_ref().clone(), form),
+                Some(Value::Reference(id)) => KeyPart::Reference(id.clone()),
                 _ if declared.is_relation() => {
-                    let target = self.drawing.model.object(&declared.of);
-                    match self.drawing.id(target, &mut self.rng) {
-                        Some(id) => Part::Reference(id),
+                    let target = declared.target();
+                    match self.generator.id(target, &mut self.rng) {
+                        Some(id) => KeyPart::Reference(id),
                         None => return Key::Id("nobody".to_owned()),
                     }
                 }
-                _ => Part::Atom(atom::draw(self.drawing.model, &declared.of, &mut self.rng), form),
+                _ => KeyPart::Scalar(random_scalar(&declared.of, &mut self.rng), form),
             };
             let of = if declared.is_relation() { "ID" } else { &declared.of };
             parts.push((name, of.to_owned(), part));
@@ -144,13 +151,13 @@ impl<'a> Drawer<'a> {
     /// The arguments of a connection.
     fn list(&mut self, object: &Object) -> List {
         self.counter += 1;
-        let (drawing, rng) = (self.drawing, &mut self.rng);
+        let (generator, rng) = (self.generator, &mut self.rng);
         let (filter, order) = if rng.percent(35) && !object.indexes.is_empty() {
-            drawing.along_an_index(object, rng)
+            generator.along_an_index(object, rng)
         } else {
             let depth = (*rng.pick(&[0, 1, 1, 2, 3])).min(self.filter_depth_max);
-            let filter = rng.percent(60).then(|| drawing.filter(object, depth, rng));
-            (filter, if rng.percent(75) { drawing.order(object, rng) } else { Vec::new() })
+            let filter = rng.percent(60).then(|| generator.filter(object, depth, rng));
+            (filter, if rng.percent(75) { generator.order(object, rng) } else { Vec::new() })
         };
         let size = |rng: &mut Rng| *rng.pick(&[0, 1, 1, 2, 3, 5, 5, 8, 20, 100]);
         let mut list = List { number: self.counter, collection: object.name.clone(), filter, order, ..List::default() };
@@ -163,10 +170,10 @@ impl<'a> Drawer<'a> {
             list.offset = Some(*rng.pick(&[0, 1, 2, 3, 7, 50]));
         }
         if self.cursors && rng.percent(14) {
-            list.after = drawing.id(object, rng);
+            list.after = generator.id(object, rng);
         }
         if self.cursors && rng.percent(14) {
-            list.before = drawing.id(object, rng);
+            list.before = generator.id(object, rng);
         }
         list
     }
@@ -175,31 +182,31 @@ impl<'a> Drawer<'a> {
     fn connection(&mut self, object: &Object, depth: usize) -> Vec<Selection> {
         let mut selections = Vec::new();
         if self.rng.percent(40) {
-            selections.push(plain("totalCount"));
+            selections.push(leaf("totalCount"));
         }
         if self.rng.percent(60) {
-            selections.push(with("nodes", self.node(object, depth)));
+            selections.push(select("nodes", self.node(object, depth)));
         }
         if self.rng.percent(35) {
             let mut edge = Vec::new();
             if self.rng.percent(70) {
-                edge.push(plain("cursor"));
+                edge.push(leaf("cursor"));
             }
             if self.rng.percent(15) {
-                edge.push(plain("score"));
+                edge.push(leaf("score"));
             }
             if edge.is_empty() || self.rng.percent(60) {
-                edge.push(with("node", self.node(object, depth)));
+                edge.push(select("node", self.node(object, depth)));
             }
             let edge = self.varied(&format!("{}Edge", object.name), edge);
-            selections.push(with("edges", edge));
+            selections.push(select("edges", edge));
         }
-        let folds = object.members.is_empty();
-        if folds && self.rng.percent(15) {
+        let has_aggregates = object.members.is_empty();
+        if has_aggregates && self.rng.percent(15) {
             let aggregate = self.aggregate(object, &[]);
-            selections.push(with("aggregate", aggregate));
+            selections.push(select("aggregate", aggregate));
         }
-        if folds && self.rng.percent(14) {
+        if has_aggregates && self.rng.percent(14) {
             let groups = self.groups(object);
             let below = self.group(object, &groups, depth);
             let of = format!("{}Connection", object.name);
@@ -207,27 +214,26 @@ impl<'a> Drawer<'a> {
         }
         if selections.is_empty() || self.rng.percent(40) {
             let names = ["hasNextPage", "hasPreviousPage", "startCursor", "endCursor", "__typename"];
-            let mut info: Vec<Selection> = self.rng.some(&names, 4).into_iter().map(plain).collect();
+            let mut info: Vec<Selection> = self.rng.some(&names, 4).into_iter().map(leaf).collect();
             if info.is_empty() {
-                info.push(plain("hasNextPage"));
+                info.push(leaf("hasNextPage"));
             }
             let info = self.varied("PageInfo", info);
-            selections.push(with("pageInfo", info));
+            selections.push(select("pageInfo", info));
         }
         if self.rng.percent(5) {
-            selections.push(plain("__typename"));
+            selections.push(leaf("__typename"));
         }
         self.rng.shuffle(&mut selections);
         self.varied(&format!("{}Connection", object.name), selections)
     }
 
-    /// Selections of a record of a collection or of a family.
+    /// Selections of a record of a collection or an abstract type.
     fn node(&mut self, object: &Object, depth: usize) -> Vec<Selection> {
         if object.members.is_empty() {
             return self.record(object, depth);
         }
-        let model = self.drawing.model;
-        let member = model.object(self.rng.pick::<String>(&object.members));
+        let member = SCHEMA.object(self.rng.pick::<String>(&object.members));
         let within = object.name.clone();
         let on = |on: &str, selections| {
             let (within, on) = (within.clone(), Some(on.to_owned()));
@@ -236,18 +242,18 @@ impl<'a> Drawer<'a> {
         let mut selections = vec![on(&member.name, self.record(member, depth))];
         for field in &object.fields {
             if matches!(field.kind, Kind::Scalar) && self.rng.percent(50) {
-                selections.push(plain(&field.name));
+                selections.push(leaf(&field.name));
             }
         }
         if self.rng.percent(50) {
-            selections.push(on("Node", vec![plain("id")]));
+            selections.push(on("Node", vec![leaf("id")]));
         }
         if self.rng.percent(30) {
-            selections.push(plain("__typename"));
+            selections.push(leaf("__typename"));
         }
-        for family in model.families_of(&member.name) {
-            if family == "Called" && self.rng.percent(30) {
-                selections.push(on(family, vec![self.aliased("name")]));
+        for abstract_type in SCHEMA.abstract_types_of(&member.name) {
+            if abstract_type == "Called" && self.rng.percent(30) {
+                selections.push(on(abstract_type, vec![self.aliased("name")]));
             }
         }
         self.rng.shuffle(&mut selections);
@@ -259,7 +265,7 @@ impl<'a> Drawer<'a> {
         let mut selections = Vec::new();
         for _ in 0..self.rng.between(1, 5) {
             if self.rng.percent(15) {
-                selections.push(plain("id"));
+                selections.push(leaf("id"));
                 continue;
             }
             let relations: Vec<_> = object.fields.iter().filter(|field| field.is_relation()).collect();
@@ -269,7 +275,6 @@ impl<'a> Drawer<'a> {
                 continue;
             }
             self.left = self.left.saturating_sub(1);
-            let model = self.drawing.model;
             let name = declared.name.as_str();
             selections.push(match &declared.kind {
                 Kind::Scalar if declared.of == "JSON" && self.rng.percent(50) => {
@@ -279,13 +284,13 @@ impl<'a> Drawer<'a> {
                 // Another selection of it may stand without an alias, and with a path.
                 Kind::Scalar if declared.of == "JSON" => self.aliased(name),
                 Kind::Scalar | Kind::Enum if self.rng.percent(20) => self.aliased(name),
-                Kind::Scalar | Kind::Enum => plain(name),
-                Kind::Embedded => with(name, self.embedded(model.object(&declared.of), depth)),
-                Kind::Reference { .. } | Kind::Referrer { .. } => {
-                    with(name, self.record(model.object(&declared.of), depth - 1))
+                Kind::Scalar | Kind::Enum => leaf(name),
+                Kind::Embedded => select(name, self.embedded(declared.target(), depth)),
+                Kind::Reference { .. } | Kind::InverseToOne { .. } => {
+                    select(name, self.record(declared.target(), depth - 1))
                 }
-                Kind::Referrers { .. } | Kind::Links { .. } => {
-                    let target = model.object(&declared.of);
+                Kind::InverseToMany { .. } | Kind::Links { .. } => {
+                    let target = declared.target();
                     let arguments = Arguments::List(Box::new(self.list(target)));
                     let below = self.connection(target, depth - 1);
                     self.with_arguments(&object.name, name, arguments, below)
@@ -293,7 +298,7 @@ impl<'a> Drawer<'a> {
             });
         }
         if selections.is_empty() {
-            selections.push(plain(*self.rng.pick(&["id", "__typename"])));
+            selections.push(leaf(*self.rng.pick(&["id", "__typename"])));
         }
         self.varied(&object.name, selections)
     }
@@ -302,23 +307,22 @@ impl<'a> Drawer<'a> {
         let mut selections = Vec::new();
         for _ in 0..self.rng.between(1, 3) {
             let declared = self.rng.pick(&object.fields);
-            let model = self.drawing.model;
             match &declared.kind {
                 Kind::Embedded => {
-                    let inner = self.embedded(model.object(&declared.of), depth);
-                    selections.push(with(&declared.name, inner));
+                    let inner = self.embedded(declared.target(), depth);
+                    selections.push(select(&declared.name, inner));
                 }
                 Kind::Reference { .. } if depth > 0 => {
-                    let inner = self.record(model.object(&declared.of), depth - 1);
-                    selections.push(with(&declared.name, inner));
+                    let inner = self.record(declared.target(), depth - 1);
+                    selections.push(select(&declared.name, inner));
                 }
                 Kind::Reference { .. } => {}
                 _ if self.rng.percent(20) => selections.push(self.aliased(&declared.name)),
-                _ => selections.push(plain(&declared.name)),
+                _ => selections.push(leaf(&declared.name)),
             }
         }
         if selections.is_empty() {
-            selections.push(plain("__typename"));
+            selections.push(leaf("__typename"));
         }
         self.varied(&object.name, selections)
     }
@@ -336,7 +340,7 @@ impl<'a> Drawer<'a> {
     }
 
     pub(super) fn aliased(&mut self, name: &str) -> Selection {
-        let Selection::Field(field) = plain(name) else { unreachable!("it is plain") };
+        let Selection::Field(field) = leaf(name) else { unreachable!("it is plain") };
         Selection::Field(Field { alias: Some(self.name("x")), ..field })
     }
 
@@ -345,7 +349,7 @@ impl<'a> Drawer<'a> {
         format!("{letter}{}", self.counter)
     }
 
-    /// The same selections in other words: repeated, in fragments, under conditions that may drop them.
+    /// Varies selections: repeats them, wraps them in fragments, adds `@skip` and `@include`.
     pub(super) fn varied(&mut self, within: &str, mut selections: Vec<Selection>) -> Vec<Selection> {
         if self.rng.percent(8) {
             let again = self.rng.pick(&selections).clone();
@@ -380,13 +384,4 @@ impl<'a> Drawer<'a> {
         let rng = &mut self.rng;
         rng.percent(50).then(|| Condition { skip: rng.percent(50), value: rng.percent(50), variable: rng.percent(50) })
     }
-}
-
-pub fn plain(name: &str) -> Selection {
-    with(name, Vec::new())
-}
-
-pub fn with(name: &str, selections: Vec<Selection>) -> Selection {
-    let (name, arguments) = (name.to_owned(), Arguments::None);
-    Selection::Field(Field { alias: None, name, arguments, condition: None, selections })
 }

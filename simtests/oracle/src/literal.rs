@@ -4,6 +4,7 @@ use serde_json::{Map, Number, Value as Json};
 
 /// An input value.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "the kinds of value in GraphQL's grammar")]
 pub enum Literal {
     Null,
     Bool(bool),
@@ -13,23 +14,27 @@ pub enum Literal {
     Enum(String),
     List(Vec<Literal>),
     Object(Vec<(String, Literal)>),
-    /// A value in a place of this type: it may be given as a variable.
+    /// A value with its input type, which allows passing it as a variable.
     Typed(String, Box<Literal>),
 }
 
 impl Literal {
+    /// A string.
     pub fn text(text: impl Into<String>) -> Literal {
         Literal::Text(text.into())
     }
 
+    /// A number, with exactly these digits.
     pub fn number(number: impl ToString) -> Literal {
         Literal::Number(number.to_string())
     }
 
+    /// Annotates a value with its input type.
     pub fn typed(of: impl Into<String>, value: Literal) -> Literal {
         Literal::Typed(of.into(), Box::new(value))
     }
 
+    /// An input object.
     pub fn object<const N: usize>(fields: [(&str, Literal); N]) -> Literal {
         Literal::Object(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
     }
@@ -50,7 +55,7 @@ impl Literal {
         match self {
             Literal::Null => Json::Null,
             Literal::Bool(value) => Json::Bool(*value),
-            Literal::Number(digits) => Json::Number(digits.parse::<Number>().unwrap()),
+            Literal::Number(digits) => Json::Number(digits.parse::<Number>().expect("digits are a number")),
             Literal::Text(text) | Literal::Enum(text) => Json::String(text.clone()),
             Literal::List(items) => Json::Array(items.iter().map(Literal::json).collect()),
             Literal::Object(fields) => {
@@ -66,7 +71,8 @@ impl Literal {
             Literal::Null => "null".to_owned(),
             Literal::Bool(value) => value.to_string(),
             Literal::Number(digits) => digits.clone(),
-            Literal::Text(text) => quoted(text),
+            // GraphQL's escapes are those of JSON.
+            Literal::Text(_) => self.json().to_string(),
             Literal::Enum(name) => name.clone(),
             Literal::List(items) => {
                 format!("[{}]", items.iter().map(Literal::graphql).collect::<Vec<_>>().join(", "))
@@ -81,7 +87,17 @@ impl Literal {
     }
 }
 
-/// A string literal. GraphQL's escapes are those of JSON.
-pub fn quoted(text: &str) -> String {
-    serde_json::to_string(text).unwrap()
+impl From<&Json> for Literal {
+    fn from(json: &Json) -> Literal {
+        match json {
+            Json::Null => Literal::Null,
+            Json::Bool(value) => Literal::Bool(*value),
+            Json::Number(number) => Literal::number(number),
+            Json::String(text) => Literal::text(text),
+            Json::Array(items) => Literal::List(items.iter().map(Literal::from).collect()),
+            Json::Object(fields) => {
+                Literal::Object(fields.iter().map(|(name, value)| (name.clone(), Literal::from(value))).collect())
+            }
+        }
+    }
 }

@@ -1,13 +1,11 @@
-//! What computed fields are, each worked out by hand: no expression is read here.
+//! The computed fields of `Item`, each as a Rust function: the model has no expression evaluator.
 
-use super::atom::{self, Atom, Rank};
-use super::literal::Literal;
-use super::model::Object;
-use super::world::{Record, Value, field};
-use serde_json::json;
+use crate::schema::Object;
+use crate::value::{Document, Value, field};
+use vivarium_oracle::scalar::{self, Comparable};
 
 /// Sets the computed fields of a record.
-pub fn compute(object: &Object, record: &mut Record) {
+pub fn compute(object: &Object, record: &mut Document) {
     if object.name != "Item" {
         return;
     }
@@ -25,18 +23,18 @@ pub fn compute(object: &Object, record: &mut Record) {
 
 fn text(value: &Value) -> Option<&str> {
     match value {
-        Value::Atom(atom) => match &atom.rank {
-            Rank::Text(text) => Some(text),
+        Value::Scalar(scalar) => match &scalar.comparable {
+            Comparable::Text(text) => Some(text),
             other => panic!("{other:?} is no text"),
         },
         _ => None,
     }
 }
 
-fn whole(value: &Value) -> Option<i64> {
+fn integer(value: &Value) -> Option<i64> {
     match value {
-        Value::Atom(atom) => match atom.rank {
-            Rank::Whole(number) => Some(number),
+        Value::Scalar(scalar) => match scalar.comparable {
+            Comparable::Int(number) => Some(number),
             ref other => panic!("{other:?} is no whole number"),
         },
         _ => None,
@@ -58,47 +56,46 @@ fn items(value: &Value) -> &[Value] {
 }
 
 fn boolean(value: bool) -> Value {
-    let forms = vec![Literal::Bool(value)];
-    Value::atom(Atom { rank: Rank::Whole(i64::from(value)), json: json!(value), forms })
+    Value::scalar(scalar::boolean(value))
 }
 
 /// `name + '/' + coalesce(label, '-') + '#' + count`
-fn summary(record: &Record) -> Value {
+fn summary(record: &Document) -> Value {
     let name = text(field(record, "name")).unwrap();
     let label = text(field(record, "label")).unwrap_or("-");
-    Value::atom(atom::text(&format!("{name}/{label}#{}", whole(field(record, "count")).unwrap())))
+    Value::scalar(scalar::text(&format!("{name}/{label}#{}", integer(field(record, "count")).unwrap())))
 }
 
 /// `upper(trim(code))`
-fn shout(record: &Record) -> Value {
-    text(field(record, "code")).map_or(Value::Null, |code| Value::atom(atom::text(&code.trim().to_uppercase())))
+fn shout(record: &Document) -> Value {
+    text(field(record, "code")).map_or(Value::Null, |code| Value::scalar(scalar::text(&code.trim().to_uppercase())))
 }
 
 /// `count * 3 + coalesce(rank, -1) - sum(parts.size)`
-fn total(record: &Record) -> Value {
-    let mut total = whole(field(record, "count")).unwrap() * 3 + whole(field(record, "rank")).unwrap_or(-1);
+fn total(record: &Document) -> Value {
+    let mut total = integer(field(record, "count")).unwrap() * 3 + integer(field(record, "rank")).unwrap_or(-1);
     for part in items(field(record, "parts")) {
-        total -= whole(inside(part, "size")).unwrap_or(0);
+        total -= integer(inside(part, "size")).unwrap_or(0);
     }
-    Value::atom(atom::big(total))
+    Value::scalar(scalar::big_int(total))
 }
 
 /// `cost * 2 + count(tags)`: of two digits after the point, as `cost` is.
-fn costs(record: &Record) -> Value {
-    let Value::Atom(cost) = field(record, "cost") else { panic!("cost is required") };
+fn costs(record: &Document) -> Value {
+    let Value::Scalar(cost) = field(record, "cost") else { panic!("cost is required") };
     let kept = cost.json.as_str().unwrap();
     let hundredths: i64 = kept.replace('.', "").parse().unwrap();
     let sum = hundredths * 2 + 100 * i64::try_from(items(field(record, "tags")).len()).unwrap();
     let sign = if sum < 0 { "-" } else { "" };
     let digits = format!("{sign}{}.{:02}", sum.abs() / 100, sum.abs() % 100);
-    Value::atom(atom::decimal(&digits))
+    Value::scalar(scalar::decimal(&digits))
 }
 
 /// `maybe and not flag or rank > 2`
-fn known(record: &Record) -> Value {
-    let maybe = whole(field(record, "maybe")).map(|maybe| maybe == 1);
-    let flag = whole(field(record, "flag")).unwrap() == 1;
-    let high = whole(field(record, "rank")).map(|rank| rank > 2);
+fn known(record: &Document) -> Value {
+    let maybe = integer(field(record, "maybe")).map(|maybe| maybe == 1);
+    let flag = integer(field(record, "flag")).unwrap() == 1;
+    let high = integer(field(record, "rank")).map(|rank| rank > 2);
     let both = match maybe {
         Some(maybe) => Some(maybe && !flag),
         None if flag => Some(false),
@@ -112,18 +109,18 @@ fn known(record: &Record) -> Value {
 }
 
 /// `if(place.inside.floor < 1000, place.inside.floor + 1, 0)`
-fn level(record: &Record) -> Value {
-    let floor = whole(inside(inside(field(record, "place"), "inside"), "floor"));
-    Value::atom(atom::whole(floor.filter(|floor| *floor < 1000).map_or(0, |floor| floor + 1)))
+fn level(record: &Document) -> Value {
+    let floor = integer(inside(inside(field(record, "place"), "inside"), "floor"));
+    Value::scalar(scalar::int(floor.filter(|floor| *floor < 1000).map_or(0, |floor| floor + 1)))
 }
 
 /// `max(prices)`: as it stands in the list, the first of those that are equal.
-fn best(record: &Record) -> Value {
+fn best(record: &Document) -> Value {
     let mut best: Option<&Value> = None;
     for price in items(field(record, "prices")) {
-        let (Value::Atom(price_atom), before) = (price, best) else { panic!("prices are never null") };
+        let (Value::Scalar(scalar), before) = (price, best) else { panic!("prices are never null") };
         let greater = match before {
-            Some(Value::Atom(before)) => price_atom.rank.compare(&before.rank).is_gt(),
+            Some(Value::Scalar(before)) => scalar.comparable.compare(&before.comparable).is_gt(),
             _ => true,
         };
         if greater {

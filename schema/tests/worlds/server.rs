@@ -1,12 +1,14 @@
-//! A database of a real node in a temporary folder, and requests to it.
+//! The database under test, on a real node in a temporary folder.
 
-use super::model::Model;
-use super::operation::{List, OrderKey};
-use super::print::Text;
-use super::world::Id;
+use crate::print::document::RequestText;
+use crate::print::input::order_literal;
+use crate::query::List;
+use crate::schema::SCHEMA;
+use crate::value::Id;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use vivarium_consensus::{Node, NodeOptions};
+use vivarium_oracle::order::OrderKey;
 use vivarium_schema::database::{ApplyOptions, verify};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Request, Session};
@@ -15,29 +17,29 @@ use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
 
 const DATABASE: DatabaseId = DatabaseId(1);
 
-/// When all of this happens: 2026-11-20, so that a seed draws the same world whenever it is run.
+/// The frozen clock, 2026-11-20: ids contain the time, and a seed must always give the same world.
 const NOW_MICROS: u64 = 1_795_132_800_000_000;
 
 /// Records of a collection that these tests have at most.
 const RECORDS_MAX: usize = 10_000;
 
 /// One database.
-pub struct Served {
+pub struct Server {
     pub name: &'static str,
     pub database: Database,
     cursors: BTreeMap<(String, String), BTreeMap<Id, String>>,
     _dir: tempfile::TempDir,
 }
 
-impl Served {
-    pub async fn open(name: &'static str, schema: &str, seed: u64, gather_max: usize) -> Served {
+impl Server {
+    pub async fn open(name: &'static str, schema: &str, seed: u64, gather_max: usize) -> Server {
         let dir = tempfile::tempdir().unwrap();
         let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
         let store = StoreOptions { workers: 0, ..StoreOptions::default() };
         let runtime = Runtime::frozen_at(NOW_MICROS, seed);
         let options = NodeOptions { dir: dir.path().join("data"), store, wal, runtime, cluster: None };
         let node = Node::open(options).await.unwrap();
-        // What is asked here is large in ways that the limits of a server are against.
+        // Generated queries exceed the default limits.
         let limits = Limits {
             depth_max: 40,
             aliases_max: 10_000,
@@ -52,7 +54,7 @@ impl Served {
         };
         let database = Database::open(node, DATABASE, limits).await.unwrap();
         database.apply_schema(schema, ApplyOptions::default()).await.unwrap();
-        Served { name, database, cursors: BTreeMap::new(), _dir: dir }
+        Server { name, database, cursors: BTreeMap::new(), _dir: dir }
     }
 
     /// Applies another schema to the records that are there.
@@ -62,19 +64,19 @@ impl Served {
         self.name = name;
     }
 
-    fn request(text: &Text) -> Request {
+    fn request(text: &RequestText) -> Request {
         Request { query: text.query.clone(), variables: Some(text.variables.to_string()), ..Request::default() }
     }
 
     /// The whole answer.
-    pub async fn ask(&self, text: &Text) -> Json {
+    pub async fn ask(&self, text: &RequestText) -> Json {
         let response = self.database.execute(Self::request(text), &Session::default()).await;
         serde_json::from_slice(&response.body)
             .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&response.body)))
     }
 
     /// How a query is going to be answered.
-    pub async fn explain(&self, text: &Text) -> String {
+    pub async fn explain(&self, text: &RequestText) -> String {
         match self.database.explain(Self::request(text), &Session::default()).await {
             Ok(plan) => plan,
             Err(response) => String::from_utf8_lossy(&response.body).into_owned(),
@@ -86,37 +88,40 @@ impl Served {
         verify(self.database.node(), DATABASE).await.unwrap().problems
     }
 
-    /// Cursors stand for what was there before.
-    pub fn changed(&mut self) {
+    /// Drops the cached cursors after a mutation.
+    pub fn forget_cursors(&mut self) {
         self.cursors.clear();
     }
 
-    /// Learns the cursors of all records in the order of a list.
-    pub async fn learn(&mut self, model: &Model, list: &List) {
-        let key = place(&list.collection, &list.order);
+    /// Fetches and caches the cursors of all records in a list's order.
+    pub async fn fetch_cursors(&mut self, list: &List) {
+        let key = cursor_key(&list.collection, &list.order);
         if self.cursors.contains_key(&key) {
             return;
         }
-        let collection = model.object(&list.collection).roots.as_ref().unwrap().1.clone();
-        let order: Vec<String> =
-            list.order.iter().map(|key| super::print::order_literal(&list.collection, key).graphql()).collect();
+        let collection = SCHEMA.object(&list.collection).roots.as_ref().unwrap().1.clone();
+        let order: Vec<String> = list.order.iter().map(|key| order_literal(&list.collection, key).graphql()).collect();
         let query = format!(
             "{{ all: {collection}(orderBy: [{}], first: {RECORDS_MAX}) {{ edges {{ cursor node {{ ... on Node {{ id }} }} }} }} }}",
             order.join(", ")
         );
-        let answer = self.ask(&Text { query: query.clone(), variables: Json::Null }).await;
+        let answer = self.ask(&RequestText { query: query.clone(), variables: Json::Null }).await;
         let edges = answer["data"]["all"]["edges"].as_array().unwrap_or_else(|| panic!("{query}\n{answer}"));
         let text = |value: &Json| value.as_str().unwrap().to_owned();
         let cursors = edges.iter().map(|edge| (text(&edge["node"]["id"]), text(&edge["cursor"]))).collect();
         self.cursors.insert(key, cursors);
     }
 
-    /// The learnt cursor of a record.
+    /// The cached cursor of a record.
     pub fn cursor(&self, list: &List, id: &Id) -> String {
-        self.cursors[&place(&list.collection, &list.order)][id].clone()
+        self.cursors[&cursor_key(&list.collection, &list.order)][id].clone()
     }
 }
 
-fn place(collection: &str, order: &[OrderKey]) -> (String, String) {
+fn cursor_key(collection: &str, order: &[OrderKey]) -> (String, String) {
     (collection.to_owned(), format!("{order:?}"))
+}
+
+pub fn run(test: impl Future<Output = ()>) {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test);
 }

@@ -1,11 +1,12 @@
-//! Filters and orders that an index can serve: its first elements fixed, the next bounded, sorted by the rest.
+//! Filters and orders that an index can serve: an equality prefix, a range on the next field, an order by the rest.
 
-use super::draw_filter::Drawing;
-use super::model::{Kind, Object};
-use super::operation::*;
-use super::rng::Rng;
+use super::filter::Generator;
+use crate::rng::Rng;
+use crate::schema::{Kind, Object};
+use vivarium_oracle::filter::{Predicate, Quantifier, Where};
+use vivarium_oracle::order::{Direction, OrderKey};
 
-impl Drawing<'_> {
+impl Generator<'_> {
     /// A filter and an order along one of the indexes of a collection.
     pub fn along_an_index(self, object: &Object, rng: &mut Rng) -> (Option<Where>, Vec<OrderKey>) {
         // Every reference to one has an index, too.
@@ -17,22 +18,22 @@ impl Drawing<'_> {
         }
         let index = rng.pick(&indexes).clone();
         let fixed = rng.below(index.len() + 1);
-        let mut members = Vec::new();
+        let mut predicates = Vec::new();
         for (at, path) in index.iter().enumerate().take(fixed + 1) {
             if at < fixed || rng.percent(50) {
                 let path: Vec<&str> = path.split('.').collect();
-                members.push(self.at(object, &path, at < fixed, rng));
+                predicates.push(self.on_path(object, &path, at < fixed, rng));
             }
         }
         if rng.percent(20) {
-            members.extend(self.filter(object, 1, rng).members);
+            predicates.extend(self.filter(object, 1, rng).predicates);
         }
-        rng.shuffle(&mut members);
-        let filter = (!members.is_empty()).then(|| united(object, members, rng));
+        rng.shuffle(&mut predicates);
+        let filter = (!predicates.is_empty()).then(|| conjunction(predicates, rng));
         (filter, self.order_along(object, &index, fixed, rng))
     }
 
-    /// A filter that two indexes serve, both sides of it or either, mostly two that end alike: sorted by that end.
+    /// A conjunction or disjunction over two indexes. They mostly share their last field, which the order then uses.
     fn along_two_indexes(
         self,
         object: &Object,
@@ -51,27 +52,27 @@ impl Drawing<'_> {
             (one.clone(), (*rng.pick(&others)).clone())
         };
         let fixed = |index: &[String]| (index.len() - 1).max(1);
-        let side = |index: &[String], rng: &mut Rng| -> Vec<Member> {
+        let side = |index: &[String], rng: &mut Rng| -> Vec<Predicate> {
             let paths = index[..fixed(index)].iter().map(|path| path.split('.').collect::<Vec<&str>>());
-            paths.map(|path| self.at(object, &path, index.len() > 1 || rng.percent(60), rng)).collect()
+            paths.map(|path| self.on_path(object, &path, index.len() > 1 || rng.percent(60), rng)).collect()
         };
-        let (mut members, others) = (side(&one, rng), side(&other, rng));
+        let (mut predicates, others) = (side(&one, rng), side(&other, rng));
         if rng.percent(45) {
-            members.extend(others);
+            predicates.extend(others);
         } else {
-            let mut branches = vec![united(object, members, rng), united(object, others, rng)];
+            let mut branches = vec![conjunction(predicates, rng), conjunction(others, rng)];
             if rng.percent(15) {
                 branches.push(self.filter(object, 0, rng));
             }
-            members = vec![Member::Or(branches)];
+            predicates = vec![Predicate::Or(branches)];
         }
         if rng.percent(20) {
-            members.extend(self.filter(object, 1, rng).members);
+            predicates.extend(self.filter(object, 1, rng).predicates);
         }
-        rng.shuffle(&mut members);
+        rng.shuffle(&mut predicates);
         let order =
             if rng.percent(70) { self.order_along(object, &one, fixed(&one), rng) } else { self.order(object, rng) };
-        (Some(united(object, members, rng)), order)
+        (Some(conjunction(predicates, rng)), order)
     }
 
     /// Sorted by what follows the fixed elements, mostly all in one direction.
@@ -90,7 +91,7 @@ impl Drawing<'_> {
                 }
                 sortable &= !declared.list && !declared.is_relation();
                 if declared.kind == Kind::Embedded {
-                    owner = self.model.object(&declared.of);
+                    owner = declared.target();
                 }
             }
             if object.field(&steps[0]).is_to_one() {
@@ -112,63 +113,62 @@ impl Drawing<'_> {
     }
 
     /// A condition on what a path leads to: a few values, or bounds.
-    fn at(self, object: &Object, path: &[&str], equal: bool, rng: &mut Rng) -> Member {
+    fn on_path(self, object: &Object, path: &[&str], equal: bool, rng: &mut Rng) -> Predicate {
         let declared = object.field(path[0]);
         let field = declared.name.clone();
-        let target = || self.model.object(&declared.of);
+        let target = || declared.target();
         match (&declared.kind, &path[1..]) {
             (Kind::Embedded, rest) => {
-                let inner = self.at(target(), rest, equal, rng);
-                let inner = Where { of: format!("{}Where", declared.of), members: vec![inner] };
+                let inner = self.on_path(target(), rest, equal, rng);
+                let inner = Where { predicates: vec![inner] };
                 if declared.list {
-                    let tests = vec![Quantified::Some(inner)];
-                    return Member::Many { field, filter: format!("{}ListFilter", declared.of), tests };
+                    let operators = vec![Quantifier::Some(inner)];
+                    return Predicate::ToMany { field, operators };
                 }
-                Member::Embedded { field, inner }
+                Predicate::Embedded { field, inner }
             }
             (Kind::Reference { .. }, _) => {
-                let members = match rng.below(5) {
-                    0..3 => vec![Member::Id(vec![self.few_ids(target(), rng)])],
-                    3 if !declared.required => vec![Member::IsNull(true)],
-                    _ => self.filter(target(), 1, rng).members,
+                let predicates = match rng.below(5) {
+                    0..3 => vec![Predicate::Id(vec![self.few_ids(target(), rng)])],
+                    3 if !declared.required => vec![Predicate::IsNull(true)],
+                    _ => self.filter(target(), 1, rng).predicates,
                 };
-                Member::ToOne { field, inner: Where { of: format!("{}Where", declared.of), members } }
+                Predicate::ToOne { field, inner: Where { predicates } }
             }
             (_, steps) if declared.of == "JSON" => {
                 let path = steps.iter().map(|step| (*step).to_owned()).collect();
                 self.json_at(object, declared, path, equal, rng)
             }
-            (_, _) if declared.list => self.list_member(object, declared, rng),
-            (_, _) => self.value_member(object, declared, equal, rng),
+            (_, _) if declared.list => self.list_predicate(object, declared, rng),
+            (_, _) => self.indexable_predicate(object, declared, equal, rng),
         }
     }
 }
 
-/// Members of one object where their names differ, else of several that all have to hold.
-fn united(object: &Object, members: Vec<Member>, rng: &mut Rng) -> Where {
-    let of = format!("{}Where", object.name);
-    let mut names: Vec<String> = members.iter().map(name).collect();
+/// Combines predicates in one object if their names differ, else with `and`.
+fn conjunction(predicates: Vec<Predicate>, rng: &mut Rng) -> Where {
+    let mut names: Vec<String> = predicates.iter().map(name).collect();
     names.sort_unstable();
     names.dedup();
-    if names.len() == members.len() && rng.percent(80) {
-        return Where { of, members };
+    if names.len() == predicates.len() && rng.percent(80) {
+        return Where { predicates };
     }
-    let parts = members.into_iter().map(|member| Where { of: of.clone(), members: vec![member] }).collect();
-    Where { of, members: vec![Member::And(parts)] }
+    let parts = predicates.into_iter().map(|predicate| Where { predicates: vec![predicate] }).collect();
+    Where { predicates: vec![Predicate::And(parts)] }
 }
 
-fn name(member: &Member) -> String {
-    match member {
-        Member::And(_) => "and".to_owned(),
-        Member::Or(_) => "or".to_owned(),
-        Member::Not(_) => "not".to_owned(),
-        Member::IsNull(_) => "isNull".to_owned(),
-        Member::Id(_) => "id".to_owned(),
-        Member::Value { field, .. }
-        | Member::List { field, .. }
-        | Member::Json { field, .. }
-        | Member::Embedded { field, .. }
-        | Member::ToOne { field, .. }
-        | Member::Many { field, .. } => field.clone(),
+fn name(predicate: &Predicate) -> String {
+    match predicate {
+        Predicate::And(_) => "and".to_owned(),
+        Predicate::Or(_) => "or".to_owned(),
+        Predicate::Not(_) => "not".to_owned(),
+        Predicate::IsNull(_) => "isNull".to_owned(),
+        Predicate::Id(_) => "id".to_owned(),
+        Predicate::Value { field, .. }
+        | Predicate::List { field, .. }
+        | Predicate::Json { field, .. }
+        | Predicate::Embedded { field, .. }
+        | Predicate::ToOne { field, .. }
+        | Predicate::ToMany { field, .. } => field.clone(),
     }
 }

@@ -1,11 +1,17 @@
-//! What `schema.graphql` declares, read line by line: no more of the language than that file uses.
+//! The types of `schema.graphql`, parsed line by line without the database's parser: only the syntax that file uses.
 
-/// The schema that everything here is about.
-pub const SCHEMA: &str = include_str!("schema.graphql");
+use std::sync::LazyLock;
+use vivarium_oracle::relation::OnDelete;
+
+/// The schema of all rounds.
+pub const SDL: &str = include_str!("schema.graphql");
+
+/// [`SDL`], parsed.
+pub static SCHEMA: LazyLock<Schema> = LazyLock::new(Schema::read);
 
 /// The schema without any `@index`, so that every filter and order is served by reading all.
 pub fn without_indexes() -> String {
-    let mut parts = SCHEMA.split(" @index");
+    let mut parts = SDL.split(" @index");
     let first = parts.next().unwrap_or_default().to_owned();
     let rest = |part: &str| match part.strip_prefix('(') {
         Some(arguments) => between(arguments, "", ")").1.to_owned(),
@@ -14,7 +20,7 @@ pub fn without_indexes() -> String {
     parts.fold(first, |text, part| text + &rest(part))
 }
 
-/// What stands between two marks, and what follows.
+/// The text between two delimiters, and the rest after them.
 fn between<'t>(text: &'t str, mark: &str, end: &str) -> (&'t str, &'t str) {
     let (_, rest) = text.split_once(mark).unwrap_or(("", text));
     rest.split_once(end).unwrap_or((rest, ""))
@@ -27,12 +33,12 @@ fn argument(text: &str, name: &str) -> Option<String> {
     })
 }
 
-/// What is declared.
+/// The declared types.
 #[derive(Debug)]
-pub struct Model {
+pub struct Schema {
     pub objects: Vec<Object>,
     /// Interfaces and unions, as objects with the fields that their members share.
-    pub families: Vec<Object>,
+    pub abstract_types: Vec<Object>,
     pub enums: Vec<(String, Vec<String>)>,
 }
 
@@ -40,15 +46,15 @@ pub struct Model {
 #[derive(Debug)]
 pub struct Object {
     pub name: String,
-    /// The root fields of one and of many, of a collection.
+    /// The singular and the plural root field; `None` for an embedded type.
     pub roots: Option<(String, String)>,
     /// Without `id`.
     pub fields: Vec<Field>,
     /// Field names of each unique key.
     pub keys: Vec<Vec<String>>,
-    /// Paths of what each index sorts by, keys among them.
+    /// The field paths of each index, including unique ones.
     pub indexes: Vec<Vec<String>>,
-    /// The collections of a family; empty for what is none.
+    /// The member collections of an abstract type; empty for other types.
     pub members: Vec<String>,
 }
 
@@ -60,16 +66,11 @@ pub struct Field {
     pub list: bool,
     pub required: bool,
     pub element_required: bool,
-    /// The server works it out.
+    /// Declared with `@computed`.
     pub computed: bool,
+    /// From `@precision`.
+    pub scale: Option<usize>,
     pub kind: Kind,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OnDelete {
-    Restrict,
-    Cascade,
-    SetNull,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,14 +84,14 @@ pub enum Kind {
         on_delete: OnDelete,
     },
     /// At most one record of the type refers here, by this field.
-    Referrer {
+    InverseToOne {
         field: String,
     },
     /// Records of the type refer here, by this field.
-    Referrers {
+    InverseToMany {
         field: String,
     },
-    /// Pairs under a name, of which this is the first or the second.
+    /// Many-to-many: the name of the link table, and whether this side comes first in its pairs.
     Links {
         name: String,
         forward: bool,
@@ -98,22 +99,45 @@ pub enum Kind {
 }
 
 impl Field {
+    /// The type of an embedded value, or the target of a relation.
+    pub fn target(&self) -> &'static Object {
+        SCHEMA.object(&self.of)
+    }
+    /// The scalar whose filter input the field takes.
+    pub fn filtered_as(&self) -> &str {
+        match self.of.as_str() {
+            "Email" | "CountryCode" => "String",
+            other => other,
+        }
+    }
+    /// The scalar that `having` compares an aggregate function of the field as.
+    pub fn having_type(&self, function: &str) -> &str {
+        match (function, self.of.as_str()) {
+            ("avg", "Float") => "Float",
+            ("avg", _) => "Decimal",
+            ("sum", "Int") => "BigInt",
+            (_, own) => own,
+        }
+    }
     pub fn is_relation(&self) -> bool {
         !matches!(self.kind, Kind::Scalar | Kind::Enum | Kind::Embedded)
     }
-    /// True where the record itself says where it leads.
+    /// Whether this side of the relation stores the reference.
     pub fn is_own_reference(&self) -> bool {
         matches!(self.kind, Kind::Reference { .. })
     }
     pub fn is_to_one(&self) -> bool {
-        matches!(self.kind, Kind::Reference { .. } | Kind::Referrer { .. })
-    }
-    pub fn is_to_many(&self) -> bool {
-        self.is_relation() && !self.is_to_one()
+        matches!(self.kind, Kind::Reference { .. } | Kind::InverseToOne { .. })
     }
 }
 
 impl Object {
+    /// The singular and the plural root field.
+    pub fn root_fields(&self) -> (&str, &str) {
+        let (one, many) = self.roots.as_ref().expect("a collection has root fields");
+        (one, many)
+    }
+
     pub fn field(&self, name: &str) -> &Field {
         self.fields.iter().find(|field| field.name == name).unwrap_or_else(|| panic!("{}.{name}", self.name))
     }
@@ -126,14 +150,14 @@ struct Line {
     on_delete: Option<OnDelete>,
 }
 
-impl Model {
-    pub fn read() -> Model {
+impl Schema {
+    fn read() -> Schema {
         let mut objects = Vec::new();
         let mut enums = Vec::new();
         let mut lines: Vec<Vec<Line>> = Vec::new();
         let mut interfaces = Vec::new();
         let mut unions = Vec::new();
-        let declared = SCHEMA.lines().filter(|line| match line.strip_prefix("union ") {
+        let declared = SDL.lines().filter(|line| match line.strip_prefix("union ") {
             Some(union) => {
                 let (name, members) = union.split_once(" = ").unwrap();
                 unions.push((name.to_owned(), members.split(" | ").map(str::to_owned).collect::<Vec<_>>()));
@@ -179,28 +203,31 @@ impl Model {
         for (object, fields) in objects.iter_mut().zip(resolved) {
             object.fields = fields;
         }
-        let mut families: Vec<Object> = Vec::new();
+        let mut abstract_types: Vec<Object> = Vec::new();
         for (name, lines) in interfaces {
-            let has = |object: &&Object| SCHEMA.contains(&format!("type {} implements {name} ", object.name));
+            let has = |object: &&Object| SDL.contains(&format!("type {} implements {name} ", object.name));
             let members: Vec<&Object> = objects.iter().filter(has).collect();
             let fields = lines.iter().map(|line| members[0].field(&line.field.name).clone()).collect();
-            families.push(family(name, &members, fields));
+            abstract_types.push(abstract_type(name, &members, fields));
         }
         for (name, members) in unions {
             let members: Vec<&Object> = objects.iter().filter(|object| members.contains(&object.name)).collect();
-            families.push(family(name, &members, Vec::new()));
+            abstract_types.push(abstract_type(name, &members, Vec::new()));
         }
-        Model { objects, families, enums }
+        Schema { objects, abstract_types, enums }
     }
 
     /// The interfaces and unions that records of a collection are of.
-    pub fn families_of(&self, name: &str) -> Vec<&str> {
-        let of = self.families.iter().filter(|family| family.members.iter().any(|member| member == name));
-        of.map(|family| family.name.as_str()).collect()
+    pub fn abstract_types_of(&self, name: &str) -> Vec<&str> {
+        let of = self
+            .abstract_types
+            .iter()
+            .filter(|abstract_type| abstract_type.members.iter().any(|member| member == name));
+        of.map(|abstract_type| abstract_type.name.as_str()).collect()
     }
 
     pub fn object(&self, name: &str) -> &Object {
-        let mut all = self.objects.iter().chain(&self.families);
+        let mut all = self.objects.iter().chain(&self.abstract_types);
         all.find(|object| object.name == name).unwrap_or_else(|| panic!("no type {name}"))
     }
 
@@ -219,8 +246,8 @@ impl Model {
     }
 }
 
-/// A family, with the indexes of its first member that are over what all members share.
-fn family(name: String, members: &[&Object], fields: Vec<Field>) -> Object {
+/// An interface or union, with those indexes of its first member that use only shared fields.
+fn abstract_type(name: String, members: &[&Object], fields: Vec<Field>) -> Object {
     let roots = (name.to_lowercase(), name.to_lowercase() + "s");
     let shared = |path: &String| fields.iter().any(|field| Some(field.name.as_str()) == path.split('.').next());
     let indexes = members[0].indexes.iter().filter(|index| index.iter().all(shared)).cloned().collect();
@@ -243,6 +270,7 @@ fn line(text: &str) -> Line {
         required: of.ends_with('!'),
         element_required: of.contains("!]"),
         computed: rest.contains("@computed"),
+        scale: argument(rest, "scale").map(|scale| scale.parse().unwrap()),
         kind: Kind::Scalar,
     };
     Line { field, inverse: argument(rest, "inverse"), on_delete }
@@ -263,7 +291,7 @@ fn resolve(objects: &[Object], enums: &[(String, Vec<String>)], lines: &[Vec<Lin
                 .map(|inverse| lines[target].iter().find(|other| other.field.name == *inverse).unwrap());
             let on_delete = line.on_delete.or(other.and_then(|other| other.on_delete)).unwrap_or(OnDelete::Restrict);
             match (field.list, other) {
-                (true, Some(other)) if !other.field.list => Kind::Referrers { field: other.field.name.clone() },
+                (true, Some(other)) if !other.field.list => Kind::InverseToMany { field: other.field.name.clone() },
                 (true, other) => {
                     let own = format!("{owner}.{}", field.name);
                     let others = other.map(|other| format!("{}.{}", field.of, other.field.name));
@@ -282,7 +310,7 @@ fn resolve(objects: &[Object], enums: &[(String, Vec<String>)], lines: &[Vec<Lin
                     if holds {
                         Kind::Reference { unique: true, on_delete }
                     } else {
-                        Kind::Referrer { field: other.field.name.clone() }
+                        Kind::InverseToOne { field: other.field.name.clone() }
                     }
                 }
                 (false, _) => Kind::Reference { unique: false, on_delete },
@@ -290,4 +318,29 @@ fn resolve(objects: &[Object], enums: &[(String, Vec<String>)], lines: &[Vec<Lin
         }
     };
     Field { kind, ..field.clone() }
+}
+
+/// The GraphQL type of a field's aggregates, if it has any.
+pub fn aggregate_type(object: &Object, name: &str) -> Option<&'static str> {
+    if name == "id" {
+        return Some("CountAggregate");
+    }
+    let declared = object.field(name);
+    if declared.list || name == "count" || declared.of == "JSON" {
+        return None;
+    }
+    match declared.kind {
+        Kind::Scalar => Some(match declared.of.as_str() {
+            "Int" => "IntAggregate",
+            "BigInt" => "BigIntAggregate",
+            "Float" => "FloatAggregate",
+            "Decimal" => "DecimalAggregate",
+            "Date" => "DateAggregate",
+            "DateTime" => "DateTimeAggregate",
+            "Duration" => "DurationAggregate",
+            _ => "CountAggregate",
+        }),
+        Kind::Enum | Kind::Reference { .. } => Some("CountAggregate"),
+        _ => None,
+    }
 }

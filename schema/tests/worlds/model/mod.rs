@@ -1,0 +1,8 @@
+//! The expected state of the database and its expected responses, built on `vivarium_oracle`.
+
+mod computed;
+mod mutation;
+mod nested_write;
+pub mod query;
+mod record;
+pub mod world;

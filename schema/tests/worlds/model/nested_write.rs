@@ -1,0 +1,283 @@
+//! Creates and updates, with their nested writes, applied one record at a time.
+//!
+//! A failed write leaves the world half changed; the caller discards it.
+
+use super::world::{ErrorCode, World};
+use crate::mutation::{RelationWrite, ToMany, UpdateOperators, WriteInput};
+use crate::schema::{Field, Kind, Object};
+use crate::value::{Document, Id, Value, field};
+use std::collections::BTreeSet;
+use vivarium_oracle::relation::Relink;
+
+/// The parent of a nested create: its type, relation field and id.
+pub type Parent<'a> = (&'a Object, &'a Field, &'a str);
+
+impl World {
+    /// Creates a record: after the nested records that it references, before all others.
+    pub fn create(
+        &mut self,
+        object: &Object,
+        id: &str,
+        change: &WriteInput,
+        parent: Option<Parent<'_>>,
+    ) -> Result<(), ErrorCode> {
+        let created = self.create_referenced(object, change)?;
+        if self.get(&object.name, id).is_some() {
+            return Err("UNIQUE_VIOLATION");
+        }
+        self.check_references(object, change)?;
+        let mut record: Document = change.values.iter().cloned().collect();
+        record.extend(created);
+        let mut linked = None;
+        match parent.map(|(_, declared, from)| (&declared.kind, from)) {
+            Some((Kind::InverseToOne { field } | Kind::InverseToMany { field }, from)) => {
+                record.insert(field.clone(), Value::Reference(from.to_owned()));
+            }
+            Some((Kind::Links { name, forward }, from)) => linked = Some((name, pair(*forward, from, id))),
+            _ => {}
+        }
+        self.write(object, id, record)?;
+        if let Some((name, pair)) = linked {
+            self.links.entry(name.clone()).or_default().insert(pair);
+        }
+        // Connects run before nested creates.
+        for (name, relate) in &change.relations {
+            if let RelationWrite::ToMany(many) = relate {
+                let connects = ToMany { create: Vec::new(), ..many.as_ref().clone() };
+                self.relate_many(object, id, name, &connects)?;
+            } else if let RelationWrite::One(_) = relate {
+                self.relate(object, id, name, relate)?;
+            }
+        }
+        for (name, relate) in &change.relations {
+            let declared = object.field(name);
+            let created: Vec<(&Id, &WriteInput)> = match relate {
+                RelationWrite::ToMany(many) => many.create.iter().map(|(id, change)| (id, change)).collect(),
+                RelationWrite::Create(id, change) if !declared.is_own_reference() => vec![(id, change.as_ref())],
+                _ => Vec::new(),
+            };
+            for (new, change) in created {
+                self.create(declared.target(), new, change, Some((object, declared, id)))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn update(
+        &mut self,
+        object: &Object,
+        id: &str,
+        change: &WriteInput,
+        edits: &UpdateOperators,
+    ) -> Result<(), ErrorCode> {
+        self.check_embedded_references(change)?;
+        let created = self.create_referenced(object, change)?;
+        let Some(mut record) = self.get(&object.name, id).cloned() else { return Err("NOT_FOUND") };
+        let mut targets = Vec::new();
+        for (name, relate) in &change.relations {
+            if object.field(name).is_own_reference()
+                && matches!(relate, RelationWrite::UpdateOne(_) | RelationWrite::DeleteOne)
+            {
+                let Value::Reference(other) = field(&record, name) else { return Err("NOT_FOUND") };
+                targets.push((name, relate, other.clone()));
+            }
+        }
+        self.check_own_references(object, change)?;
+        record.extend(change.values.iter().cloned());
+        record.extend(created);
+        for (name, relate, _) in &targets {
+            if let RelationWrite::DeleteOne = relate {
+                record.insert((*name).clone(), Value::Null);
+            }
+        }
+        edits.apply(object, &mut record)?;
+        self.write(object, id, record)?;
+        for (name, relate, other) in targets {
+            let target = object.field(name).target();
+            self.change_related(target, relate, &other)?;
+            self.check_not_deleted(object, id)?;
+        }
+        for (name, relate) in &change.relations {
+            if !object.field(name).is_own_reference() {
+                self.relate(object, id, name, relate)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the nested creates of references that the record stores.
+    fn create_referenced(&mut self, object: &Object, change: &WriteInput) -> Result<Vec<(String, Value)>, ErrorCode> {
+        let mut created = Vec::new();
+        for (name, relate) in &change.relations {
+            let declared = object.field(name);
+            if let (true, RelationWrite::Create(id, change)) = (declared.is_own_reference(), relate) {
+                self.create(declared.target(), id, change, None)?;
+                created.push((name.clone(), Value::Reference(id.clone())));
+            }
+        }
+        Ok(created)
+    }
+
+    fn check_references(&self, object: &Object, change: &WriteInput) -> Result<(), ErrorCode> {
+        self.check_embedded_references(change)?;
+        self.check_own_references(object, change)
+    }
+
+    /// References inside embedded values lead to records.
+    fn check_embedded_references(&self, change: &WriteInput) -> Result<(), ErrorCode> {
+        let is_own = |value: &Value| matches!(value, Value::Reference(_));
+        let inside = change.values.iter().map(|(_, value)| value).filter(|value| !is_own(value));
+        let all = inside.flat_map(|value| self.ids_in(value)).all(|id| self.exists_in_any_collection(&id));
+        if all { Ok(()) } else { Err("REFERENCE_VIOLATION") }
+    }
+
+    fn check_own_references(&self, object: &Object, change: &WriteInput) -> Result<(), ErrorCode> {
+        for (name, value) in &change.values {
+            if let Value::Reference(id) = value {
+                self.check_exists(object.field(name).target(), id)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn ids_in(&self, value: &Value) -> Vec<Id> {
+        match value {
+            Value::Reference(id) => vec![id.clone()],
+            Value::List(items) => items.iter().flat_map(|item| self.ids_in(item)).collect(),
+            Value::Object(fields) => fields.values().flat_map(|item| self.ids_in(item)).collect(),
+            Value::Null | Value::Scalar(_) => Vec::new(),
+        }
+    }
+
+    fn exists_in_any_collection(&self, id: &str) -> bool {
+        self.records.values().any(|records| records.contains_key(id))
+    }
+
+    fn check_exists(&self, object: &Object, id: &str) -> Result<(), ErrorCode> {
+        if self.get(&object.name, id).is_some() { Ok(()) } else { Err("NOT_FOUND") }
+    }
+
+    /// A nested delete must not cascade to its parent.
+    fn check_not_deleted(&self, object: &Object, id: &str) -> Result<(), ErrorCode> {
+        if self.get(&object.name, id).is_some() { Ok(()) } else { Err("BAD_USER_INPUT") }
+    }
+
+    fn change_related(&mut self, target: &Object, relate: &RelationWrite, other: &Id) -> Result<(), ErrorCode> {
+        match relate {
+            RelationWrite::UpdateOne(change) => self.update(target, other, change, &UpdateOperators::default()),
+            _ => self.delete(target, std::slice::from_ref(other)),
+        }
+    }
+
+    fn relate(&mut self, object: &Object, id: &str, name: &str, relate: &RelationWrite) -> Result<(), ErrorCode> {
+        let declared = object.field(name);
+        let target = declared.target();
+        let Kind::InverseToOne { field } = &declared.kind else {
+            let RelationWrite::ToMany(many) = relate else { panic!("{relate:?} is no change of {name}") };
+            return self.relate_many(object, id, name, many);
+        };
+        if let RelationWrite::One(Some(wanted)) = relate {
+            self.check_exists(target, wanted)?;
+        }
+        let existing = self.referrer(&declared.of, field, id);
+        // A required reference cannot be cleared: it stays as a duplicate until a later write moves it.
+        let stays = target.field(field).required && !matches!(relate, RelationWrite::One(None));
+        match relate {
+            RelationWrite::UpdateOne(_) | RelationWrite::DeleteOne => {
+                let Some(existing) = existing else { return Err("NOT_FOUND") };
+                self.change_related(target, relate, &existing)?;
+                self.check_not_deleted(object, id)
+            }
+            RelationWrite::One(wanted) if existing == *wanted => Ok(()),
+            _ => {
+                if let Some(existing) = existing.as_ref().filter(|_| !stays) {
+                    self.set_reference(target, existing, field, None)?;
+                }
+                match relate {
+                    RelationWrite::One(Some(wanted)) => self.set_reference(target, wanted, field, Some(id))?,
+                    RelationWrite::Create(new, change) => {
+                        self.create(target, new, change, Some((object, declared, id)))?;
+                    }
+                    _ => {}
+                }
+                if existing.is_some() && stays {
+                    self.report_as_reference_violation(&declared.of, field, id);
+                }
+                Ok(())
+            }
+        }
+    }
+
+    fn relate_many(&mut self, object: &Object, id: &str, name: &str, many: &ToMany) -> Result<(), ErrorCode> {
+        let declared = object.field(name);
+        let target = declared.target();
+        let added = || many.set.iter().flatten().chain(&many.connect);
+        let updated = || many.update.iter().map(|(id, _)| id);
+        for named in added().chain(updated()).chain(&many.delete).chain(&many.disconnect) {
+            self.check_exists(target, named)?;
+        }
+        let deleted: BTreeSet<&Id> = many.delete.iter().collect();
+        let twice = updated().collect::<BTreeSet<_>>().len() < many.update.len() || deleted.len() < many.delete.len();
+        if twice || updated().chain(added()).chain(&many.disconnect).any(|id| deleted.contains(id)) {
+            return Err("BAD_USER_INPUT");
+        }
+        let related = self.relatives(object, id, name);
+        if updated().chain(&many.delete).any(|id| !related.contains(id)) {
+            return Err("NOT_FOUND");
+        }
+        for (other, change) in &many.update {
+            self.update(target, other, change, &UpdateOperators::default())?;
+        }
+        let mut to_delete: BTreeSet<Id> = many.delete.iter().cloned().collect();
+        if let Some(filter) = &many.delete_many {
+            let related = self.relatives(object, id, name);
+            to_delete.extend(related.into_iter().filter(|other| filter.matches(self.record(target, other))));
+        }
+        if !to_delete.is_empty() {
+            let to_delete: Vec<Id> = to_delete.into_iter().collect();
+            self.delete(target, &to_delete)?;
+        }
+        self.check_not_deleted(object, id)?;
+        for other in added() {
+            self.check_exists(target, other)?;
+        }
+        self.connect((object, declared, id), many)?;
+        for (new, change) in &many.create {
+            self.create(target, new, change, Some((object, declared, id)))?;
+        }
+        Ok(())
+    }
+
+    /// Applies `set`, `disconnect` and `connect`.
+    fn connect(&mut self, (object, declared, id): Parent<'_>, many: &ToMany) -> Result<(), ErrorCode> {
+        let target = declared.target();
+        let relink = Relink { set: many.set.as_deref(), connect: &many.connect, disconnect: &many.disconnect };
+        let (added, removed) = (relink.added(), relink.removed(self.relatives(object, id, &declared.name)));
+        match &declared.kind {
+            Kind::InverseToMany { field } => {
+                for other in &removed {
+                    self.set_reference(target, other, field, None)?;
+                }
+                for other in added {
+                    self.set_reference(target, other, field, Some(id))?;
+                }
+            }
+            Kind::Links { name, forward } => {
+                let pairs = self.links.entry(name.clone()).or_default();
+                for other in &removed {
+                    pairs.remove(&pair(*forward, id, other));
+                }
+                for other in added {
+                    pairs.insert(pair(*forward, id, other));
+                }
+            }
+            _ => panic!("{} leads to one", declared.name),
+        }
+        Ok(())
+    }
+}
+
+/// The two ends of a link, the first of the relation first.
+fn pair(forward: bool, here: &str, there: &str) -> (Id, Id) {
+    if forward { (here.to_owned(), there.to_owned()) } else { (there.to_owned(), here.to_owned()) }
+}

@@ -1,0 +1,240 @@
+//! The expected contents of the database, as plain maps: records, links, and unique keys.
+
+use crate::mutation::UpdateOperators;
+use crate::schema::{Field, Kind, Object, SCHEMA};
+use crate::value::{Document, Id, Value, equal, field};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_oracle::relation::{self, Deletion, OnDelete, Reference};
+use vivarium_oracle::scalar::{self, Comparable};
+
+/// All records and links.
+#[derive(Clone, Debug, Default)]
+pub struct World {
+    pub records: BTreeMap<String, BTreeMap<Id, Document>>,
+    pub links: BTreeMap<String, BTreeSet<(Id, Id)>>,
+    /// For each unique key written by the current mutation: its sequence number, and the error if it stays duplicated.
+    claims: BTreeMap<Claim, (usize, ErrorCode)>,
+}
+
+/// A collection, a record, and the fields of a unique key.
+type Claim = (String, Id, Vec<String>);
+
+/// The code of an error.
+pub type ErrorCode = &'static str;
+
+impl World {
+    pub fn all(&self, collection: &str) -> impl Iterator<Item = (&Id, &Document)> {
+        self.records.get(collection).into_iter().flatten()
+    }
+
+    /// The records of a collection, or of all members of an abstract type.
+    pub fn all_of<'w>(&'w self, object: &'w Object) -> impl Iterator<Item = (&'w Id, &'w Document)> {
+        let own = std::slice::from_ref(&object.name);
+        let names = if object.members.is_empty() { own } else { object.members.as_slice() };
+        names.iter().flat_map(|name| self.all(name))
+    }
+
+    pub fn get(&self, collection: &str, id: &str) -> Option<&Document> {
+        self.records.get(collection)?.get(id)
+    }
+
+    /// The record at the other end of a relation to one.
+    pub fn related(&self, object: &Object, id: &str, name: &str) -> Option<Id> {
+        let relation = object.field(name);
+        match &relation.kind {
+            Kind::Reference { .. } => match field(self.get(&object.name, id)?, name) {
+                Value::Reference(id) => Some(id.clone()),
+                _ => None,
+            },
+            Kind::InverseToOne { field } => self.referrer(&relation.of, field, id),
+            _ => panic!("{name} leads to many"),
+        }
+    }
+
+    /// The records at the other end of a relation to many, in no order that counts.
+    pub fn relatives(&self, object: &Object, id: &str, name: &str) -> Vec<Id> {
+        let relation = object.field(name);
+        match &relation.kind {
+            Kind::InverseToMany { field } => self.referring(&relation.of, field, id),
+            Kind::Links { name, forward } => {
+                let pairs = self.links.get(name).into_iter().flatten();
+                let ends = pairs.map(|(one, other)| if *forward { (one, other) } else { (other, one) });
+                ends.filter(|(here, _)| *here == id).map(|(_, existing)| existing.clone()).collect()
+            }
+            _ => panic!("{name} leads to one"),
+        }
+    }
+
+    pub fn referring(&self, collection: &str, name: &str, id: &str) -> Vec<Id> {
+        let refers = |record: &Document| matches!(field(record, name), Value::Reference(to) if to == id);
+        self.all(collection).filter(|(_, record)| refers(record)).map(|(id, _)| id.clone()).collect()
+    }
+
+    /// The one record that refers somewhere with a field; of several, the one that did so last.
+    pub fn referrer(&self, collection: &str, name: &str, id: &str) -> Option<Id> {
+        let key = [name.to_owned()];
+        self.referring(collection, name, id).into_iter().max_by_key(|holder| self.claimed(collection, holder, &key))
+    }
+
+    /// The record with a unique key; among duplicates, the one that got it last.
+    pub fn find_by_key(&self, collection: &str, key: &[String], has: impl Fn(&Document) -> bool) -> Option<Id> {
+        let all = self.all(collection).filter(|(_, record)| has(record)).map(|(id, _)| id);
+        all.max_by_key(|id| self.claimed(collection, id, key)).cloned()
+    }
+
+    fn claimed(&self, collection: &str, id: &str, key: &[String]) -> usize {
+        self.claims.get(&(collection.to_owned(), id.to_owned(), key.to_vec())).map_or(0, |(when, _)| *when)
+    }
+
+    /// Checks the deferred unique constraints at the end of a mutation.
+    pub fn check_unique_keys(&mut self) -> Result<(), ErrorCode> {
+        let mut first: Option<(usize, ErrorCode)> = None;
+        for ((collection, id, key), claim) in &self.claims {
+            let Some(record) = self.get(collection, id) else { continue };
+            let has = |other: &Document| key.iter().all(|name| equal(field(record, name), field(other, name)));
+            let others = self.all(collection).filter(|(other, values)| *other != id && has(values));
+            let others: Vec<usize> = others.map(|(other, _)| self.claimed(collection, other, key)).collect();
+            let is_last = others.iter().all(|other| *other < claim.0);
+            if !others.is_empty() && is_last && first.is_none_or(|first| claim.0 < first.0) {
+                first = Some(*claim);
+            }
+        }
+        self.claims.clear();
+        first.map_or(Ok(()), |(_, code)| Err(code))
+    }
+
+    /// A required one-to-one reference could not be cleared for its replacement. If the duplicate remains, the error is
+    /// a reference violation.
+    pub fn report_as_reference_violation(&mut self, collection: &str, name: &str, id: &str) {
+        let key = vec![name.to_owned()];
+        let Some(last) = self.referrer(collection, name, id) else { return };
+        if let Some(claim) = self.claims.get_mut(&(collection.to_owned(), last, key)) {
+            claim.1 = "REFERENCE_VIOLATION";
+        }
+    }
+
+    pub fn write(&mut self, object: &Object, id: &str, mut record: Document) -> Result<(), ErrorCode> {
+        super::computed::compute(object, &mut record);
+        let mut keys = object.keys.clone();
+        for one in &object.fields {
+            if !matches!(one.kind, Kind::Reference { unique: true, .. }) {
+                continue;
+            }
+            keys.push(vec![one.name.clone()]);
+            if let (Value::Reference(to), false) = (field(&record, &one.name), one.required) {
+                for other in self.referring(&object.name, &one.name, to).iter().filter(|other| *other != id) {
+                    self.set_reference(object, other, &one.name, None)?;
+                }
+            }
+        }
+        let before = self.get(&object.name, id).cloned().unwrap_or_default();
+        for key in keys {
+            if !key.iter().all(|name| equal(field(&record, name), field(&before, name))) {
+                let when = self.claims.values().map(|(when, _)| *when).max().unwrap_or(0) + 1;
+                self.claims.insert((object.name.clone(), id.to_owned(), key), (when, "UNIQUE_VIOLATION"));
+            }
+        }
+        debug_assert!(SCHEMA.object(&object.name).roots.is_some());
+        self.records.entry(object.name.clone()).or_default().insert(id.to_owned(), record);
+        Ok(())
+    }
+
+    /// Sets a reference or empties it.
+    pub fn set_reference(
+        &mut self,
+        object: &Object,
+        holder: &str,
+        name: &str,
+        to: Option<&str>,
+    ) -> Result<(), ErrorCode> {
+        if to.is_none() && object.field(name).required {
+            return Err("REFERENCE_VIOLATION");
+        }
+        let mut record = self.get(&object.name, holder).unwrap().clone();
+        record.insert(name.to_owned(), to.map_or(Value::Null, |to| Value::Reference(to.to_owned())));
+        self.write(object, holder, record)
+    }
+
+    /// Deletes records and does to others what `onDelete` says.
+    pub fn delete(&mut self, object: &Object, ids: &[Id]) -> Result<(), ErrorCode> {
+        if ids.iter().any(|id| self.get(&object.name, id).is_none()) {
+            return Err("NOT_FOUND");
+        }
+        let deletion = relation::delete(ids.iter().cloned().collect(), self.references());
+        let Deletion { deleted, set_null } = deletion.ok_or("REFERENCE_VIOLATION")?;
+        for reference in set_null {
+            let record = self.records.values_mut().find_map(|records| records.get_mut(&reference.from)).unwrap();
+            clear_references(record.get_mut(reference.field).unwrap(), &deleted);
+        }
+        for records in self.records.values_mut() {
+            records.retain(|id, _| !deleted.contains(id));
+        }
+        for pairs in self.links.values_mut() {
+            pairs.retain(|(one, other)| !deleted.contains(one) && !deleted.contains(other));
+        }
+        Ok(())
+    }
+
+    /// Every reference in the world, including those inside embedded values.
+    fn references(&self) -> Vec<Reference<'static, Id>> {
+        let mut found = Vec::new();
+        for object in SCHEMA.collections() {
+            for (id, record) in self.all(&object.name) {
+                for declared in &object.fields {
+                    let reference =
+                        |(to, on_delete)| Reference { from: id.clone(), field: &declared.name, to, on_delete };
+                    found.extend(references_in(declared, field(record, &declared.name)).into_iter().map(reference));
+                }
+            }
+        }
+        found
+    }
+}
+
+impl UpdateOperators {
+    pub fn apply(&self, object: &Object, record: &mut Document) -> Result<(), ErrorCode> {
+        for (name, by) in &self.increments {
+            let Value::Scalar(scalar) = field(record, name) else { return Err("BAD_USER_INPUT") };
+            let Comparable::Int(existing) = scalar.comparable else { panic!("{name} is a whole number") };
+            let sum = existing.checked_add(*by).ok_or("BAD_USER_INPUT")?;
+            let is_big = object.field(name).of == "BigInt";
+            if !is_big && i32::try_from(sum).is_err() {
+                return Err("BAD_USER_INPUT");
+            }
+            record.insert(name.clone(), Value::scalar(if is_big { scalar::big_int(sum) } else { scalar::int(sum) }));
+        }
+        for (name, pulled) in &self.pulls {
+            if let Some(Value::List(list)) = record.get_mut(name) {
+                list.retain(|element| !pulled.iter().any(|pulled| equal(element, pulled)));
+            }
+        }
+        for (name, pushed) in &self.pushes {
+            let entry = record.entry(name.clone()).or_insert(Value::Null);
+            match entry {
+                Value::List(list) => list.extend(pushed.iter().cloned()),
+                entry => *entry = Value::List(pushed.clone()),
+            }
+        }
+        Ok(())
+    }
+}
+
+fn references_in(declared: &Field, value: &Value) -> Vec<(Id, OnDelete)> {
+    match (value, &declared.kind) {
+        (Value::Reference(id), Kind::Reference { on_delete, .. }) => vec![(id.clone(), *on_delete)],
+        (Value::List(items), _) => items.iter().flat_map(|item| references_in(declared, item)).collect(),
+        (Value::Object(fields), _) => {
+            fields.iter().flat_map(|(name, value)| references_in(declared.target().field(name), value)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn clear_references(value: &mut Value, other: &BTreeSet<Id>) {
+    match value {
+        Value::Reference(id) if other.contains(id) => *value = Value::Null,
+        Value::List(items) => items.iter_mut().for_each(|item| clear_references(item, other)),
+        Value::Object(fields) => fields.values_mut().for_each(|item| clear_references(item, other)),
+        Value::Reference(_) | Value::Null | Value::Scalar(_) => {}
+    }
+}

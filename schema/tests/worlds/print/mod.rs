@@ -1,0 +1,5 @@
+//! Turns syntax trees into requests.
+
+pub mod document;
+pub mod input;
+pub mod mutation;

@@ -1,0 +1,112 @@
+//! Queries as syntax trees, which the model evaluates and the printer turns into text.
+
+use crate::value::Id;
+use vivarium_oracle::filter::Where;
+use vivarium_oracle::group::GroupBy;
+use vivarium_oracle::order::OrderKey;
+use vivarium_oracle::scalar::Scalar;
+
+/// A query.
+#[derive(Clone, Debug)]
+pub struct Operation {
+    pub selections: Vec<Selection>,
+    /// Decides how the text is written: which values are variables, which lists are bare.
+    pub style: u64,
+}
+
+#[derive(Clone, Debug)]
+pub enum Selection {
+    Field(Field),
+    Fragment(Fragment),
+}
+
+#[derive(Clone, Debug)]
+pub struct Field {
+    pub alias: Option<String>,
+    pub name: String,
+    pub arguments: Arguments,
+    pub condition: Option<Condition>,
+    pub selections: Vec<Selection>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Fragment {
+    /// The parent type.
+    pub within: String,
+    /// The type condition.
+    pub on: Option<String>,
+    /// Defined on its own under this name. Needs `on`.
+    pub name: Option<String>,
+    pub condition: Option<Condition>,
+    pub selections: Vec<Selection>,
+}
+
+/// `@include` or `@skip`.
+#[derive(Clone, Copy, Debug)]
+pub struct Condition {
+    pub skip: bool,
+    pub value: bool,
+    pub variable: bool,
+}
+
+#[derive(Clone, Debug)]
+pub enum Arguments {
+    None,
+    By(Key),
+    Node(Id),
+    Nodes(Vec<Id>),
+    Path(Vec<String>),
+    List(Box<List>),
+    Groups(Box<Groups>),
+}
+
+/// Identifies one record.
+#[derive(Clone, Debug)]
+pub enum Key {
+    Id(Id),
+    /// The names and values of a unique key, with the types of its parts.
+    Unique(Vec<(String, String, KeyPart)>),
+}
+
+#[derive(Clone, Debug)]
+pub enum KeyPart {
+    Scalar(Scalar, usize),
+    Reference(Id),
+}
+
+/// The arguments of a connection.
+#[derive(Clone, Debug, Default)]
+pub struct List {
+    /// Copies of one selection have one number: their texts have to be the same.
+    pub number: usize,
+    pub collection: String,
+    pub filter: Option<Where>,
+    pub order: Vec<OrderKey>,
+    pub first: Option<usize>,
+    pub last: Option<usize>,
+    pub offset: Option<usize>,
+    /// The record that the cursor stands at.
+    pub after: Option<Id>,
+    pub before: Option<Id>,
+}
+
+/// The arguments of `groups`.
+#[derive(Clone, Debug)]
+pub struct Groups {
+    /// As in [`List`].
+    pub number: usize,
+    pub collection: String,
+    pub group_by: GroupBy,
+}
+
+pub fn leaf(name: &str) -> Selection {
+    select(name, Vec::new())
+}
+
+pub fn select(name: &str, selections: Vec<Selection>) -> Selection {
+    select_with(name, Arguments::None, selections)
+}
+
+pub fn select_with(name: &str, arguments: Arguments, selections: Vec<Selection>) -> Selection {
+    Selection::Field(Field { alias: None, name: name.to_owned(), arguments, condition: None, selections })
+}

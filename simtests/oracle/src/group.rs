@@ -1,0 +1,162 @@
+//! Grouping: keys, time buckets, `having`, and the order of groups. Null is a key like any other.
+
+use crate::aggregate::{Column, canonical};
+use crate::logic::{Truth, and, not, or};
+use crate::operator::{self, Operator};
+use crate::order::{Direction, first_difference};
+use crate::record::{FieldValue, Record};
+use crate::scalar::Comparable;
+use jiff::civil::Date;
+use serde_json::{Value as Json, json};
+use std::cmp::Ordering;
+
+/// The default of `first`.
+const PAGE_SIZE: usize = 100;
+
+/// The arguments of `groups`.
+#[derive(Clone, Debug)]
+pub struct GroupBy {
+    /// Key fields, each with its bucket (`HOUR` to `YEAR`) if it is a date or time.
+    pub by: Vec<(String, Option<&'static str>)>,
+    /// Which groups to keep.
+    pub having: Option<Having>,
+    /// Ties are broken by the keys, ascending.
+    pub order: Vec<(GroupOrder, Direction)>,
+    /// The page size.
+    pub first: Option<usize>,
+    /// Groups to skip.
+    pub offset: Option<usize>,
+}
+
+/// What groups are sorted by.
+#[derive(Clone, Debug)]
+pub enum GroupOrder {
+    /// Their number of records.
+    Count,
+    /// A key field.
+    Key(String),
+    /// The sum of a field.
+    Sum(String),
+}
+
+/// A filter on groups.
+#[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "named as in the API")]
+pub enum Having {
+    And(Vec<Having>),
+    Or(Vec<Having>),
+    Not(Box<Having>),
+    Count(Vec<Operator>),
+    /// `field: { function: { operators } }`.
+    Field {
+        field: String,
+        function: &'static str,
+        operators: Vec<Operator>,
+    },
+}
+
+/// Records with equal keys.
+pub struct Group<R> {
+    /// In the order of [`GroupBy::by`].
+    pub keys: Vec<GroupKey>,
+    /// At least one.
+    pub records: Vec<R>,
+}
+
+/// The value of one key field.
+pub struct GroupKey {
+    /// The field's name.
+    pub field: String,
+    /// The value in a response; for a reference, the id of its target.
+    pub json: Json,
+    comparable: Option<Comparable>,
+}
+
+impl GroupBy {
+    /// The requested page of groups.
+    pub fn groups<R: Record>(&self, records: &[R]) -> Vec<Group<R>> {
+        let mut groups: Vec<Group<R>> = Vec::new();
+        for &record in records {
+            let keys: Vec<_> = self.by.iter().map(|(field, bucket)| GroupKey::new(record, field, *bucket)).collect();
+            match groups.iter_mut().find(|group| compare_keys(&group.keys, &keys).is_eq()) {
+                Some(group) => group.records.push(record),
+                None => groups.push(Group { keys, records: vec![record] }),
+            }
+        }
+        groups.retain(|group| self.having.as_ref().is_none_or(|having| having.evaluate(&group.records) == Some(true)));
+        groups.sort_by(|one, other| {
+            let orderings =
+                self.order.iter().map(|(by, direction)| direction.compare(&by.value(one), &by.value(other)));
+            first_difference(orderings).then_with(|| compare_keys(&one.keys, &other.keys))
+        });
+        groups.into_iter().skip(self.offset.unwrap_or(0)).take(self.first.unwrap_or(PAGE_SIZE)).collect()
+    }
+}
+
+impl GroupOrder {
+    fn value<R: Record>(&self, group: &Group<R>) -> Option<Comparable> {
+        match self {
+            GroupOrder::Count => Some(Comparable::count(group.records.len())),
+            GroupOrder::Key(field) => group.keys.iter().find(|key| key.field == *field)?.comparable.clone(),
+            GroupOrder::Sum(field) => Column::read(&group.records, field).sum_sort_key(),
+        }
+    }
+}
+
+impl Having {
+    fn evaluate<R: Record>(&self, records: &[R]) -> Truth {
+        match self {
+            Having::And(parts) => and(parts.iter().map(|part| part.evaluate(records))),
+            Having::Or(parts) => or(parts.iter().map(|part| part.evaluate(records))),
+            Having::Not(part) => not(part.evaluate(records)),
+            Having::Count(operators) => operator::all_on_count(operators, records.len()),
+            Having::Field { field, function, operators } => {
+                operator::all(operators, Column::read(records, field).comparable(function).as_ref())
+            }
+        }
+    }
+}
+
+impl GroupKey {
+    fn new(record: impl Record, field: &str, bucket: Option<&str>) -> GroupKey {
+        let (json, comparable) = match (record.field(field), bucket) {
+            (FieldValue::Null, _) => (Json::Null, None),
+            (FieldValue::Scalar(time), Some(bucket)) => {
+                let Comparable::Text(text) = &time.comparable else { panic!("{field} is not a date or time") };
+                let start = bucket_start(text, bucket);
+                (json!(start), Some(Comparable::Text(start)))
+            }
+            (FieldValue::Scalar(value), None) => {
+                (canonical(&value, record.scale(field)), Some(value.comparable.clone()))
+            }
+            (FieldValue::Object(target), _) => (json!(target.id()), Some(Comparable::Bytes(target.id_sort_key()))),
+            (FieldValue::List(_) | FieldValue::ToMany(_), _) => panic!("{field} cannot be a key"),
+        };
+        GroupKey { field: field.to_owned(), json, comparable }
+    }
+}
+
+fn compare_keys(one: &[GroupKey], other: &[GroupKey]) -> Ordering {
+    first_difference(
+        one.iter().zip(other).map(|(one, other)| Direction::Asc.compare(&one.comparable, &other.comparable)),
+    )
+}
+
+/// The start of the bucket that contains an ISO 8601 date or UTC time.
+fn bucket_start(text: &str, name: &str) -> String {
+    let (date, time) = text.split_once('T').map_or((text, None), |(date, time)| (date, Some(time)));
+    let month: usize = date[5..7].parse().expect("dates are valid");
+    let first = match name {
+        "HOUR" => return format!("{date}T{}:00:00Z", &time.expect("dates have no hours")[..2]),
+        "DAY" => date.to_owned(),
+        "WEEK" => {
+            let day: Date = date.parse().expect("dates are valid");
+            let passed = i64::from(day.weekday().to_monday_zero_offset());
+            day.checked_sub(jiff::Span::new().days(passed)).expect("its Monday is in range").to_string()
+        }
+        "MONTH" => format!("{}-01", &date[..7]),
+        "QUARTER" => format!("{}-{:02}-01", &date[..4], (month - 1) / 3 * 3 + 1),
+        _ => format!("{}-01-01", &date[..4]),
+    };
+    if time.is_some() { format!("{first}T00:00:00Z") } else { first }
+}
