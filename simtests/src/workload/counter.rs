@@ -3,7 +3,7 @@
 
 use super::rows::filter::{Datum, OrderKey};
 use super::rows::table::Table;
-use super::rows::{Change, NewRow, Operation, Part, Query, Then};
+use super::rows::{Change, FollowUp, NewRow, Operation, Part, Query};
 use crate::rng::Rng;
 
 /// Counters: few, so that clients meet.
@@ -25,7 +25,7 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Operation {
     match rng.below(10) {
         0 | 1 => Operation::of(vec![Part::Change(Change::of(Table::Counter, name).adding("value", 1))]),
         2..=4 => {
-            let then = Then::Increment { key: format!("c{client}-{number}-then"), by_version: rng.chance(1, 2) };
+            let then = FollowUp::Increment { key: format!("c{client}-{number}-then"), by_version: rng.chance(1, 2) };
             Operation { parts: vec![get], then: Some(then) }
         }
         5..=7 => {

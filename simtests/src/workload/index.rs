@@ -1,10 +1,10 @@
 //! Reads through every kind of index, beside writes at which indexes go wrong: purses whose sum stays, samples with
 //! extreme values under any filter and order, and records that are made only where there is none on the other side.
 
+use super::rows::aggregate::{Aggregate, Groups};
 use super::rows::filter::{Datum, Filter, Operator, OrderKey, Quantifier};
-use super::rows::fold::{Fold, Groups};
 use super::rows::table::{SHADES, Table};
-use super::rows::{Change, GATE, NewRow, Operation, Part, Query, Then};
+use super::rows::{Change, FollowUp, GATE, NewRow, Operation, Part, Query};
 use crate::rng::Rng;
 
 /// Purses.
@@ -85,8 +85,8 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Operation {
         15 | 16 => Operation::of(vec![Part::List(purses(rng))]),
         17 | 18 => put(client, number, rng),
         19 => Operation::of(vec![Part::List(pairs(rng))]),
-        20 | 21 => Operation::of(vec![Part::Fold(fold(rng))]),
-        22 | 23 => Operation::of(vec![Part::Fold(fold_purses(rng))]),
+        20 | 21 => Operation::of(vec![Part::Aggregate(aggregate(rng))]),
+        22 | 23 => Operation::of(vec![Part::Aggregate(aggregate_purses(rng))]),
         _ => folds_twice(client, number, rng),
     }
 }
@@ -249,9 +249,9 @@ fn looks_twice(client: u64, number: u64, rng: &mut Rng) -> Operation {
 
 /// The same with what records add up to.
 fn folds_twice(client: u64, number: u64, rng: &mut Rng) -> Operation {
-    let fold = Part::Fold(fold(rng));
+    let aggregate = Part::Aggregate(aggregate(rng));
     let write = write(client, number, rng);
-    Operation::of(vec![fold.clone(), write, fold])
+    Operation::of(vec![aggregate.clone(), write, aggregate])
 }
 
 fn write(client: u64, number: u64, rng: &mut Rng) -> Part {
@@ -266,7 +266,7 @@ fn write(client: u64, number: u64, rng: &mut Rng) -> Part {
 }
 
 /// What samples add up to. Every second time it is such that the entries of an index tell it.
-fn fold(rng: &mut Rng) -> Fold {
+fn aggregate(rng: &mut Rng) -> Aggregate {
     const FOLDED: [&str; 8] = ["score", "level", "weight", "shade", "plain", "rating", "caption", "score"];
     const KEYS: [&str; 4] = ["shade", "plain", "level", "score"];
     let named = |fields: &[&str]| fields.iter().map(|field| (*field).to_owned()).collect::<Vec<_>>();
@@ -297,15 +297,15 @@ fn fold(rng: &mut Rng) -> Fold {
         let (least, largest_first) = (rng.below(4), rng.chance(1, 2));
         Groups { least, largest_first, first: rng.between(1, 3), offset: rng.below(2), ..all }
     });
-    Fold { of, filter, fields, groups }
+    Aggregate { of, filter, fields, groups }
 }
 
 /// What all purses hold together, and perhaps those of each shade.
-fn fold_purses(rng: &mut Rng) -> Fold {
+fn aggregate_purses(rng: &mut Rng) -> Aggregate {
     let fields = vec!["balance".to_owned()];
     let filter = purses(rng).filter;
     let groups = rng.chance(1, 2).then(|| Groups::by(&["shade"]));
-    Fold { of: Table::Purse, filter, fields, groups }
+    Aggregate { of: Table::Purse, filter, fields, groups }
 }
 
 fn transfer(client: u64, number: u64, rng: &mut Rng) -> Operation {
@@ -313,7 +313,7 @@ fn transfer(client: u64, number: u64, rng: &mut Rng) -> Operation {
     let to = (from + rng.between(1, PURSES - 1)) % PURSES;
     let get = |number| Part::Get { of: Table::Purse, by: "name".into(), value: Datum::Text(purse(number)) };
     let amount = rng.between(1, BALANCE as u64) as i64;
-    let then = Some(Then::Transfer { amount, key: format!("c{client}-{number}-then") });
+    let then = Some(FollowUp::Transfer { amount, key: format!("c{client}-{number}-then") });
     Operation { parts: vec![get(from), get(to)], then }
 }
 

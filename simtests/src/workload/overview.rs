@@ -4,7 +4,7 @@
 
 use super::rows::filter::OrderKey;
 use super::rows::table::Table;
-use super::rows::{self, Operation, Query, Walk, Way};
+use super::rows::{self, Operation, Query, Walk, WalkDirection};
 use super::task::{Part, Task};
 use super::{Action, Workload, import};
 use crate::history::{Call, History};
@@ -59,7 +59,17 @@ fn all(of: Table) -> Query {
 fn one_page() -> Walk {
     let (cursor, seen, at) = (None, Vec::new(), None);
     let order = vec![OrderKey::up("name")];
-    Walk { of: Table::Foliage, size: ALL, way: Way::Forward, counted: true, order, filter: None, cursor, seen, at }
+    Walk {
+        of: Table::Foliage,
+        size: ALL,
+        way: WalkDirection::Forward,
+        counted: true,
+        order,
+        filter: None,
+        cursor,
+        seen,
+        at,
+    }
 }
 
 /// Every town that was worked on.

@@ -5,7 +5,7 @@
 
 use super::rows::filter::{Datum, Filter, Operator, OrderKey};
 use super::rows::table::{SHADES, Table};
-use super::rows::{Change, NewRow, Operation, Part, Walk, Way};
+use super::rows::{Change, NewRow, Operation, Part, Walk, WalkDirection};
 use crate::rng::Rng;
 use std::collections::BTreeMap;
 
@@ -111,7 +111,12 @@ fn walk(rng: &mut Rng) -> Walk {
         3 => Some(Filter::test("shade", Operator::Eq(shade(rng)))),
         _ => Some(Filter::test("plain", Operator::Eq(plain(rng)))),
     };
-    let way = *rng.pick(&[Way::Forward, Way::Forward, Way::ThereAndBack, Way::Backward]);
+    let way = *rng.pick(&[
+        WalkDirection::Forward,
+        WalkDirection::Forward,
+        WalkDirection::ThereAndBack,
+        WalkDirection::Backward,
+    ]);
     let (cursor, seen, at) = (None, Vec::new(), None);
     let of = *rng.pick(&[Table::Leaf, Table::Leaf, Table::Leaf, Table::Frond, Table::Foliage, Table::Greenery]);
     Walk { of, size: rng.between(1, 6), way, counted: rng.chance(1, 4), order, filter, cursor, seen, at }

@@ -1,10 +1,10 @@
 //! Records that refer to each other, linked and unlinked from both sides, and deleted with all that follows from it:
 //! authors are kept by their books, books take their chapters with them, shelves leave theirs behind.
 
+use super::rows::aggregate::{Aggregate, Groups};
 use super::rows::filter::{Datum, Filter, Operator, OrderKey, Quantifier};
-use super::rows::fold::{Fold, Groups};
 use super::rows::table::Table;
-use super::rows::{Below, Change, NewRow, Operation, Part, Query, Relinking};
+use super::rows::{Change, NestedList, NewRow, Operation, Part, Query, RelationWrite};
 use crate::rng::Rng;
 
 const AUTHORS: u64 = 4;
@@ -59,7 +59,7 @@ pub(super) fn draw(number: u64, rng: &mut Rng) -> Operation {
             vec![Part::Get { of: table, by: "name".into(), value: Datum::Text(name(table, rng)) }]
         }
         26 | 27 => both_sides(),
-        28 => vec![Part::Fold(fold(rng))],
+        28 => vec![Part::Aggregate(aggregate(rng))],
         _ => vec![Part::Change(writes_through(rng))],
     })
 }
@@ -73,7 +73,7 @@ fn name(table: Table, rng: &mut Rng) -> String {
         Table::Chapter => CHAPTERS,
         _ => REMARKS,
     };
-    format!("{}{}", table.words().0, rng.below(count))
+    format!("{}{}", table.root_fields().0, rng.below(count))
 }
 
 fn reference(table: Table, rng: &mut Rng) -> Datum {
@@ -137,15 +137,15 @@ fn relinks(rng: &mut Rng) -> Change {
         (Table::Topic, "books", Table::Book),
         (Table::Shelf, "books", Table::Book),
     ]);
-    let mut relinking = Relinking { field: field.into(), ..Relinking::default() };
+    let mut relation_write = RelationWrite { field: field.into(), ..RelationWrite::default() };
     if rng.chance(1, 4) {
-        relinking.sets = Some(names(others, 3, rng));
+        relation_write.sets = Some(names(others, 3, rng));
     } else {
-        relinking.connects = vec![name(others, rng)];
-        relinking.disconnects = names(others, 2, rng);
-        relinking.disconnects.retain(|name| !relinking.connects.contains(name));
+        relation_write.connects = vec![name(others, rng)];
+        relation_write.disconnects = names(others, 2, rng);
+        relation_write.disconnects.retain(|name| !relation_write.connects.contains(name));
     }
-    Change { relinkings: vec![relinking], ..Change::of(table, name(table, rng)) }
+    Change { relation_writes: vec![relation_write], ..Change::of(table, name(table, rng)) }
 }
 
 /// Records are created, changed and deleted through a relation of another. Some names only come to be in this way.
@@ -156,10 +156,10 @@ fn writes_through(rng: &mut Rng) -> Change {
         (Table::Chapter, "remarks", Table::Remark),
         (Table::Shelf, "books", Table::Book),
     ]);
-    let mut relinking = Relinking { field: field.into(), ..Relinking::default() };
+    let mut relation_write = RelationWrite { field: field.into(), ..RelationWrite::default() };
     let is_ranked = matches!(others, Table::Chapter | Table::Book);
     for _ in 0..rng.between(0, 2) {
-        let word = others.words().0;
+        let word = others.root_fields().0;
         let mut fields = Vec::new();
         if is_ranked {
             fields.push(("rank", rank(rng)));
@@ -167,21 +167,21 @@ fn writes_through(rng: &mut Rng) -> Change {
         if others == Table::Book {
             fields.push(("author", reference(Table::Author, rng)));
         }
-        relinking.creates.push(NewRow::new(format!("{word}{}", rng.below(24)), fields));
+        relation_write.creates.push(NewRow::new(format!("{word}{}", rng.below(24)), fields));
     }
-    relinking.creates.sort_by(|one, other| one.name.cmp(&other.name));
-    relinking.creates.dedup_by(|one, other| one.name == other.name);
+    relation_write.creates.sort_by(|one, other| one.name.cmp(&other.name));
+    relation_write.creates.dedup_by(|one, other| one.name == other.name);
     // Mostly alone: most records are not related to this one, and then nothing of it is done.
-    if is_ranked && (relinking.creates.is_empty() || rng.chance(1, 6)) {
-        relinking.updates = vec![NewRow::new(name(others, rng), [("rank", rank(rng))])];
+    if is_ranked && (relation_write.creates.is_empty() || rng.chance(1, 6)) {
+        relation_write.updates = vec![NewRow::new(name(others, rng), [("rank", rank(rng))])];
     }
     match rng.below(6) {
-        0 if relinking.updates.is_empty() => relinking.deletes = vec![name(others, rng)],
-        1 if is_ranked => relinking.deletes_all = Some(Filter::test("rank", Operator::Lt(rank(rng)))),
-        2 => relinking.deletes_all = Some(Filter::test("name", Operator::Gte(reference(others, rng)))),
+        0 if relation_write.updates.is_empty() => relation_write.deletes = vec![name(others, rng)],
+        1 if is_ranked => relation_write.deletes_all = Some(Filter::test("rank", Operator::Lt(rank(rng)))),
+        2 => relation_write.deletes_all = Some(Filter::test("name", Operator::Gte(reference(others, rng)))),
         _ => {}
     }
-    Change { relinkings: vec![relinking], ..Change::of(table, name(table, rng)) }
+    Change { relation_writes: vec![relation_write], ..Change::of(table, name(table, rng)) }
 }
 
 fn related(field: &str, how: Quantifier, filter: Filter) -> Filter {
@@ -224,11 +224,11 @@ fn query(rng: &mut Rng) -> Query {
         _ => Some(filter),
     };
     let leads_to_books = matches!(of, Table::Author | Table::Shelf | Table::Topic);
-    let below = (leads_to_books && rng.chance(1, 2)).then(|| Below {
+    let below = (leads_to_books && rng.chance(1, 2)).then(|| NestedList {
         field: "books".into(),
         first: rng.between(1, 3),
         filter: about_books(rng),
-        folds: rng.chance(1, 2).then(|| vec!["rank".into()]),
+        aggregates: rng.chance(1, 2).then(|| vec!["rank".into()]),
     });
     let descending = rng.chance(1, 2);
     let order = vec![OrderKey { field: "name".into(), descending }];
@@ -236,10 +236,10 @@ fn query(rng: &mut Rng) -> Query {
 }
 
 /// What books or chapters add up to, for each of those that they refer to.
-fn fold(rng: &mut Rng) -> Fold {
+fn aggregate(rng: &mut Rng) -> Aggregate {
     let (of, by) = *rng.pick(&[(Table::Book, "author"), (Table::Book, "shelf"), (Table::Chapter, "book")]);
     let filter = (of == Table::Book && rng.chance(1, 2)).then(|| about_books(rng));
-    Fold { of, filter, fields: vec!["rank".into()], groups: Some(Groups::by(&[by])) }
+    Aggregate { of, filter, fields: vec!["rank".into()], groups: Some(Groups::by(&[by])) }
 }
 
 /// Every relation, from both its sides.

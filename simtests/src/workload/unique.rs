@@ -2,7 +2,7 @@
 
 use super::rows::filter::{Datum, Filter, Operator, OrderKey};
 use super::rows::table::Table;
-use super::rows::{Change, Meeting, NewRow, Operation, Part, Query};
+use super::rows::{Change, NewRow, OnConflict, Operation, Part, Query};
 use crate::rng::Rng;
 
 /// Persons by name.
@@ -80,7 +80,7 @@ fn meets(rng: &mut Rng) -> Part {
         Filter::test("room", Operator::Eq(room))
     });
     let rows = (0..rng.between(1, 3)).map(|_| new_person(rng)).collect();
-    Part::Meet { of: Table::Person, rows, meeting: Meeting { by: by.into(), overwrites, filter } }
+    Part::CreateOnConflict { of: Table::Person, rows, on_conflict: OnConflict { by: by.into(), overwrites, filter } }
 }
 
 fn upserts(rng: &mut Rng) -> Part {

@@ -1,4 +1,4 @@
-//! All tables, read through the API at one snapshot; each record must show what the others say of it.
+//! Reads all tables through the API at one snapshot, and checks that both sides of each relation agree.
 
 use super::expected::same;
 use super::tables::{Row, Tables};
@@ -9,7 +9,7 @@ use serde_json::Value;
 /// Reads everything. `first` is above what the workloads ever make; where each record has a list, that costs more.
 pub fn document() -> String {
     let list = |table: &Table| {
-        let (_, many) = table.words();
+        let (_, many) = table.root_fields();
         let first = if table.fields().iter().any(|field| field.kind.is_list()) { 200 } else { 1000 };
         format!("{many}(first: {first}) {{ totalCount nodes {{ {} }} pageInfo {{ hasNextPage }} }}", table.selection())
     };
@@ -20,11 +20,11 @@ impl Tables {
     /// The `data` of [`document`] as tables.
     ///
     /// # Errors
-    /// When something is there twice, not all is shown, or two sides of a relation disagree.
+    /// If a record is duplicated, a list is incomplete, or the two sides of a relation disagree.
     pub fn parse(data: &Value) -> Result<Tables, String> {
         let mut tables = Tables::default();
         for table in Table::ALL {
-            let (_, many) = table.words();
+            let (_, many) = table.root_fields();
             let list = &data[many];
             let nodes = list["nodes"].as_array().ok_or_else(|| format!("{many} have no nodes"))?;
             if list["pageInfo"]["hasNextPage"] != false || list["totalCount"] != nodes.len() {
@@ -39,7 +39,7 @@ impl Tables {
             }
         }
         for table in Table::ALL {
-            let (one, many) = table.words();
+            let (one, many) = table.root_fields();
             for node in data[many]["nodes"].as_array().into_iter().flatten() {
                 let name = node["name"].as_str().unwrap_or_default();
                 let shown = tables.show(table, name);
@@ -52,7 +52,7 @@ impl Tables {
     }
 }
 
-/// What a record holds itself.
+/// The stored fields of a record.
 fn row(table: Table, node: &Value) -> Option<Row> {
     let mut row = Row::default();
     for field in table.fields() {

@@ -1,19 +1,19 @@
-//! What a part of an operation should be answered, and the first thing that is wrong with what it was.
+//! Expected responses, and their comparison with actual ones.
 
 use crate::workload::rows::Operation;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// What a part should be answered.
+/// The expected response to one part of an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expected {
     /// The payload of a write, without its commit and without what is read beside it.
     Payload(Value),
     /// One record or null.
     Record(Value),
-    /// What records add up to, and perhaps groups of them, whose order is known or not.
-    Folded {
-        /// All of it.
+    /// Aggregates, and optionally groups.
+    Aggregates {
+        /// The whole response.
         answer: Value,
         /// The groups come in this order.
         is_ordered: bool,
@@ -24,7 +24,7 @@ pub enum Expected {
 
 /// A record in a list.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Shown {
+pub struct ExpectedRow {
     /// What it is sorted by.
     pub(super) key: Vec<Value>,
     pub(super) name: String,
@@ -32,10 +32,10 @@ pub struct Shown {
     pub(super) node: Value,
 }
 
-/// The records that a page is taken from, in order; those that are equal in all keys in any.
+/// The records that a page is cut from, in order. Ties may come in any order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Window {
-    pub(super) rows: Vec<Shown>,
+    pub(super) rows: Vec<ExpectedRow>,
     pub(super) size: usize,
     /// The page is taken from the end.
     pub(super) backward: bool,
@@ -49,11 +49,11 @@ impl Expected {
     /// What is wrong with the answer of an operation.
     ///
     /// # Errors
-    /// The first thing, in words.
+    /// A description of the first difference.
     pub fn check_all(operation: &Operation, expected: &[Expected], data: &Value) -> Result<(), String> {
         let answers = operation.answers(data)?;
-        for (place, ((part, expected), found)) in operation.parts.iter().zip(expected).zip(answers).enumerate() {
-            expected.check(found).map_err(|wrong| format!("part {place} ({}): {wrong}", part.form()))?;
+        for (position, ((part, expected), found)) in operation.parts.iter().zip(expected).zip(answers).enumerate() {
+            expected.check(found).map_err(|wrong| format!("part {position} ({}): {wrong}", part.form()))?;
         }
         Ok(())
     }
@@ -69,16 +69,16 @@ impl Expected {
                 equal(&found, expected)
             }
             Expected::Record(expected) => equal(found, expected),
-            Expected::Folded { answer, is_ordered: true } => equal(found, answer),
-            Expected::Folded { answer, is_ordered: false } => equal(&by_key(found), &by_key(answer)),
+            Expected::Aggregates { answer, is_ordered: true } => equal(found, answer),
+            Expected::Aggregates { answer, is_ordered: false } => equal(&by_key(found), &by_key(answer)),
             Expected::Page(window) => window.check(found),
         }
     }
 }
 
-/// A fold with its groups in an order of their own.
-fn by_key(fold: &Value) -> Value {
-    let mut sorted = fold.clone();
+/// Sorts the groups of a response by their keys.
+fn by_key(aggregate: &Value) -> Value {
+    let mut sorted = aggregate.clone();
     if let Some(groups) = sorted.get_mut("groups").and_then(Value::as_array_mut) {
         groups.sort_by_key(|group| group["key"].to_string());
     }
@@ -110,12 +110,12 @@ impl Window {
         let count = self.size.min(self.rows.len());
         let first = if self.backward { self.rows.len() - count } else { 0 };
         let page = &self.rows[first..first + count];
-        let names = |rows: &[Shown]| rows.iter().map(|row| row.name.clone()).collect::<Vec<_>>();
+        let names = |rows: &[ExpectedRow]| rows.iter().map(|row| row.name.clone()).collect::<Vec<_>>();
         if nodes.len() != count {
             let found: Vec<_> = nodes.iter().map(|node| &node["name"]).collect();
             return Err(format!("{} records were answered: {found:?}; it should be {:?}", nodes.len(), names(page)));
         }
-        let mut left: BTreeMap<&str, &Shown> = self.rows.iter().map(|row| (row.name.as_str(), row)).collect();
+        let mut left: BTreeMap<&str, &ExpectedRow> = self.rows.iter().map(|row| (row.name.as_str(), row)).collect();
         for (node, expected) in nodes.iter().zip(page) {
             let name = node["name"].as_str().unwrap_or_default();
             let Some(row) = left.remove(name) else {

@@ -1,10 +1,11 @@
-//! What operations over tables should leave and be answered: plain maps, naive filters, and what must hold of answers.
+//! The model of the table workloads, built on `vivarium_oracle`, and black-box checks of their responses.
 
 mod dump;
+mod execute;
 mod expected;
-mod fold;
 pub(super) mod oracles;
-mod predicate;
+mod read;
+mod record;
 mod tables;
 
 pub use dump::document;

@@ -1,4 +1,4 @@
-//! What must hold of answers about tables, told from calls and answers alone, without versions and without the model.
+//! Black-box invariants of the table workloads, checked on the history alone, without commit versions or the model.
 //!
 //! As in the other oracles, a mutation is one operation, however often it was sent.
 
@@ -8,23 +8,23 @@ use crate::history::{Call, End, History};
 use crate::workload::Action;
 use crate::workload::index::BALANCE;
 use crate::workload::pagination::{group_of, share};
+use crate::workload::rows::aggregate::Aggregate;
 use crate::workload::rows::filter::Datum;
-use crate::workload::rows::fold::Fold;
 use crate::workload::rows::table::{Kind, Table};
-use crate::workload::rows::{Change, Operation, Part, Query, Then, Walk};
+use crate::workload::rows::{Change, FollowUp, Operation, Part, Query, Walk};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What each of these finds.
+/// The first violation of each invariant.
 pub(in crate::check) fn black_box_violations(history: &History, operations: &[Sent<'_, Operation>]) -> Vec<Violation> {
     let all = [
         check_purses(operations),
-        check_folded_purses(operations),
+        check_purse_aggregates(operations),
         check_computed(operations),
         check_pairs(operations),
         check_walks(history, operations),
-        check_holders(operations),
-        check_sides(operations),
+        check_unique_keys(operations),
+        check_inverse_relations(operations),
         check_counters(history, operations),
         check_ticks(operations),
     ];
@@ -60,10 +60,10 @@ fn all_of(part: &Part, of: Table) -> Option<&Query> {
     }
 }
 
-/// Every read of all purses has one sum.
+/// Transfers preserve the total balance, and no balance is negative.
 fn check_purses(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, list) in answered(operations) {
-        // All their filters let all of them through.
+        // Every filter on purses matches all of them.
         let Part::List(Query { of: Table::Purse, .. }) = part else { continue };
         let balances: Vec<i64> = nodes(list).iter().filter_map(|node| node["balance"].as_i64()).collect();
         let filled = balances.len() as i64 * BALANCE;
@@ -78,13 +78,13 @@ fn check_purses(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     Ok(())
 }
 
-/// So does what they add up to, all together and by groups.
-fn check_folded_purses(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+/// Aggregates of purses show the same total, overall and summed over groups.
+fn check_purse_aggregates(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, answer) in answered(operations) {
-        let Part::Fold(Fold { of: Table::Purse, groups, .. }) = part else { continue };
-        let held = |fold: &Value| {
-            let balance = fold["balance"]["sum"].as_str().and_then(|sum| sum.parse::<i64>().ok());
-            (fold["count"].as_i64().unwrap_or(0), balance.unwrap_or(0))
+        let Part::Aggregate(Aggregate { of: Table::Purse, groups, .. }) = part else { continue };
+        let held = |aggregate: &Value| {
+            let balance = aggregate["balance"]["sum"].as_str().and_then(|sum| sum.parse::<i64>().ok());
+            (aggregate["count"].as_i64().unwrap_or(0), balance.unwrap_or(0))
         };
         let (count, balance) = held(&answer["aggregate"]);
         let by_group: Vec<(i64, i64)> =
@@ -100,10 +100,10 @@ fn check_folded_purses(operations: &[Sent<'_, Operation>]) -> Result<(), Violati
     Ok(())
 }
 
-/// What is computed of a sample is what the same answer shows of it.
+/// A sample's computed fields agree with its other fields in the same response.
 fn check_computed(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, answer) in answered(operations) {
-        let (one, many) = Table::Sample.words();
+        let (one, many) = Table::Sample.root_fields();
         let shown: Vec<&Value> = match part {
             Part::List(Query { of: Table::Sample, .. }) => nodes(answer).iter().collect(),
             Part::Create { of: Table::Sample, .. } => answer[many].as_array().into_iter().flatten().collect(),
@@ -123,7 +123,7 @@ fn check_computed(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Things lie on one side of a pair only.
+/// No write skew: a pair has records on at most one side.
 fn check_pairs(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     let both = |pair: &str| {
         let detail = format!("something was put on both sides of {pair}, each because there was nothing on the other");
@@ -156,7 +156,7 @@ fn check_pairs(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
 }
 
 /// A walk: its pages in order.
-struct Walked<'h> {
+struct ObservedWalk<'h> {
     first: &'h Call,
     walk: &'h Walk,
     names: Vec<&'h str>,
@@ -164,8 +164,8 @@ struct Walked<'h> {
     ended: bool,
 }
 
-/// Groups come, move and go as a whole, so every walk that comes to its end shows all of a group or none of it, and
-/// nothing twice; and what had been there before and was touched by nobody.
+/// Groups are written atomically, so a completed walk shows all of a group or none of it, and no record twice. It shows
+/// every group that was created before it began and not deleted.
 fn check_walks(history: &History, operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     let touched: Vec<(&Sent<'_, Operation>, BTreeSet<&str>)> =
         operations.iter().map(|sent| (sent, groups(sent.what))).collect();
@@ -225,8 +225,8 @@ fn groups(operation: &Operation) -> BTreeSet<&str> {
 }
 
 /// All walks, put together from their pages: a page that goes on has the cursor of the one before it.
-fn walks(history: &History) -> Vec<Walked<'_>> {
-    let mut walks: Vec<Walked<'_>> = Vec::new();
+fn walks(history: &History) -> Vec<ObservedWalk<'_>> {
+    let mut walks: Vec<ObservedWalk<'_>> = Vec::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     for call in &history.calls {
         let Action::Rows(operation) = &call.action else { continue };
@@ -242,7 +242,7 @@ fn walks(history: &History) -> Vec<Walked<'_>> {
                 // The way back begins with what the last page of the way there showed.
                 let names = if turned { walk.seen.iter().map(String::as_str).collect() } else { Vec::new() };
                 let there = open.get(&call.client).filter(|_| turned).map(|at| walks[*at].first);
-                walks.push(Walked { first: there.unwrap_or(call), walk, names, ended: false });
+                walks.push(ObservedWalk { first: there.unwrap_or(call), walk, names, ended: false });
                 open.insert(call.client, walks.len() - 1);
                 walks.len() - 1
             }
@@ -255,8 +255,8 @@ fn walks(history: &History) -> Vec<Walked<'_>> {
     walks
 }
 
-/// No two records of one answer have the same unique values, and who is looked up by one has it.
-fn check_holders(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+/// No two records of a response share a unique key, and a lookup returns a record with the requested key.
+fn check_unique_keys(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, answer) in answered(operations) {
         match part {
             Part::List(query) => {
@@ -288,7 +288,7 @@ fn check_holders(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
 }
 
 /// Where one answer shows both sides of a relation, they agree, and nothing refers to what is not there.
-fn check_sides(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_inverse_relations(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
     for sent in operations {
         let Ended::Done(_, data, _) = sent.ended else { continue };
         if sent.what.writes() {
@@ -333,11 +333,11 @@ fn check_relation(
     Err(Violation::new("relation", "sides-differ", detail))
 }
 
-/// A counter is at least at what had been counted before it was read, and at most at what had been begun.
+/// A counter lies between the increments acknowledged before the read and those started before its end.
 fn check_counters(history: &History, operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
-    // Which calls are increments is known from the calls that they follow: those keys.
+    // A read-modify-write increment is recognised by the idempotency key in its preceding read.
     let follows = |call: &Call| match &call.action {
-        Action::Rows(Operation { then: Some(Then::Increment { key, .. }), .. }) => Some(key.clone()),
+        Action::Rows(Operation { then: Some(FollowUp::Increment { key, .. }), .. }) => Some(key.clone()),
         _ => None,
     };
     let keys: BTreeSet<String> = history.calls.iter().filter_map(follows).collect();

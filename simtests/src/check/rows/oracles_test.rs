@@ -1,15 +1,15 @@
-//! Each oracle sees what it is for in a history made by hand.
+//! Each invariant detects its violation in a constructed history.
 
 use super::*;
 use crate::check::oracles::operations;
 use crate::workload::Reply;
 use crate::workload::pagination::GROUP;
 use crate::workload::rows::filter::OrderKey;
-use crate::workload::rows::{Change, NewRow, Way};
+use crate::workload::rows::{Change, NewRow, WalkDirection};
 use serde_json::json;
 
 /// A call of a client: its key, what it does, and what it was answered; nothing when the answer was lost.
-type Made = (u64, Option<&'static str>, Operation, Option<Value>);
+type TestCall = (u64, Option<&'static str>, Operation, Option<Value>);
 
 fn over_tables(action: &Action) -> Option<&Operation> {
     match action {
@@ -19,7 +19,7 @@ fn over_tables(action: &Action) -> Option<&Operation> {
 }
 
 /// What is found in calls that come one after the other.
-fn found(calls: Vec<Made>) -> Vec<String> {
+fn found(calls: Vec<TestCall>) -> Vec<String> {
     let mut history = History::default();
     for (version, (client, key, operation, data)) in (10..).zip(calls) {
         let begun = history.moment(0, 0);
@@ -79,11 +79,11 @@ fn one_side_of_a_pair_stays_empty() {
 }
 
 fn group(name: &str) -> Operation {
-    let rows = (0..GROUP).map(|place| NewRow::new(format!("{name}-{place}"), [])).collect();
+    let rows = (0..GROUP).map(|position| NewRow::new(format!("{name}-{position}"), [])).collect();
     Operation::of(vec![Part::Create { of: Table::Leaf, rows }])
 }
 
-fn page(way: Way, at: Option<u64>, names: &[&str], more: bool) -> Made {
+fn page(way: WalkDirection, at: Option<u64>, names: &[&str], more: bool) -> TestCall {
     let (cursor, seen) = (at.map(|_| "c".to_owned()), Vec::new());
     let order = vec![OrderKey::up("rank")];
     let walk = Walk { of: Table::Leaf, size: 3, way, counted: false, order, filter: None, cursor, seen, at };
@@ -96,19 +96,23 @@ fn page(way: Way, at: Option<u64>, names: &[&str], more: bool) -> Made {
 fn walks_show_whole_groups_and_nothing_twice() {
     let made = || (1, Some("a"), group("leaf1"), Some(json!({ "p0": {} })));
     let walk = |one: &[&str], other: &[&str]| {
-        found(vec![made(), page(Way::Forward, None, one, true), page(Way::Forward, Some(11), other, false)])
+        found(vec![
+            made(),
+            page(WalkDirection::Forward, None, one, true),
+            page(WalkDirection::Forward, Some(11), other, false),
+        ])
     };
     assert_eq!(walk(&["leaf1-0", "leaf1-2", "leaf1-1"], &["leaf1-3"]), none());
     assert_eq!(walk(&["leaf1-0", "leaf1-2", "leaf1-1"], &["leaf1-1"]), ["pagination (twice)"]);
     assert_eq!(walk(&["leaf1-0", "leaf1-2"], &["leaf1-1"]), ["pagination (torn-group)"]);
     assert_eq!(walk(&[], &[]), ["pagination (lost)"]);
     let delete = Operation::of(vec![Part::Delete { of: Table::Leaf, name: "leaf1-0".into() }]);
-    let calls = vec![made(), (1, Some("b"), delete, None), page(Way::Backward, None, &[], false)];
+    let calls = vec![made(), (1, Some("b"), delete, None), page(WalkDirection::Backward, None, &[], false)];
     assert_eq!(found(calls), none());
 }
 
 #[test]
-fn a_value_has_one_holder() {
+fn a_duplicate_unique_key_is_detected() {
     let read = |mails: [Value; 2]| {
         let nodes = json!([{ "name": "a", "mail": mails[0] }, { "name": "b", "mail": mails[1] }]);
         vec![(1, None, Operation::of(vec![all(Table::Person)]), Some(json!({ "p0": { "nodes": nodes } })))]
@@ -143,7 +147,7 @@ fn a_counter_shows_what_was_counted() {
     };
     let shows = |value: u64| Some(json!({ "p0": { "name": "k", "value": value } }));
     let increment = |key: &'static str, value: i64| {
-        let then = Some(Then::Increment { key: key.into(), by_version: true });
+        let then = Some(FollowUp::Increment { key: key.into(), by_version: true });
         let change = Change::of(Table::Counter, "k").with("value", Datum::Int(value));
         [
             (1, None, get(then), shows(value as u64 - 1)),

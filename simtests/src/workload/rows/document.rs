@@ -1,23 +1,23 @@
-//! The GraphQL of an operation over tables: every value is a variable, so that plans are found again.
+//! Prints an operation as GraphQL. Every value is a variable, so that the plan cache is hit.
 
+use super::aggregate::{self, Aggregate, Groups};
 use super::filter::Datum;
-use super::fold::{self, Fold, Groups};
 use super::table::{Kind, Table};
-use super::{Change, GATE, Meeting, NewRow, Operation, Part, Query, Relinking, Walk};
+use super::{Change, GATE, NewRow, OnConflict, Operation, Part, Query, RelationWrite, Walk};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// A document that grows, and its variables.
+/// A document under construction, and its variables.
 #[derive(Default)]
-struct Draft {
+struct DocumentBuilder {
     head: String,
     body: String,
     variables: Map<String, Value>,
 }
 
-impl Draft {
-    /// A variable of this place: how the document names it.
+impl DocumentBuilder {
+    /// Declares a variable and returns its `$name`.
     fn variable(&mut self, name: String, of: &str, value: Value) -> String {
         let _ = write!(self.head, "${name}: {of} ");
         self.variables.insert(name.clone(), value);
@@ -28,50 +28,53 @@ impl Draft {
 impl Operation {
     /// The GraphQL document.
     pub fn document(&self) -> String {
-        let draft = self.draft();
+        let builder = self.builder();
         let kind = if self.writes() { "mutation" } else { "query" };
-        let head = if draft.head.is_empty() { String::new() } else { format!("({})", draft.head.trim_end()) };
-        format!("{kind}{head} {{ {}}}", draft.body)
+        let head = if builder.head.is_empty() { String::new() } else { format!("({})", builder.head.trim_end()) };
+        format!("{kind}{head} {{ {}}}", builder.body)
     }
 
     /// The variables of the document.
     pub fn variables(&self) -> Value {
-        Value::Object(self.draft().variables)
+        Value::Object(self.builder().variables)
     }
 
-    fn draft(&self) -> Draft {
-        let mut draft = Draft::default();
+    fn builder(&self) -> DocumentBuilder {
+        let mut builder = DocumentBuilder::default();
         let mut open = self.reads_first();
         if open {
-            let gate = draft.variable("gate".into(), "String!", json!(GATE));
+            let gate = builder.variable("gate".into(), "String!", json!(GATE));
             let _ = write!(
-                draft.body,
+                builder.body,
                 "gate: updateGate(by: {{ name: {gate} }}) {{ commit {{ version }} query {{ __typename "
             );
         }
-        for (place, part) in self.parts.iter().enumerate() {
+        for (position, part) in self.parts.iter().enumerate() {
             if part.writes() {
-                draft.body += if std::mem::replace(&mut open, true) { "} } " } else { "" };
+                builder.body += if std::mem::replace(&mut open, true) { "} } " } else { "" };
             }
             match part {
-                Part::Create { of, rows } => create(&mut draft, place, *of, rows, None),
-                Part::Meet { of, rows, meeting } => create(&mut draft, place, *of, rows, Some(meeting)),
-                Part::Upsert { of, by, row, fields } => upsert(&mut draft, place, (*of, by), row, fields),
-                Part::Change(it) => change(&mut draft, place, it),
-                Part::Delete { of, name } => delete(&mut draft, place, *of, name),
+                Part::Create { of, rows } => create(&mut builder, position, *of, rows, None),
+                Part::CreateOnConflict { of, rows, on_conflict } => {
+                    create(&mut builder, position, *of, rows, Some(on_conflict))
+                }
+                Part::Upsert { of, by, row, fields } => upsert(&mut builder, position, (*of, by), row, fields),
+                Part::Change(it) => change(&mut builder, position, it),
+                Part::Delete { of, name } => delete(&mut builder, position, *of, name),
                 Part::Get { of, by, value } => {
                     let kind = of.kind(by);
-                    let value = draft.variable(format!("n{place}"), scalar(kind), value.json(kind));
-                    let (one, _) = of.words();
-                    let _ = write!(draft.body, "p{place}: {one}(by: {{ {by}: {value} }}) {{ {} }} ", of.selection());
+                    let value = builder.variable(format!("n{position}"), scalar(kind), value.json(kind));
+                    let (one, _) = of.root_fields();
+                    let _ =
+                        write!(builder.body, "p{position}: {one}(by: {{ {by}: {value} }}) {{ {} }} ", of.selection());
                 }
-                Part::List(query) => list(&mut draft, place, query),
-                Part::Fold(fold) => folded(&mut draft, place, fold),
-                Part::Walk(walk) => page(&mut draft, place, walk),
+                Part::List(query) => list(&mut builder, position, query),
+                Part::Aggregate(aggregate) => aggregates(&mut builder, position, aggregate),
+                Part::Walk(walk) => page(&mut builder, position, walk),
             }
         }
-        draft.body += if self.writes() { "} } " } else { "" };
-        draft
+        builder.body += if self.writes() { "} } " } else { "" };
+        builder
     }
 }
 
@@ -84,27 +87,33 @@ fn scalar(kind: Kind) -> &'static str {
     }
 }
 
-fn create(draft: &mut Draft, place: usize, of: Table, rows: &[NewRow], meeting: Option<&Meeting>) {
+fn create(
+    builder: &mut DocumentBuilder,
+    position: usize,
+    of: Table,
+    rows: &[NewRow],
+    on_conflict: Option<&OnConflict>,
+) {
     let data: Vec<Value> = rows.iter().map(|row| new(of, row)).collect();
-    let data = draft.variable(format!("d{place}"), &format!("[{}Create!]!", of.type_name()), json!(data));
-    let conflict = meeting.map(|meeting| {
-        let action = if meeting.overwrites.is_some() { "UPDATE" } else { "IGNORE" };
-        let mut conflict = json!({ "key": meeting.by.to_uppercase(), "action": action });
-        if let Some(fields) = &meeting.overwrites {
+    let data = builder.variable(format!("d{position}"), &format!("[{}Create!]!", of.type_name()), json!(data));
+    let conflict = on_conflict.map(|on_conflict| {
+        let action = if on_conflict.overwrites.is_some() { "UPDATE" } else { "IGNORE" };
+        let mut conflict = json!({ "key": on_conflict.by.to_uppercase(), "action": action });
+        if let Some(fields) = &on_conflict.overwrites {
             conflict["update"] = fields.iter().map(|field| field.to_uppercase()).collect();
         }
-        if let Some(filter) = &meeting.filter {
+        if let Some(filter) = &on_conflict.filter {
             conflict["where"] = filter.json(of);
         }
-        let conflict = draft.variable(format!("m{place}"), &format!("{}Conflict", of.type_name()), conflict);
+        let conflict = builder.variable(format!("m{position}"), &format!("{}Conflict", of.type_name()), conflict);
         format!(", onConflict: {conflict}")
     });
     let conflict = conflict.unwrap_or_default();
-    let (_, many) = of.words();
+    let (_, many) = of.root_fields();
     let _ = write!(
-        draft.body,
-        "p{place}: create{}(data: {data}{conflict}) {{ {many} {{ {} }} affectedCount commit {{ version }} query {{ __typename ",
-        of.many_name(),
+        builder.body,
+        "p{position}: create{}(data: {data}{conflict}) {{ {many} {{ {} }} affectedCount commit {{ version }} query {{ __typename ",
+        of.plural_type_name(),
         of.selection()
     );
 }
@@ -116,74 +125,85 @@ fn new(of: Table, row: &NewRow) -> Value {
     Value::Object(input)
 }
 
-fn upsert(draft: &mut Draft, place: usize, (of, by): (Table, &str), row: &NewRow, changed: &BTreeMap<String, Datum>) {
+fn upsert(
+    builder: &mut DocumentBuilder,
+    position: usize,
+    (of, by): (Table, &str),
+    row: &NewRow,
+    changed: &BTreeMap<String, Datum>,
+) {
     let kind = of.kind(by);
     let value =
         if by == "name" { json!(row.name) } else { row.fields.get(by).map_or(Value::Null, |value| value.json(kind)) };
-    let value = draft.variable(format!("n{place}"), scalar(kind), value);
-    let create = draft.variable(format!("d{place}"), &format!("{}Create!", of.type_name()), new(of, row));
+    let value = builder.variable(format!("n{position}"), scalar(kind), value);
+    let create = builder.variable(format!("d{position}"), &format!("{}Create!", of.type_name()), new(of, row));
     let update = Value::Object(fields(of, changed, true));
-    let update = draft.variable(format!("u{place}"), &format!("{}Update", of.type_name()), update);
-    let (one, _) = of.words();
+    let update = builder.variable(format!("u{position}"), &format!("{}Update", of.type_name()), update);
+    let (one, _) = of.root_fields();
     let _ = write!(
-        draft.body,
-        "p{place}: upsert{}(by: {{ {by}: {value} }}, create: {create}, update: {update}) \
+        builder.body,
+        "p{position}: upsert{}(by: {{ {by}: {value} }}, create: {create}, update: {update}) \
          {{ created {one} {{ {} }} commit {{ version }} query {{ __typename ",
         of.type_name(),
         of.selection()
     );
 }
 
-fn change(draft: &mut Draft, place: usize, change: &Change) {
+fn change(builder: &mut DocumentBuilder, position: usize, change: &Change) {
     let of = change.of;
-    let name = draft.variable(format!("n{place}"), "String!", json!(change.name));
+    let name = builder.variable(format!("n{position}"), "String!", json!(change.name));
     let mut arguments = format!("by: {{ name: {name} }}");
     let mut data = fields(of, &change.fields, true);
-    for relinking in &change.relinkings {
-        data.insert(relinking.field.clone(), relinked(super::filter::target(of, &relinking.field), relinking));
+    for relation_write in &change.relation_writes {
+        data.insert(
+            relation_write.field.clone(),
+            relation_input(super::filter::target(of, &relation_write.field), relation_write),
+        );
     }
     if !data.is_empty() {
-        let data = draft.variable(format!("d{place}"), &format!("{}Update", of.type_name()), Value::Object(data));
+        let data = builder.variable(format!("d{position}"), &format!("{}Update", of.type_name()), Value::Object(data));
         let _ = write!(arguments, ", data: {data}");
     }
     if !change.adds.is_empty() {
-        let adds = draft.variable(format!("a{place}"), &format!("{}Increment", of.type_name()), json!(change.adds));
+        let adds =
+            builder.variable(format!("a{position}"), &format!("{}Increment", of.type_name()), json!(change.adds));
         let _ = write!(arguments, ", increment: {adds}");
     }
     if let Some(condition) = &change.condition {
-        let condition = draft.variable(format!("i{place}"), &format!("{}Where", of.type_name()), condition.json(of));
+        let condition =
+            builder.variable(format!("i{position}"), &format!("{}Where", of.type_name()), condition.json(of));
         let _ = write!(arguments, ", if: {condition}");
     }
     if let Some(version) = change.version {
-        let version = draft.variable(format!("v{place}"), "CommitVersion", json!(format!("{version:016}")));
+        let version = builder.variable(format!("v{position}"), "CommitVersion", json!(format!("{version:016}")));
         let _ = write!(arguments, ", ifVersion: {version}");
     }
-    let (one, _) = of.words();
+    let (one, _) = of.root_fields();
     let _ = write!(
-        draft.body,
-        "p{place}: update{}({arguments}) {{ {one} {{ {} }} commit {{ version }} query {{ __typename ",
+        builder.body,
+        "p{position}: update{}({arguments}) {{ {one} {{ {} }} commit {{ version }} query {{ __typename ",
         of.type_name(),
         of.selection()
     );
 }
 
-fn delete(draft: &mut Draft, place: usize, of: Table, name: &str) {
-    let name = draft.variable(format!("n{place}"), "String!", json!(name));
-    let (one, _) = of.words();
+fn delete(builder: &mut DocumentBuilder, position: usize, of: Table, name: &str) {
+    let name = builder.variable(format!("n{position}"), "String!", json!(name));
+    let (one, _) = of.root_fields();
     let _ = write!(
-        draft.body,
-        "p{place}: delete{}(by: {{ name: {name} }}) {{ {one} {{ {} }} commit {{ version }} query {{ __typename ",
+        builder.body,
+        "p{position}: delete{}(by: {{ name: {name} }}) {{ {one} {{ {} }} commit {{ version }} query {{ __typename ",
         of.type_name(),
         of.selection()
     );
 }
 
-/// The input of fields. An update says of a reference that goes that it goes.
+/// The input object for some fields. In an update, a null reference becomes `disconnect`.
 fn fields(of: Table, fields: &BTreeMap<String, Datum>, update: bool) -> Map<String, Value> {
     let key = |name: &String| json!({ "name": name });
     let one = |(field, value): (&String, &Datum)| {
         let kind = of.kind(field);
-        let said = match (kind, value) {
+        let input = match (kind, value) {
             (Kind::One(..), Datum::Text(name)) => json!({ "connect": key(name) }),
             (Kind::One(..), _) if update => json!({ "disconnect": true }),
             (Kind::One(..), _) => Value::Null,
@@ -192,117 +212,118 @@ fn fields(of: Table, fields: &BTreeMap<String, Datum>, update: bool) -> Map<Stri
             }
             _ => value.json(kind),
         };
-        (field.clone(), said)
+        (field.clone(), input)
     };
-    fields.iter().map(one).filter(|(_, said)| update || !said.is_null()).collect()
+    fields.iter().map(one).filter(|(_, input)| update || !input.is_null()).collect()
 }
 
-fn relinked(target: Table, relinking: &Relinking) -> Value {
+fn relation_input(target: Table, relation_write: &RelationWrite) -> Value {
     let keys = |names: &[String]| names.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>();
     let mut input = Map::new();
-    if !relinking.connects.is_empty() {
-        input.insert("connect".into(), json!(keys(&relinking.connects)));
+    if !relation_write.connects.is_empty() {
+        input.insert("connect".into(), json!(keys(&relation_write.connects)));
     }
-    if !relinking.disconnects.is_empty() {
-        input.insert("disconnect".into(), json!(keys(&relinking.disconnects)));
+    if !relation_write.disconnects.is_empty() {
+        input.insert("disconnect".into(), json!(keys(&relation_write.disconnects)));
     }
-    if let Some(sets) = &relinking.sets {
+    if let Some(sets) = &relation_write.sets {
         input.insert("set".into(), json!(keys(sets)));
     }
-    if !relinking.creates.is_empty() {
-        let rows = relinking.creates.iter().map(|row| new(target, row)).collect();
+    if !relation_write.creates.is_empty() {
+        let rows = relation_write.creates.iter().map(|row| new(target, row)).collect();
         input.insert("create".into(), rows);
     }
-    if !relinking.updates.is_empty() {
+    if !relation_write.updates.is_empty() {
         let update = |row: &NewRow| json!({ "by": { "name": row.name }, "data": fields(target, &row.fields, true) });
-        input.insert("update".into(), relinking.updates.iter().map(update).collect());
+        input.insert("update".into(), relation_write.updates.iter().map(update).collect());
     }
-    if !relinking.deletes.is_empty() {
-        input.insert("delete".into(), json!(keys(&relinking.deletes)));
+    if !relation_write.deletes.is_empty() {
+        input.insert("delete".into(), json!(keys(&relation_write.deletes)));
     }
-    if let Some(filter) = &relinking.deletes_all {
+    if let Some(filter) = &relation_write.deletes_all {
         input.insert("deleteMany".into(), filter.json(target));
     }
     Value::Object(input)
 }
 
-fn list(draft: &mut Draft, place: usize, query: &Query) {
+fn list(builder: &mut DocumentBuilder, position: usize, query: &Query) {
     let of = query.of;
-    let mut arguments = window(draft, place, of, query.filter.as_ref().map(|filter| filter.json(of)), &query.order);
-    let first = draft.variable(format!("f{place}"), "Int!", json!(query.first));
+    let mut arguments =
+        window(builder, position, of, query.filter.as_ref().map(|filter| filter.json(of)), &query.order);
+    let first = builder.variable(format!("f{position}"), "Int!", json!(query.first));
     let _ = write!(arguments, ", first: {first}");
     let mut selection = of.selection();
     if let Some(below) = &query.below {
         let target = super::filter::target(of, &below.field);
         let kind = format!("{}Where", target.type_name());
-        let filter = draft.variable(format!("b{place}"), &kind, below.filter.json(target));
-        let first = draft.variable(format!("e{place}"), "Int!", json!(below.first));
+        let filter = builder.variable(format!("b{position}"), &kind, below.filter.json(target));
+        let first = builder.variable(format!("e{position}"), "Int!", json!(below.first));
         let _ = write!(
             selection,
             " below: {}(where: {filter}, first: {first}, orderBy: [{{ name: ASC }}]) \
              {{ totalCount nodes {{ name }} pageInfo {{ hasNextPage }} {} }}",
             below.field,
-            below.folds.as_ref().map_or_else(String::new, |fields| fold::selection(target, fields))
+            below.aggregates.as_ref().map_or_else(String::new, |fields| aggregate::selection(target, fields))
         );
     }
     let total = if query.counted { "totalCount " } else { "" };
-    let (_, many) = of.words();
+    let (_, many) = of.root_fields();
     let _ = write!(
-        draft.body,
-        "p{place}: {many}({arguments}) {{ {total}nodes {{ {selection} }} pageInfo {{ hasNextPage hasPreviousPage }} }} "
+        builder.body,
+        "p{position}: {many}({arguments}) {{ {total}nodes {{ {selection} }} pageInfo {{ hasNextPage hasPreviousPage }} }} "
     );
 }
 
-fn folded(draft: &mut Draft, place: usize, fold: &Fold) {
-    let of = fold.of;
-    let (_, many) = of.words();
+fn aggregates(builder: &mut DocumentBuilder, position: usize, aggregate: &Aggregate) {
+    let of = aggregate.of;
+    let (_, many) = of.root_fields();
     let mut arguments = String::new();
-    if let Some(filter) = &fold.filter {
-        let filter = draft.variable(format!("w{place}"), &format!("{}Where", of.type_name()), filter.json(of));
+    if let Some(filter) = &aggregate.filter {
+        let filter = builder.variable(format!("w{position}"), &format!("{}Where", of.type_name()), filter.json(of));
         arguments = format!("(where: {filter})");
     }
-    let mut selection = fold::selection(of, &fold.fields);
-    if let Some(groups) = &fold.groups {
-        selection = format!("{selection} {}", grouped(draft, place, fold, groups));
+    let mut selection = aggregate::selection(of, &aggregate.fields);
+    if let Some(groups) = &aggregate.groups {
+        selection = format!("{selection} {}", grouped(builder, position, aggregate, groups));
     }
-    let _ = write!(draft.body, "p{place}: {many}{arguments} {{ {selection} }} ");
+    let _ = write!(builder.body, "p{position}: {many}{arguments} {{ {selection} }} ");
 }
 
-fn grouped(draft: &mut Draft, place: usize, fold: &Fold, groups: &Groups) -> String {
+fn grouped(builder: &mut DocumentBuilder, position: usize, aggregate: &Aggregate, groups: &Groups) -> String {
     let by: Vec<String> = groups.by.iter().map(|field| format!("{{ {field}: true }}")).collect();
-    let key = |field: &String| match fold.of.kind(field) {
+    let key = |field: &String| match aggregate.of.kind(field) {
         Kind::One(..) => format!("{field} {{ name }}"),
         _ => field.clone(),
     };
     let keys: Vec<String> = groups.by.iter().map(key).collect();
-    let least = draft.variable(format!("h{place}"), "Int", json!(groups.least));
-    let first = draft.variable(format!("f{place}"), "Int!", json!(groups.first));
-    let offset = draft.variable(format!("g{place}"), "Int", json!(groups.offset));
+    let least = builder.variable(format!("h{position}"), "Int", json!(groups.least));
+    let first = builder.variable(format!("f{position}"), "Int!", json!(groups.first));
+    let offset = builder.variable(format!("g{position}"), "Int", json!(groups.offset));
     let order = if groups.largest_first { ", orderBy: [{ count: DESC }]" } else { "" };
     format!(
         "groups(by: [{}], having: {{ count: {{ gte: {least} }} }}{order}, first: {first}, offset: {offset}) \
          {{ key {{ {} }} {} }}",
         by.join(", "),
         keys.join(" "),
-        fold::selection(fold.of, &fold.fields)
+        aggregate::selection(aggregate.of, &aggregate.fields)
     )
 }
 
-fn page(draft: &mut Draft, place: usize, walk: &Walk) {
+fn page(builder: &mut DocumentBuilder, position: usize, walk: &Walk) {
     let of = walk.of;
-    let mut arguments = window(draft, place, of, walk.filter.as_ref().map(|filter| filter.json(of)), &walk.order);
+    let mut arguments = window(builder, position, of, walk.filter.as_ref().map(|filter| filter.json(of)), &walk.order);
     let (size_name, cursor_name) = if walk.is_backward() { ("last", "before") } else { ("first", "after") };
-    let size = draft.variable(format!("f{place}"), "Int!", json!(walk.size));
+    let size = builder.variable(format!("f{position}"), "Int!", json!(walk.size));
     let _ = write!(arguments, ", {size_name}: {size}");
     if let Some(cursor) = &walk.cursor {
-        let cursor = draft.variable(format!("c{place}"), "String!", json!(cursor));
+        let cursor = builder.variable(format!("c{position}"), "String!", json!(cursor));
         let _ = write!(arguments, ", {cursor_name}: {cursor}");
     }
     let total = if walk.counted { "totalCount " } else { "" };
-    let (_, many) = of.words();
+    let (_, many) = of.root_fields();
     let _ = write!(
-        draft.body,
-        "p{place}: {many}({arguments}) {{ {total}nodes {{ {} }} \
+        builder.body,
+        "p{position}: {many}({arguments}) {{ {total}nodes {{ {} }} \
          pageInfo {{ hasNextPage hasPreviousPage startCursor endCursor }} }} ",
         of.selection()
     );
@@ -310,17 +331,17 @@ fn page(draft: &mut Draft, place: usize, walk: &Walk) {
 
 /// The filter and the order of a list.
 fn window(
-    draft: &mut Draft,
-    place: usize,
+    builder: &mut DocumentBuilder,
+    position: usize,
     of: Table,
     filter: Option<Value>,
     order: &[super::filter::OrderKey],
 ) -> String {
     let keys: Vec<Value> = order.iter().map(super::filter::OrderKey::json).collect();
-    let order = draft.variable(format!("o{place}"), &format!("[{}Order!]", of.type_name()), json!(keys));
+    let order = builder.variable(format!("o{position}"), &format!("[{}Order!]", of.type_name()), json!(keys));
     let mut arguments = format!("orderBy: {order}");
     if let Some(filter) = filter {
-        let filter = draft.variable(format!("w{place}"), &format!("{}Where", of.type_name()), filter);
+        let filter = builder.variable(format!("w{position}"), &format!("{}Where", of.type_name()), filter);
         let _ = write!(arguments, ", where: {filter}");
     }
     arguments
@@ -332,7 +353,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_hang_on_the_write_before_them() {
+    fn reads_are_nested_in_the_payload_of_the_preceding_write() {
         let query = Query {
             of: Table::Gate,
             first: 3,

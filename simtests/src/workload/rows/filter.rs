@@ -1,4 +1,4 @@
-//! Filters and orders as data: drawn by the workloads, sent as variables, understood by the model on its own.
+//! Filters and orders as plans store them. Clients send them as variables; the checker passes them to the oracle.
 
 use super::table::{Kind, Table};
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ pub enum Datum {
 }
 
 impl Datum {
-    /// How a request says it, and an answer shows it.
+    /// Its JSON form in requests and responses.
     pub fn json(&self, kind: Kind) -> Value {
         match self {
             Datum::Null => Value::Null,
@@ -37,7 +37,7 @@ impl Datum {
     }
 }
 
-/// What a value is held against.
+/// A filter operator.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "they are called as in the API")]
@@ -65,7 +65,7 @@ pub enum Quantifier {
     None,
 }
 
-/// Which records.
+/// A filter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Filter {

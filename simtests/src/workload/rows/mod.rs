@@ -1,20 +1,20 @@
 //! Operations over tables as data: each one GraphQL operation, so one transaction, of parts in order.
 //!
-//! A part that reads hangs on the write before it, or on an update of the gate that changes nothing.
+//! In a mutation, a read is nested in the payload of the preceding write, or of an empty update of the gate record.
 
+pub mod aggregate;
 mod document;
 pub mod filter;
-pub mod fold;
 pub mod table;
 mod walk;
 
+use aggregate::Aggregate;
 use filter::{Datum, Filter, OrderKey};
-use fold::Fold;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use table::Table;
-pub use walk::{Walk, Way};
+pub use walk::{Walk, WalkDirection};
 
 use super::Reply;
 
@@ -40,19 +40,19 @@ impl NewRow {
     }
 }
 
-/// What becomes of the records that a field leads to.
+/// A nested write to a to-many relation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Relinking {
+pub struct RelationWrite {
     /// The field.
     pub field: String,
-    /// These come.
+    /// Records to connect.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub connects: Vec<String>,
-    /// These go.
+    /// Records to disconnect.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub disconnects: Vec<String>,
-    /// These and no others stay.
+    /// Records that replace the current ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sets: Option<Vec<String>>,
     /// These are created through it.
@@ -64,14 +64,14 @@ pub struct Relinking {
     /// These are deleted through it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub deletes: Vec<String>,
-    /// Those of its records that this lets through are deleted too.
+    /// The filter of `deleteMany`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletes_all: Option<Filter>,
 }
 
-/// What a create does with records that have the same value of a unique field already.
+/// The `onConflict` argument of a create.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Meeting {
+pub struct OnConflict {
     /// The field.
     pub by: String,
     /// The fields that are overwritten; they stay as they are when absent.
@@ -82,7 +82,7 @@ pub struct Meeting {
     pub filter: Option<Filter>,
 }
 
-impl Relinking {
+impl RelationWrite {
     fn form(&self) -> String {
         let mark = |is_there: bool, mark: &'static str| if is_there { mark } else { "" };
         let creates = mark(!self.creates.is_empty(), "+");
@@ -106,9 +106,9 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub adds: BTreeMap<String, i64>,
     /// Fields that lead to many.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub relinkings: Vec<Relinking>,
-    /// What must hold of it before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", rename = "relinkings")]
+    pub relation_writes: Vec<RelationWrite>,
+    /// The `if` precondition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Filter>,
     /// The version that it must be at.
@@ -120,8 +120,8 @@ impl Change {
     /// A change of nothing.
     pub fn of(table: Table, name: impl Into<String>) -> Change {
         let name = name.into();
-        let (fields, adds, relinkings) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-        Change { of: table, name, fields, adds, relinkings, condition: None, version: None }
+        let (fields, adds, relation_writes) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        Change { of: table, name, fields, adds, relation_writes, condition: None, version: None }
     }
 
     /// With something added to a number.
@@ -144,7 +144,7 @@ pub struct Query {
     pub of: Table,
     /// How many.
     pub first: u64,
-    /// All are counted too.
+    /// Whether `totalCount` is selected.
     #[serde(default)]
     pub counted: bool,
     /// By which fields. Records that are equal in all of them come in any order.
@@ -154,21 +154,21 @@ pub struct Query {
     pub filter: Option<Filter>,
     /// A list below each, by name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub below: Option<Below>,
+    pub below: Option<NestedList>,
 }
 
 /// A list below each record of another list, in the order of names.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Below {
+pub struct NestedList {
     /// The field that leads to its records.
     pub field: String,
     /// How many of each.
     pub first: u64,
-    /// Which.
+    /// The records concerned.
     pub filter: Filter,
-    /// What all of them add up to: their number, and that of these fields.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub folds: Option<Vec<String>>,
+    /// Fields to aggregate over the whole nested list, besides its count.
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "folds")]
+    pub aggregates: Option<Vec<String>>,
 }
 
 /// A part of an operation.
@@ -179,17 +179,19 @@ pub enum Part {
     Create {
         /// Of which table.
         of: Table,
-        /// Which.
+        /// The records concerned.
         rows: Vec<NewRow>,
     },
-    /// Creates records that are not there, and does something else with those that are.
-    Meet {
+    /// Creates records, ignoring or updating those that exist.
+    #[serde(rename = "meet")]
+    CreateOnConflict {
         /// Of which table.
         of: Table,
-        /// Which.
+        /// The records concerned.
         rows: Vec<NewRow>,
-        /// What else.
-        meeting: Meeting,
+        /// What to do with existing records.
+        #[serde(rename = "meeting")]
+        on_conflict: OnConflict,
     },
     /// Creates a record, or changes it when it is there.
     Upsert {
@@ -208,7 +210,7 @@ pub enum Part {
     Delete {
         /// Of which table.
         of: Table,
-        /// Which.
+        /// The records concerned.
         name: String,
     },
     /// Reads a record by a unique field.
@@ -222,16 +224,17 @@ pub enum Part {
     },
     /// Reads a list.
     List(Query),
-    /// Reads what a list adds up to.
-    Fold(Fold),
-    /// Reads one page of a walk; a part that is alone.
+    /// Reads aggregates and groups.
+    #[serde(rename = "fold")]
+    Aggregate(Aggregate),
+    /// Reads one page of a walk. Always the only part of its operation.
     Walk(Walk),
 }
 
 impl Part {
     /// True when it makes the operation a mutation.
     pub fn writes(&self) -> bool {
-        !matches!(self, Part::Get { .. } | Part::List(_) | Part::Fold(_) | Part::Walk(_))
+        !matches!(self, Part::Get { .. } | Part::List(_) | Part::Aggregate(_) | Part::Walk(_))
     }
 
     /// Its form without its values.
@@ -243,14 +246,18 @@ impl Part {
         let filter = |filter: &Option<Filter>| filter.as_ref().map_or_else(String::new, Filter::form);
         match self {
             Part::Create { of, rows } => format!("create {of:?}{}", if rows.len() > 1 { "s" } else { "" }),
-            Part::Meet { of, meeting, .. } => {
-                let how = if meeting.overwrites.is_some() { "overwrite" } else { "leave" };
-                format!("create {of:?} or {how} by {}{}", meeting.by, meeting.filter.as_ref().map_or("", |_| " if"))
+            Part::CreateOnConflict { of, on_conflict, .. } => {
+                let how = if on_conflict.overwrites.is_some() { "overwrite" } else { "leave" };
+                format!(
+                    "create {of:?} or {how} by {}{}",
+                    on_conflict.by,
+                    on_conflict.filter.as_ref().map_or("", |_| " if")
+                )
             }
             Part::Upsert { of, by, .. } => format!("upsert {of:?} by {by}"),
             Part::Change(change) => {
                 let fields: Vec<&str> = change.fields.keys().map(String::as_str).collect();
-                let links: Vec<String> = change.relinkings.iter().map(Relinking::form).collect();
+                let links: Vec<String> = change.relation_writes.iter().map(RelationWrite::form).collect();
                 let adds = if change.adds.is_empty() { "" } else { "+=" };
                 let condition = change.condition.as_ref().map_or("", |_| " if");
                 let version = change.version.map_or("", |_| " ifVersion");
@@ -261,17 +268,17 @@ impl Part {
             Part::Get { of, by, .. } => format!("get {of:?} by {by}"),
             Part::List(query) => {
                 let below = query.below.as_ref().map_or("", |below| below.field.as_str());
-                let folds = query.below.as_ref().and_then(|below| below.folds.as_ref());
-                let folds = folds.map_or_else(String::new, |fields| format!("({})", fields.join("+")));
-                format!("list {:?} {} {} {below}{folds}", query.of, filter(&query.filter), order(&query.order))
+                let aggregates = query.below.as_ref().and_then(|below| below.aggregates.as_ref());
+                let aggregates = aggregates.map_or_else(String::new, |fields| format!("({})", fields.join("+")));
+                format!("list {:?} {} {} {below}{aggregates}", query.of, filter(&query.filter), order(&query.order))
             }
-            Part::Fold(fold) => {
-                let groups = fold.groups.as_ref();
+            Part::Aggregate(aggregate) => {
+                let groups = aggregate.groups.as_ref();
                 let by = groups.map_or_else(String::new, |groups| {
                     let cut = if groups.are_all() { "" } else { " cut" };
                     format!(" by {}{cut}", groups.by.join("+"))
                 });
-                format!("fold {:?} {} {}{by}", fold.of, filter(&fold.filter), fold.fields.join("+"))
+                format!("fold {:?} {} {}{by}", aggregate.of, filter(&aggregate.filter), aggregate.fields.join("+"))
             }
             Part::Walk(walk) => {
                 format!("walk {:?} {:?} {} {}", walk.of, walk.way, filter(&walk.filter), order(&walk.order))
@@ -283,7 +290,7 @@ impl Part {
 /// What a client does with what it read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Then {
+pub enum FollowUp {
     /// Moves an amount from the purse that was read first to the second, if it is there.
     Transfer {
         /// How much, at most.
@@ -295,7 +302,7 @@ pub enum Then {
     Increment {
         /// The idempotency key.
         key: String,
-        /// What tells that it is: its version, or its value.
+        /// Whether the precondition is the counter's version rather than its value.
         by_version: bool,
     },
 }
@@ -307,7 +314,7 @@ pub struct Operation {
     pub parts: Vec<Part>,
     /// What comes next.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub then: Option<Then>,
+    pub then: Option<FollowUp>,
 }
 
 impl Operation {
@@ -336,15 +343,15 @@ impl Operation {
     /// # Errors
     /// When the answer has another form than the document asks for.
     pub fn answers<'a>(&self, data: &'a Value) -> Result<Vec<&'a Value>, String> {
-        let mut holder = if self.reads_first() { &data["gate"]["query"] } else { data };
+        let mut owner = if self.reads_first() { &data["gate"]["query"] } else { data };
         let mut answers = Vec::with_capacity(self.parts.len());
-        for (place, part) in self.parts.iter().enumerate() {
+        for (position, part) in self.parts.iter().enumerate() {
             let answer = if part.writes() {
-                let payload = &data[format!("p{place}")];
-                holder = &payload["query"];
+                let payload = &data[format!("p{position}")];
+                owner = &payload["query"];
                 payload
             } else {
-                holder.get(format!("p{place}")).ok_or_else(|| format!("{data} has no p{place}"))?
+                owner.get(format!("p{position}")).ok_or_else(|| format!("{data} has no p{position}"))?
             };
             answers.push(answer);
         }
@@ -364,7 +371,7 @@ impl Operation {
         }
     }
 
-    /// What comes next, and its idempotency key, when this was answered so.
+    /// The follow-up operation to this reply, and its idempotency key.
     pub fn next(&self, reply: &Reply) -> Option<(Option<String>, Operation)> {
         let answers = self.answers(&reply.data).ok()?;
         if let [Part::Walk(walk)] = &self.parts[..] {
@@ -372,11 +379,11 @@ impl Operation {
             return Some((None, Operation::of(vec![Part::Walk(next)])));
         }
         match self.then.as_ref()? {
-            Then::Transfer { amount, key } => {
+            FollowUp::Transfer { amount, key } => {
                 let [from, to] = answers[..] else { return None };
                 Some((Some(key.clone()), transfer(from, to, *amount)?))
             }
-            Then::Increment { key, by_version } => {
+            FollowUp::Increment { key, by_version } => {
                 let next = increment(answers.first()?, *by_version)?;
                 Some((Some(key.clone()), next))
             }

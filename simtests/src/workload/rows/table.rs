@@ -3,6 +3,7 @@
 //! Every record has a name that its client chose; by it the model knows it, whatever id the server gave.
 
 use serde::{Deserialize, Serialize};
+use vivarium_oracle::relation::OnDelete;
 
 /// Records of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,17 +30,6 @@ pub enum Table {
     Remark,
     Counter,
     Tick,
-}
-
-/// What becomes of records that refer to one that is deleted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OnDelete {
-    /// They keep it from being deleted.
-    Restrict,
-    /// They are deleted too.
-    Cascade,
-    /// They refer to none then.
-    SetNull,
 }
 
 /// What a field holds.
@@ -132,7 +122,7 @@ const COUNTER: [Field; 2] = [field("value", Kind::Int), field("ticks", Kind::Man
 const TICK: [Field; 1] = [field("counter", Kind::One(Table::Counter, OnDelete::Restrict))];
 
 impl Table {
-    /// All of them, but for those that list the records of others.
+    /// All collections, without the interface and the union.
     pub const ALL: [Table; 18] = [
         Table::Gate,
         Table::Purse,
@@ -154,8 +144,8 @@ impl Table {
         Table::Tick,
     ];
 
-    /// The field of one record, and of many, in the API.
-    pub fn words(self) -> (&'static str, &'static str) {
+    /// Its singular and its plural root field.
+    pub fn root_fields(self) -> (&'static str, &'static str) {
         match self {
             Table::Gate => ("gate", "gates"),
             Table::Purse => ("purse", "purses"),
@@ -180,14 +170,14 @@ impl Table {
         }
     }
 
-    /// The name of its type; with `plural` that of the fields that speak of many.
+    /// The name of its type.
     pub fn type_name(self) -> String {
-        capital(self.words().0)
+        capitalize(self.root_fields().0)
     }
 
-    /// What `create...s` calls many of them.
-    pub fn many_name(self) -> String {
-        capital(self.words().1)
+    /// The plural in the names of its bulk mutations.
+    pub fn plural_type_name(self) -> String {
+        capitalize(self.root_fields().1)
     }
 
     /// Its fields beside the name.
@@ -233,13 +223,13 @@ impl Table {
 
     /// The tables whose records it lists: itself, or the members of an interface or a union.
     pub fn members(self) -> impl Iterator<Item = Table> {
-        let several = self.is_family().then_some([Table::Leaf, Table::Frond]);
-        let one = (!self.is_family()).then_some(self);
+        let several = self.is_abstract().then_some([Table::Leaf, Table::Frond]);
+        let one = (!self.is_abstract()).then_some(self);
         one.into_iter().chain(several.into_iter().flatten())
     }
 
-    /// True when it lists the records of others.
-    pub fn is_family(self) -> bool {
+    /// True for an interface or a union.
+    pub fn is_abstract(self) -> bool {
         matches!(self, Table::Foliage | Table::Greenery)
     }
 
@@ -280,7 +270,7 @@ impl Table {
     }
 }
 
-fn capital(word: &str) -> String {
+fn capitalize(word: &str) -> String {
     let (first, rest) = word.split_at(1);
     first.to_uppercase() + rest
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 /// Where a walk goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Way {
+pub enum WalkDirection {
     /// From the first record to the last.
     Forward,
     /// To the last, and from the page that holds it back to the first.
@@ -26,9 +26,9 @@ pub struct Walk {
     pub of: Table,
     /// Records of a page.
     pub size: u64,
-    /// Where to.
-    pub way: Way,
-    /// All are counted too.
+    /// Its direction.
+    pub way: WalkDirection,
+    /// Whether `totalCount` is selected.
     #[serde(default)]
     pub counted: bool,
     /// By which fields. Records that are equal in all of them come in any order, but always the same.
@@ -50,7 +50,7 @@ pub struct Walk {
 impl Walk {
     /// True when it goes on towards the first record.
     pub fn is_backward(&self) -> bool {
-        self.way == Way::Backward
+        self.way == WalkDirection::Backward
     }
 
     /// The next page.
@@ -59,8 +59,8 @@ impl Walk {
         let nodes = answer["nodes"].as_array()?;
         let names: Vec<String> = nodes.iter().filter_map(|node| Some(node["name"].as_str()?.to_owned())).collect();
         let (more, cursor) = match self.way {
-            Way::Backward => ("hasPreviousPage", "startCursor"),
-            Way::Forward | Way::ThereAndBack => ("hasNextPage", "endCursor"),
+            WalkDirection::Backward => ("hasPreviousPage", "startCursor"),
+            WalkDirection::Forward | WalkDirection::ThereAndBack => ("hasNextPage", "endCursor"),
         };
         let at = self.at.or(version);
         if info[more] == true {
@@ -68,9 +68,9 @@ impl Walk {
             let seen = [&self.seen[..], &names[..]].concat();
             return Some(Walk { cursor, seen, at, ..self.clone() });
         }
-        if self.way == Way::ThereAndBack && info["hasPreviousPage"] == true {
+        if self.way == WalkDirection::ThereAndBack && info["hasPreviousPage"] == true {
             let cursor = Some(info["startCursor"].as_str()?.to_owned());
-            return Some(Walk { way: Way::Backward, cursor, seen: names, at, ..self.clone() });
+            return Some(Walk { way: WalkDirection::Backward, cursor, seen: names, at, ..self.clone() });
         }
         None
     }

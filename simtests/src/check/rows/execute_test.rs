@@ -1,8 +1,9 @@
-//! The model does what the schema says of references, values and versions, and knows a wrong page from a right one.
+//! The model enforces references, keys and preconditions, and detects wrong pages.
 
 use super::*;
+use crate::workload::rows::aggregate::{Aggregate, Groups};
 use crate::workload::rows::filter::{Operator, Quantifier};
-use crate::workload::rows::{Way, filter};
+use crate::workload::rows::{Walk, WalkDirection, filter};
 
 fn text(text: &str) -> Datum {
     Datum::Text(text.into())
@@ -52,7 +53,7 @@ fn library() -> Tables {
 }
 
 #[test]
-fn deletes_restrict_cascade_and_empty() {
+fn deletes_restrict_cascade_and_set_null() {
     let mut tables = library();
     let ends = run(
         &mut tables,
@@ -63,7 +64,7 @@ fn deletes_restrict_cascade_and_empty() {
             delete(Table::Book, "b"),
         ],
     );
-    assert_eq!(ends, [Err(HELD), Ok(()), Ok(()), Ok(())]);
+    assert_eq!(ends, [Err(RESTRICTED), Ok(()), Ok(()), Ok(())]);
     let left: Vec<_> =
         Table::ALL.into_iter().flat_map(|table| tables.of(table).map(move |(name, _)| (table, name.clone()))).collect();
     assert_eq!(left, [(Table::Author, "a".to_owned())]);
@@ -75,7 +76,7 @@ fn deletes_restrict_cascade_and_empty() {
 }
 
 #[test]
-fn references_lead_somewhere_and_unique_values_have_one_holder() {
+fn references_and_unique_keys_are_enforced() {
     let mut tables = library();
     let person = |name: &str, mail: Datum| create(Table::Person, name, vec![("mail", mail), ("room", Datum::Int(1))]);
     let ends = run(
@@ -88,7 +89,7 @@ fn references_lead_somewhere_and_unique_values_have_one_holder() {
             person("r", Datum::Null),
         ],
     );
-    assert_eq!(ends, [Err(MISSING), Ok(()), Err(TAKEN), Ok(()), Ok(())]);
+    assert_eq!(ends, [Err(MISSING), Ok(()), Err(DUPLICATE), Ok(()), Ok(())]);
 }
 
 #[test]
@@ -109,19 +110,19 @@ fn a_condition_and_a_version_must_hold() {
             Operation::of(vec![Part::Change(change(2))]),
         ],
     );
-    assert_eq!(ends, [Ok(()), Ok(()), Err(UNMET), Err(UNMET), Ok(())]);
+    assert_eq!(ends, [Ok(()), Ok(()), Err(PRECONDITION), Err(PRECONDITION), Ok(())]);
 }
 
 #[test]
 fn both_sides_can_be_written() {
     let mut tables = library();
-    let relink = |of, name: &str, relinking: Relinking| {
-        Operation::of(vec![Part::Change(Change { relinkings: vec![relinking], ..Change::of(of, name) })])
+    let relink = |of, name: &str, relation_write: RelationWrite| {
+        Operation::of(vec![Part::Change(Change { relation_writes: vec![relation_write], ..Change::of(of, name) })])
     };
-    let sets = |field: &str, names: &[&str]| Relinking {
+    let sets = |field: &str, names: &[&str]| RelationWrite {
         field: field.into(),
         sets: Some(names.iter().map(|name| (*name).to_owned()).collect()),
-        ..Relinking::default()
+        ..RelationWrite::default()
     };
     let ends = run(
         &mut tables,
@@ -134,19 +135,19 @@ fn both_sides_can_be_written() {
     assert_eq!(tables.related(Table::Shelf, "s", "books"), ["b"]);
     let remarked = Filter::Counted { field: "remarks".into(), is: vec![Operator::Gt(Datum::Int(0))] };
     let some = Filter::Related { field: "chapters".into(), how: Quantifier::Some, filter: Box::new(remarked) };
-    assert_eq!(predicate::truth(&tables, Table::Book, "b", &some), Some(true));
+    assert!(tables.matches(Table::Book, "b", &some));
 }
 
 /// What is wrong with a page of a walk over leaves with these ranks, named by their places.
 fn page(ranks: &[i64], seen: &[&str], shown: &[&str], more: bool) -> Result<(), String> {
     let mut tables = Tables::default();
     let leaf =
-        |(place, rank): (usize, &i64)| create(Table::Leaf, &place.to_string(), vec![("rank", Datum::Int(*rank))]);
+        |(position, rank): (usize, &i64)| create(Table::Leaf, &position.to_string(), vec![("rank", Datum::Int(*rank))]);
     run(&mut tables, ranks.iter().enumerate().map(leaf).collect());
     let walk = Walk {
         of: Table::Leaf,
         size: 2,
-        way: Way::Forward,
+        way: WalkDirection::Forward,
         counted: false,
         order: vec![filter::OrderKey::up("rank")],
         filter: None,
@@ -162,7 +163,7 @@ fn page(ranks: &[i64], seen: &[&str], shown: &[&str], more: bool) -> Result<(), 
 }
 
 #[test]
-fn a_page_may_order_equals_as_it_likes_but_skips_none() {
+fn a_page_may_reorder_ties_but_not_skip_them() {
     assert_eq!(page(&[5, 5, 5, 7], &[], &["2", "0"], true), Ok(()));
     assert_eq!(page(&[5, 5, 5, 7], &["2", "0"], &["1", "3"], false), Ok(()));
     let skipped = page(&[5, 5, 5, 7], &["2", "0"], &["3"], false).unwrap_err();
@@ -171,4 +172,26 @@ fn a_page_may_order_equals_as_it_likes_but_skips_none() {
     assert!(wrong.contains("1 was answered where 2 belongs"), "{wrong}");
     assert!(page(&[5, 5, 5, 7], &["2", "0"], &["1", "0"], false).unwrap_err().contains("twice"));
     assert!(page(&[5, 5, 5], &[], &["0", "1"], false).unwrap_err().contains("hasNextPage"));
+}
+
+#[test]
+fn aggregates_skip_nulls_and_groups_keep_them() {
+    let mut tables = Tables::default();
+    let levels = [Datum::Int(-5), Datum::Null, Datum::Int(3), Datum::Int(3)];
+    for (position, level) in levels.into_iter().enumerate() {
+        let fields = [("level".to_owned(), level), ("score".to_owned(), Datum::Int(position as i64 - 1))];
+        tables.put(Table::Sample, &format!("s{position}"), Row { fields: fields.into(), version: 1 });
+    }
+    let fields = vec!["level".to_owned(), "score".to_owned()];
+    let groups = Some(Groups { least: 1, largest_first: true, first: 2, offset: 0, ..Groups::by(&["level"]) });
+    let aggregate = Aggregate { of: Table::Sample, filter: None, fields, groups };
+    let Expected::Aggregates { answer, is_ordered } = tables.aggregate(&aggregate) else {
+        panic!("it is an aggregate")
+    };
+    let level = json!({ "count": 3, "countDistinct": 2, "min": "-5", "max": "3" });
+    let score = json!({ "count": 4, "countDistinct": 4, "sum": "2", "avg": 0.5, "min": -1, "max": 2 });
+    assert_eq!(answer["aggregate"], json!({ "count": 4, "level": level, "score": score }));
+    let keys: Vec<&Value> = answer["groups"].as_array().unwrap().iter().map(|group| &group["key"]).collect();
+    assert_eq!(keys, [&json!({ "level": "3" }), &json!({ "level": null })]);
+    assert!(is_ordered);
 }

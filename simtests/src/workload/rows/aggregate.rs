@@ -1,21 +1,21 @@
-//! Folds as data: what the records of a list add up to, all together and by groups.
+//! Aggregate queries as plans store them.
 
 use super::filter::Filter;
 use super::table::{Kind, Table};
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
 
-/// What records add up to.
+/// An aggregate query.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Fold {
+pub struct Aggregate {
     /// Of which table.
     pub of: Table,
     /// Which records; all when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<Filter>,
-    /// The fields that are folded.
+    /// The fields to aggregate.
     pub fields: Vec<String>,
-    /// The groups beside the whole.
+    /// Groups to request besides the overall aggregate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub groups: Option<Groups>,
 }
@@ -30,9 +30,9 @@ pub struct Groups {
     /// The largest come first; else they come in the order of their keys.
     #[serde(default)]
     pub largest_first: bool,
-    /// So many are shown.
+    /// The page size.
     pub first: u64,
-    /// So many before them are not.
+    /// Groups to skip.
     pub offset: u64,
 }
 
@@ -49,17 +49,17 @@ impl Groups {
     }
 }
 
-/// What is selected of records that are folded.
+/// The `aggregate` selection for some fields.
 pub fn selection(of: Table, fields: &[String]) -> String {
     let mut selection = String::from("aggregate { count");
     for field in fields {
-        let _ = write!(selection, " {field} {{ {} }}", parts(of.kind(field)).join(" "));
+        let _ = write!(selection, " {field} {{ {} }}", functions(of.kind(field)).join(" "));
     }
     selection + " }"
 }
 
-/// What is asked of a field. A sum of the greatest whole numbers is none that can be answered: it is not asked for.
-pub fn parts(kind: Kind) -> &'static [&'static str] {
+/// The aggregate functions requested for a field. Sums of the workloads' BigInts would overflow.
+pub fn functions(kind: Kind) -> &'static [&'static str] {
     match kind {
         Kind::Int | Kind::Float => &["count", "countDistinct", "sum", "avg", "min", "max"],
         Kind::BigInt => &["count", "countDistinct", "min", "max"],
