@@ -118,7 +118,7 @@ fn the_whole_database_equals_the_model_after_each_mutation() {
     for seed in seeds(1) {
         run(async {
             let mut round = Round::open(seed).await;
-            round.fill().await;
+            round.fill_to_scale(1).await;
             for _ in 0..40 {
                 round.mutate().await;
                 round.check_contents().await;

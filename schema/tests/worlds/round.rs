@@ -85,6 +85,11 @@ impl Round {
     /// Fills the world.
     pub async fn fill(&mut self) {
         let size = *self.rng.pick(&[1, 2, 2, 3]);
+        self.fill_to_scale(size).await;
+    }
+
+    /// Creates about 50 records per unit of `size`, and those nested in them.
+    pub async fn fill_to_scale(&mut self, size: usize) {
         let counts = [("Shelf", 4), ("Label", 4), ("Item", 14), ("Card", 5), ("Note", 20), ("Item", 4), ("Shelf", 1)];
         for (collection, count) in counts {
             let mut left = count * size;

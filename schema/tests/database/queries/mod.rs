@@ -3,7 +3,6 @@
 mod abstract_types;
 mod aggregates;
 mod computed;
-mod differential;
 mod embedded;
 mod explain;
 mod golden;

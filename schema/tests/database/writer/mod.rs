@@ -3,6 +3,5 @@
 mod create_update;
 mod delete;
 mod encoding;
-mod model;
+mod relations;
 mod verify;
-mod write_model;
