@@ -2,7 +2,6 @@
 
 import { beforeEach, expect, test, vi } from 'vitest';
 import shop from '../../../examples/shop/schema.graphql?raw';
-import sdl from '../../../schema/tests/golden/shop.api.graphql?raw';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import type { Collection, Input } from '../../src/collection';
 import { declared, found } from '../../src/pages/data/browse';
@@ -10,6 +9,7 @@ import { discard, draft, fixed, leave, openCell, save, type } from '../../src/pa
 import { edits, put } from '../../src/pages/data/edits';
 import { reverseOf } from '../../src/pages/data/undo';
 import * as server from '../../src/state/server';
+import sdl from './shop.api.graphql?raw';
 
 const collections = collectionsOf(buildSchema(parseSdl(sdl)));
 const customer = collections.find(one => one.name === 'Customer') as Collection;

@@ -3,8 +3,8 @@
 import { CompletionContext } from '@codemirror/autocomplete';
 import { EditorState, Transaction, type TransactionSpec } from '@codemirror/state';
 import { expect, test, vi } from 'vitest';
-import sdl from '../../../schema/tests/golden/shop.api.graphql?raw';
 import { buildSchema, parseSdl } from '../../src/catalog';
+import sdl from './shop.api.graphql?raw';
 
 vi.stubGlobal('document', { querySelector: () => null });
 const { operationLanguage } = await import('../../src/editor/graphql');

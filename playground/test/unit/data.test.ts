@@ -3,8 +3,6 @@
 import { parse, validate } from 'graphql';
 import { expect, test } from 'vitest';
 import declared from '../../../examples/shop/schema.graphql?raw';
-import chinook from '../../../schema/tests/golden/chinook.api.graphql?raw';
-import sdl from '../../../schema/tests/golden/shop.api.graphql?raw';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import type { Collection, Field, Input } from '../../src/collection';
 import { parseJson } from '../../src/json';
@@ -23,6 +21,7 @@ import { defaultsOf, fieldsToFill, hasUnseen, inversesOf, ruleOf } from '../../s
 import { missingIndex, withDirective, withIndex } from '../../src/pages/data/suggest-index';
 import { asInput, inWords, patchOf } from '../../src/pages/data/values';
 import { summary } from '../../src/ui/Grid';
+import sdl from './shop.api.graphql?raw';
 
 const schema = buildSchema(parseSdl(sdl));
 const collections = collectionsOf(schema);
@@ -117,16 +116,16 @@ test('the index that a plan asks for is written at its type', () => {
 });
 
 test('a related record is named by a key, or by an object that the API takes', () => {
-  const inputs = collectionsOf(buildSchema(parseSdl(chinook))).find(one => one.name === 'Track')?.create ?? [];
+  const inputs = collectionsOf(buildSchema(parseSdl(sdl))).flatMap(one => one.create ?? []);
   const link = (name: string, value: unknown) => linkOf(inputs.find(one => one.name === name) as Input, value);
-  expect(link('album', '7')).toEqual({ connect: { albumId: 7 } });
-  expect(link('genre', 'Rock')).toEqual({ connect: { name: 'Rock' } });
-  expect(link('playlists', '[1, 8]')).toEqual({ connect: [{ playlistId: 1 }, { playlistId: 8 }] });
-  expect(link('album', { albumId: 7 })).toEqual({ connect: { albumId: 7 } });
-  expect(link('genre', '{ "create": { "genreId": 9 } }')).toEqual({ create: { genreId: 9 } });
-  expect(link('genre', '')).toBeUndefined();
-  expect(link('album', 'x')).toEqual({ connect: { id: 'x' } });
-  expect(() => link('album', [1, 2])).toThrow('album is one record: 2 are named');
+  expect(link('customer', '7')).toEqual({ connect: { customerNo: 7 } });
+  expect(link('customer', 'a@b.c')).toEqual({ connect: { email: 'a@b.c' } });
+  expect(link('orders', '[1, 8]')).toEqual({ connect: [{ number: 1 }, { number: 8 }] });
+  expect(link('customer', { customerNo: 7 })).toEqual({ connect: { customerNo: 7 } });
+  expect(link('customer', '{ "create": { "customerNo": 9 } }')).toEqual({ create: { customerNo: 9 } });
+  expect(link('customer', '')).toBeUndefined();
+  expect(link('order', 'x')).toEqual({ connect: { id: 'x' } });
+  expect(() => link('order', [1, 2])).toThrow('order is one record: 2 are named');
 });
 
 test('links are read from a value of the API, and written back', () => {

@@ -1,7 +1,6 @@
 //! Changes that wait for their commit: each happens once, whichever way it is sent and whatever becomes of the answer.
 
 import { beforeEach, expect, test, vi } from 'vitest';
-import sdl from '../../../schema/tests/golden/shop.api.graphql?raw';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import type { Collection } from '../../src/collection';
 import {
@@ -16,6 +15,7 @@ import {
   settle,
   unpack,
 } from '../../src/pages/data/edits';
+import sdl from './shop.api.graphql?raw';
 
 const customer = collectionsOf(buildSchema(parseSdl(sdl))).find(one => one.name === 'Customer') as Collection;
 const create = (id: string, name = 'Ada') => ({ kind: 'create', collection: customer, id, data: { name } }) as const;

@@ -2,9 +2,9 @@
 
 import { parse, validate } from 'graphql';
 import { expect, test } from 'vitest';
-import sdl from '../../../schema/tests/golden/shop.api.graphql?raw';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import { fillAt } from '../../src/editor/fill';
+import sdl from './shop.api.graphql?raw';
 
 const schema = buildSchema(parseSdl(sdl));
 

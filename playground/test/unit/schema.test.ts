@@ -5,10 +5,10 @@ import { ensureSyntaxTree } from '@codemirror/language';
 import { EditorState } from '@codemirror/state';
 import { parse, validate } from 'graphql';
 import { expect, test, vi } from 'vitest';
-import sdl from '../../../schema/tests/golden/shop.api.graphql?raw';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import { sampleOf } from '../../src/collection';
 import { withRename } from '../../src/pages/schema/rename';
+import sdl from './shop.api.graphql?raw';
 
 vi.stubGlobal('document', { querySelector: () => null });
 const { checkVariables, complete, setVariables, variablesLanguage, variablesOf } = await import(

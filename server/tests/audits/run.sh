@@ -17,4 +17,4 @@ trap 'kill "$server" 2> /dev/null || true; wait "$server" 2> /dev/null || true; 
 
 read -r line < "$folder/said" || { echo "the server did not start" >&2; exit 1; }
 node audit.mjs "${line##* }/graphql"
-node schemas.mjs "${line##* }/graphql" "$golden"/*.api.graphql
+node schemas.mjs "${line##* }/graphql" "$golden/everything.api.graphql" ../../../playground/test/unit/shop.api.graphql

@@ -51,10 +51,6 @@ fn chinook_answers_as_expected() {
         let mut wrong = Vec::new();
         for operation in queries["operations"].as_array().unwrap() {
             let (name, query) = (operation["name"].as_str().unwrap(), operation["query"].as_str().unwrap());
-            let only = std::env::var("VIVARIUM_CHINOOK_ONLY").ok();
-            if only.is_some_and(|only| only != name) {
-                continue;
-            }
             let (answer, wanted) = if operation.get("walk").is_some() {
                 (walk(&server, operation).await, expected[name]["walk"].clone())
             } else {
