@@ -1,5 +1,5 @@
-//! What is wrong with a schema, and what the developer is told: `tests/golden/errors.txt` holds schemas (lines that
-//! begin with `>`) and below each the errors with place and rule.
+//! Errors in schemas. `tests/golden/errors.txt` holds schemas (lines that begin with `>`), each followed by its errors
+//! with location and rule.
 //!
 //! After a wanted change: `UPDATE_GOLDEN=1 cargo test -p vivarium-schema --test database api::sdl_errors`, then read the difference.
 
@@ -13,7 +13,7 @@ fn run(text: &str) -> String {
     }
 }
 
-/// The file again, with what is said of each schema now.
+/// The golden file, with the current errors of each schema.
 fn rewritten(file: &str) -> String {
     let mut out = String::new();
     let mut schema = String::new();
@@ -53,7 +53,7 @@ fn every_mistake_is_located_and_explained() {
 }
 
 #[test]
-fn what_is_too_large_or_too_deep_is_refused() {
+fn oversized_and_deeply_nested_schemas_are_refused() {
     assert!(run(&"#".repeat(2_000_000)).contains("[limit]"));
     let deep =
         format!("type T @collection {{ id: ID! a: JSON @default(value: {}{}) }}", "[".repeat(9000), "]".repeat(9000));
@@ -65,7 +65,7 @@ fn what_is_too_large_or_too_deep_is_refused() {
 }
 
 #[test]
-fn any_text_gives_an_answer() {
+fn malformed_sdl_never_panics() {
     let whole =
         std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/everything.graphql")).unwrap();
     // Every prefix, and every text with one character missing, every so often: none may panic.

@@ -31,9 +31,9 @@ const EMBEDDED_TYPES: [&str; 8] =
     ["String", "Int!", "[Int!]", "Colour @default(value: GREEN)", "Apple", "Berry!", "Stone", "JSON"];
 
 /// What one schema is made from: for each collection its fields, then its relations.
-type Recipe = (Vec<Vec<(usize, usize)>>, Vec<(usize, usize, usize)>, Vec<(usize, usize)>, usize);
+type SchemaSpec = (Vec<Vec<(usize, usize)>>, Vec<(usize, usize, usize)>, Vec<(usize, usize)>, usize);
 
-fn recipe() -> impl Strategy<Value = Recipe> {
+fn schema_spec() -> impl Strategy<Value = SchemaSpec> {
     (
         prop::collection::vec(prop::collection::vec((0..FIELDS.len(), 0..TYPES.len()), 0..6), 2..=4),
         prop::collection::vec((0..4_usize, 0..4_usize, 0..7_usize), 0..5),
@@ -42,7 +42,7 @@ fn recipe() -> impl Strategy<Value = Recipe> {
     )
 }
 
-fn text((collections, relations, embedded, colours): &Recipe) -> String {
+fn text((collections, relations, embedded, colours): &SchemaSpec) -> String {
     let mut lines: Vec<Vec<String>> = vec![vec!["id: ID!".to_owned()]; collections.len()];
     for (at, fields) in collections.iter().enumerate() {
         let chosen: BTreeMap<usize, usize> = fields.iter().copied().collect();
@@ -90,9 +90,9 @@ fn text((collections, relations, embedded, colours): &Recipe) -> String {
 
 /// What each number has meant so far, over all catalogs of a chain.
 #[derive(Default)]
-struct Meanings(BTreeMap<String, String>);
+struct IdUses(BTreeMap<String, String>);
 
-impl Meanings {
+impl IdUses {
     fn meets(&mut self, number: String, meaning: String) {
         let first = self.0.entry(number.clone()).or_insert_with(|| meaning.clone());
         assert_eq!(*first, meaning, "{number} means two things");
@@ -148,11 +148,11 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_chain_of_schemas_keeps_its_numbers(recipes in prop::collection::vec(recipe(), 1..5)) {
-        let mut meanings = Meanings::default();
+    fn a_chain_of_schemas_keeps_its_numbers(specs in prop::collection::vec(schema_spec(), 1..5)) {
+        let mut meanings = IdUses::default();
         let mut previous: Option<Catalog> = None;
-        for recipe in &recipes {
-            let text = text(recipe);
+        for schema_spec in &specs {
+            let text = text(schema_spec);
             let Ok(catalog) = sdl::declare(&text, previous.as_ref()) else { continue };
             api::compile(&api::generate(&catalog));
             meanings.catalog(&catalog);
@@ -175,8 +175,8 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 4, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn most_random_schemas_are_accepted(recipes in prop::collection::vec(recipe(), 40)) {
-        let accepted = recipes.iter().filter(|recipe| sdl::declare(&text(recipe), None).is_ok()).count();
+    fn most_random_schemas_are_accepted(specs in prop::collection::vec(schema_spec(), 40)) {
+        let accepted = specs.iter().filter(|schema_spec| sdl::declare(&text(schema_spec), None).is_ok()).count();
         prop_assert!(accepted >= 10, "only {accepted} of 40: the property above proves little");
     }
 }

@@ -1,4 +1,4 @@
-//! The example's rows fit the example's schema, keep their promises, and leave indexes that equal documents.
+//! The shop example's rows fit its schema and are consistent, and importing them leaves correct indexes.
 
 use crate::fixtures::node::{TestNode, input, run};
 use serde_json::{Map, Value as Json, json};

@@ -60,7 +60,7 @@ fn an_order_is_placed_once() {
         let product = server.data(product, json!({})).await["createProduct"]["product"]["id"].take();
         let place = PLACE.replace("\"p1\"", &product.to_string());
         let zoe = r#"mutation { createCustomer(data: { tenant: "acme", customerNo: 2, email: "z@b.c", name: "Zoe", loyaltyPoints: 19 }) { customer { id } } }"#;
-        // Nothing of it happens while a part of it cannot.
+        // If one field fails, nothing is written.
         let error = server.error(&place, json!({})).await;
         assert_eq!(error["extensions"]["code"], "NOT_FOUND", "{error}");
         let asked = r#"{ customers { nodes { email tags loyaltyPoints orders { nodes { number total status lines { sku product { sku categories { nodes { slug } } } } } } } } orders { totalCount } }"#;

@@ -1,4 +1,4 @@
-//! Unique values and one-to-one relations that change places within one mutation, which is judged as it leaves things.
+//! Unique constraints are checked at the end of a mutation, so values and one-to-one relations can be swapped in it.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ async fn order(server: &Server) -> String {
 }
 
 #[test]
-fn items_of_a_list_change_places_in_every_way() {
+fn unique_values_can_be_swapped_within_a_mutation() {
     run(async {
         for (write, expected) in [
             (
@@ -69,7 +69,7 @@ fn items_of_a_list_change_places_in_every_way() {
 }
 
 #[test]
-fn a_key_that_stays_shared_is_the_fault_of_the_field_that_wrote_it_last() {
+fn a_duplicate_key_is_reported_at_its_last_write() {
     run(async {
         let server = lists().await;
         let three = r#"mutation {
@@ -88,7 +88,7 @@ fn a_key_that_stays_shared_is_the_fault_of_the_field_that_wrote_it_last() {
 }
 
 #[test]
-fn while_two_share_a_key_it_names_the_one_that_got_it_last() {
+fn a_pending_duplicate_key_resolves_to_its_last_writer() {
     run(async {
         let server = lists().await;
         let data = server
@@ -109,7 +109,7 @@ fn while_two_share_a_key_it_names_the_one_that_got_it_last() {
     });
 }
 
-/// Who has which desk, from both sides.
+/// The assignment of desks, read from both sides.
 async fn desks(server: &Server) -> Value {
     assert_eq!(server.database.verify().await.unwrap().problems, Vec::<String>::new());
     let query = "{ users(orderBy: { name: ASC }) { nodes { name desk { no } } } desks(orderBy: { no: ASC }) { nodes { no user { name } } } }";

@@ -1,4 +1,4 @@
-//! What a form is told: all its errors at once, each with its field and its place from the argument down.
+//! Errors for forms: all are reported at once, each with its field and input path.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
@@ -36,30 +36,30 @@ async fn open() -> Server {
 }
 
 /// The code, the fields, the place and the message of each error.
-async fn told(server: &Server, query: &str, variables: Value) -> Vec<(Value, Value, Value, String)> {
+async fn reported(server: &Server, query: &str, variables: Value) -> Vec<(Value, Value, Value, String)> {
     let answer = server.ask(query, variables).await;
     let errors = answer["errors"].as_array().unwrap_or_else(|| panic!("{answer:#}")).clone();
-    let told = |error: Value| {
+    let reported = |error: Value| {
         let extensions = &error["extensions"];
         let message = error["message"].as_str().unwrap().to_owned();
         (extensions["code"].clone(), extensions["fields"].clone(), extensions["inputPath"].clone(), message)
     };
-    errors.into_iter().map(told).collect()
+    errors.into_iter().map(reported).collect()
 }
 
-fn places(told: &[(Value, Value, Value, String)]) -> Vec<(&str, Value, Value)> {
-    told.iter().map(|(code, fields, path, _)| (code.as_str().unwrap(), fields.clone(), path.clone())).collect()
+fn places(reported: &[(Value, Value, Value, String)]) -> Vec<(&str, Value, Value)> {
+    reported.iter().map(|(code, fields, path, _)| (code.as_str().unwrap(), fields.clone(), path.clone())).collect()
 }
 
 #[test]
-fn values_that_do_not_fit_are_told_together() {
+fn invalid_values_are_reported_together() {
     run(async {
         let server = open().await;
         let user = json!({ "nmae": "Bo", "email": "no", "plan": "paid", "address": { "city": 7 } });
-        let told = told(&server, CREATE, json!({ "user": user })).await;
+        let reported = reported(&server, CREATE, json!({ "user": user })).await;
         let bad = |field: &str, path: Value| ("BAD_USER_INPUT", json!([field]), path);
         assert_eq!(
-            places(&told),
+            places(&reported),
             [
                 bad("nmae", json!(["data", "nmae"])),
                 bad("email", json!(["data", "email"])),
@@ -69,17 +69,17 @@ fn values_that_do_not_fit_are_told_together() {
                 bad("name", json!(["data", "name"])),
             ]
         );
-        assert!(told[0].3.ends_with("Did you mean name?"), "{}", told[0].3);
-        assert!(told[2].3.ends_with("use one of FREE, PAID. Did you mean PAID?"), "{}", told[2].3);
+        assert!(reported[0].3.ends_with("Did you mean name?"), "{}", reported[0].3);
+        assert!(reported[2].3.ends_with("use one of FREE, PAID. Did you mean PAID?"), "{}", reported[2].3);
     });
 }
 
 #[test]
-fn checks_and_keys_that_are_taken_are_told_together() {
+fn check_and_unique_violations_are_reported_together() {
     run(async {
         let server = open().await;
         let user = json!({ "name": "B", "nick": "ANN", "email": "ann@example.org", "age": 7 });
-        let create = told(&server, CREATE, json!({ "user": user })).await;
+        let create = reported(&server, CREATE, json!({ "user": user })).await;
         let mut found = places(&create);
         found.sort_by_key(|(code, fields, _)| (*code, fields.to_string()));
         let expected = [
@@ -93,14 +93,14 @@ fn checks_and_keys_that_are_taken_are_told_together() {
         assert!(create.iter().any(|(.., message)| message.starts_with("There is a User with ")), "{create:#?}");
         let update =
             r#"mutation ($user: UserUpdate!) { updateUser(by: { nick: "Ann" }, data: $user) { user { id } } }"#;
-        let update = told(&server, update, json!({ "user": { "name": "B", "age": 7 } })).await;
+        let update = reported(&server, update, json!({ "user": { "name": "B", "age": 7 } })).await;
         assert_eq!(places(&update), [expected[1].clone(), expected[0].clone()]);
     });
 }
 
 /// A form can only mark what it has sent.
 #[test]
-fn a_check_of_several_fields_is_told_at_one_that_was_sent() {
+fn a_multi_field_check_is_reported_at_a_field_that_was_sent() {
     run(async {
         let server = open().await;
         let create = r#"mutation { createTasks(data: [
@@ -114,14 +114,14 @@ fn a_check_of_several_fields_is_told_at_one_that_was_sent() {
         ] {
             let update =
                 "mutation ($no: Int!, $data: TaskUpdate!) { updateTask(by: { no: $no }, data: $data) { task { no } } }";
-            let told = told(&server, update, json!({ "no": no, "data": data })).await;
-            assert_eq!(places(&told), [("CHECK_VIOLATION", json!(["status", "doneAt"]), path)]);
+            let reported = reported(&server, update, json!({ "no": no, "data": data })).await;
+            assert_eq!(places(&reported), [("CHECK_VIOLATION", json!(["status", "doneAt"]), path)]);
         }
     });
 }
 
 #[test]
-fn every_record_of_a_list_is_told_of() {
+fn errors_are_reported_for_every_record_of_a_list() {
     run(async {
         let server = open().await;
         let create = "mutation ($users: [UserCreate!]!) { createUsers(data: $users) { affectedCount } }";
@@ -130,8 +130,8 @@ fn every_record_of_a_list_is_told_of() {
             { "name": "Cy", "email": "b@example.org" },
             { "name": "Di", "email": "d@example.org", "age": 3 },
         ]);
-        let told = told(&server, create, json!({ "users": users })).await;
-        let paths: Vec<Value> = told.iter().map(|(_, _, path, _)| path.clone()).collect();
+        let reported = reported(&server, create, json!({ "users": users })).await;
+        let paths: Vec<Value> = reported.iter().map(|(_, _, path, _)| path.clone()).collect();
         assert_eq!(paths, [json!(["data", 0, "name"]), json!(["data", 1, "email"]), json!(["data", 2, "age"])]);
     });
 }

@@ -84,7 +84,7 @@ fn a_form_that_updates_gets_all_its_errors_at_once() {
 }
 
 #[test]
-fn a_check_of_a_whole_type_names_the_fields_that_it_speaks_of() {
+fn a_type_level_check_names_its_fields() {
     run(async {
         let server = open().await;
         let update =

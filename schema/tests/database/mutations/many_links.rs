@@ -1,4 +1,5 @@
-//! Records with more links than one commit removes: they go at once, nobody sees a dead link, and a sweep removes them all.
+//! Records with more links than one commit removes: the delete is immediate, dead links are invisible, and a sweep
+//! removes them later.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ type Tag @collection { id: ID! name: String! @unique posts: [Post!]! @relation(i
 type Post @collection { id: ID! no: Int! @unique tags: [Tag!]! @relation(inverse: "posts") }
 "#;
 
-/// More than are removed with their end.
+/// More links than a delete removes in its own commit.
 const POSTS: usize = 1_500;
 
 /// Posts that all have the tags `news` and `old`; the first also has `rare`.
@@ -33,7 +34,7 @@ async fn tagged() -> Server {
     server
 }
 
-/// What every way of asking says of the tags of posts.
+/// The tags of posts, read through every access path.
 async fn asked(server: &Server) -> Value {
     let data = server
         .data(
@@ -83,7 +84,7 @@ async fn swept(server: &Server) -> usize {
 }
 
 #[test]
-fn a_tag_with_many_links_goes_at_once_and_a_sweep_follows() {
+fn a_record_with_many_links_is_deleted_at_once_and_swept_later() {
     run(async {
         let server = tagged().await;
         let (tombstones, before) = rows(&server).await;
@@ -103,11 +104,11 @@ fn a_tag_with_many_links_goes_at_once_and_a_sweep_follows() {
 }
 
 #[test]
-fn what_comes_after_the_tombstone_lives() {
+fn links_newer_than_the_tombstone_survive() {
     run(async {
         let server = tagged().await;
         let id = server.data("{ tag(by: { name: \"news\" }) { id } }", json!({})).await["tag"]["id"].clone();
-        // All links go but one, one that was not there comes, and the other tag comes again under its id.
+        // Removes all links but one, adds a new one, and recreates the other tag with its old id.
         let write = r#"mutation($id: ID!) {
           set: updateTag(by: { name: "old" }, data: { posts: { set: [{ no: 7 }] } }) { tag { posts { totalCount } } }
           deleteTag(by: { name: "news" }) { deletedId }

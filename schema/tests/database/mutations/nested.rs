@@ -1,4 +1,4 @@
-//! Records that are created, changed and deleted through the relations of others, and creates that meet what is there.
+//! Nested creates, updates and deletes, and creates with `onConflict`.
 
 use crate::fixtures::server::{Server, run};
 use crate::fixtures::shop;
@@ -10,7 +10,7 @@ async fn done(server: &Server, field: &str) -> Value {
     data["it"].clone()
 }
 
-/// What a field is refused with: its code and where it stands. Nothing is written.
+/// The code and input path of a field's error. Nothing is written.
 async fn refused(server: &Server, field: &str) -> (String, Value) {
     let counts = "{ customers { totalCount } orders { totalCount } orderLines { totalCount } categories { totalCount } products { totalCount } }";
     let before = server.data(counts, json!({})).await;
@@ -112,7 +112,7 @@ fn related_records_are_changed_deleted_and_created_in_one_update() {
 }
 
 #[test]
-fn what_contradicts_itself_is_refused_where_it_stands() {
+fn contradictory_nested_writes_are_refused_with_their_path() {
     run(async {
         let server = shop::open().await;
         let ada = |orders: &str| {
@@ -136,7 +136,7 @@ fn what_contradicts_itself_is_refused_where_it_stands() {
                 "BAD_USER_INPUT",
                 at(&["delete", "0"]),
             ),
-            // Of somebody else.
+            // A record of another parent.
             ("{ delete: [{ number: 20002 }] }", "NOT_FOUND", at(&["delete", "0"])),
             ("{ update: [{ by: { number: 20002 }, data: {} }] }", "NOT_FOUND", at(&["update", "0", "by"])),
             (
@@ -167,7 +167,7 @@ fn what_contradicts_itself_is_refused_where_it_stands() {
         for (orders, code, path) in cases {
             assert_eq!(refused(&server, &ada(orders)).await, (code.to_owned(), path), "{orders}");
         }
-        // A circle of records that are still to be made.
+        // A cycle of records that do not exist yet.
         let circle = r#"createCategory(data: { slug: "a", title: "A", parent: { create: { slug: "b", title: "B", parent: { connect: { slug: "a" } } } } })"#;
         let path = json!(["data", "parent", "create", "parent", "connect"]);
         assert_eq!(refused(&server, circle).await, ("NOT_FOUND".to_owned(), path));
@@ -190,7 +190,7 @@ fn what_contradicts_itself_is_refused_where_it_stands() {
 }
 
 #[test]
-fn a_create_meets_what_is_there() {
+fn on_conflict_ignores_or_updates_existing_records() {
     run(async {
         let server = shop::open().await;
         let create = r#"mutation($data: [CustomerCreate!]!, $on: CustomerConflict) {
@@ -225,7 +225,7 @@ fn a_create_meets_what_is_there() {
           onConflict: { key: CUSTOMER_PRODUCT, action: UPDATE, update: [STARS] }) { affectedCount reviews { stars title } }"#;
         let review = done(&server, review).await;
         assert_eq!(review, json!({ "affectedCount": 1, "reviews": [{ "stars": 1, "title": "Lush" }] }));
-        // What is created through an input is made only when the input is followed.
+        // Nested creates run only for inputs that are applied.
         for (action, children) in [("IGNORE", 2), ("UPDATE", 3)] {
             let below = format!(
                 r#"createCategories(data: [{{ slug: "plants", title: "Green", children: {{ create: {{ slug: "herbs", title: "Herbs" }} }} }}], onConflict: {{ key: SLUG, action: {action} }}) {{ categories {{ children {{ totalCount }} }} }}"#

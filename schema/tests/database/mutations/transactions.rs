@@ -1,4 +1,4 @@
-//! Mutations: what they answer, in which order they see each other, and that a key makes them happen once.
+//! Mutations as transactions: payloads, the order of fields, version guards, retries and idempotency.
 
 use crate::fixtures::server::{Server, json as body, request, run};
 use crate::fixtures::shop;
@@ -93,7 +93,7 @@ fn a_version_guards_an_update() {
     });
 }
 
-/// What others link from the other side is no part of a record's own version, and `set` would undo it.
+/// Links added from the inverse side do not change a record's version, and `set` would undo them.
 #[test]
 fn a_read_version_guards_relations_that_are_replaced() {
     run(async {
@@ -155,7 +155,7 @@ fn a_read_version_guards_relations_that_are_replaced() {
 }
 
 #[test]
-fn a_key_makes_a_mutation_happen_once() {
+fn an_idempotency_key_applies_a_mutation_once() {
     run(async {
         let server = shop::open().await;
         let query = "mutation($slug: String!) @idempotent(key: \"k1\") { createCategory(data: { slug: $slug, title: \"T\" }) { category { id _meta { version createdAt } } commit { version time } } }";
@@ -210,7 +210,7 @@ fn operations_that_conflict_are_run_again() {
     });
 }
 
-// The simulator's runtime has no sets of tasks. It counts busy records up itself.
+// The simulator's runtime has no `JoinSet`; its counter workload covers this case.
 #[cfg(not(madsim))]
 #[test]
 fn a_busy_record_loses_no_increment_and_refuses_none() {

@@ -12,7 +12,7 @@ async fn changed(server: &Server, arguments: &str, selection: &str) -> Value {
     server.data(&query, json!({})).await["updateCustomer"]["customer"].take()
 }
 
-/// What a change is refused with: its code, where it stands, its message.
+/// The code, input path and message of an update's error.
 async fn refused(server: &Server, field: &str) -> (String, Value, String) {
     let error = server.error(&format!("mutation {{ {field} {{ commit {{ version }} }} }}"), json!({})).await;
     let extensions = &error["extensions"];
@@ -25,7 +25,7 @@ async fn refused_of_ada(server: &Server, arguments: &str) -> (String, Value, Str
 }
 
 #[test]
-fn numbers_are_added_to_and_stay_what_they_may_be() {
+fn increments_respect_ranges_and_checks() {
     run(async {
         let server = shop::open().await;
         changed(&server, "data: { loyaltyPoints: 5 }", "id").await;
@@ -93,7 +93,7 @@ fn json_and_values_are_merged() {
 }
 
 #[test]
-fn all_that_match_are_written_or_none() {
+fn bulk_writes_are_atomic() {
     run(async {
         let server = shop::open().await;
         let names = "{ customers { nodes { name loyaltyPoints } } }";
@@ -131,10 +131,10 @@ fn all_that_match_are_written_or_none() {
 }
 
 #[test]
-fn records_that_refer_to_each_other_go_together() {
+fn records_that_reference_each_other_are_deleted_together() {
     run(async {
         let server = shop::open().await;
-        // Shelves that stand on shelves restrict, unless those go as well.
+        // Child categories restrict the delete, unless they are deleted too.
         let shelves = r#"mutation {
           createCategory(data: { slug: "x", title: "X" }) { commit { version } }
           y: createCategory(data: { slug: "x-y", title: "Y", parent: { connect: { slug: "x" } } }) { commit { version } }

@@ -122,7 +122,7 @@ fn pages_follow_each_other() {
 }
 
 #[test]
-fn plans_tell_what_each_kind_is_read_by() {
+fn plans_show_the_access_path_of_each_member() {
     run(async {
         let server = blog().await;
         let plan = server
@@ -149,19 +149,19 @@ fn plans_tell_what_each_kind_is_read_by() {
 }
 
 #[test]
-fn families_come_and_go_with_the_schema() {
+fn abstract_types_follow_schema_changes() {
     run(async {
         let server = blog().await;
         let with_third = format!(
             "{BLOG} type Note implements Authored @collection {{ id: ID! author: User! createdAt: DateTime! }}"
         );
         let changes = server.database.apply_schema(&with_third, ApplyOptions::default()).await.unwrap().changes;
-        let told: Vec<String> = changes
+        let reported: Vec<String> = changes
             .iter()
             .map(|change| format!("{:?} {}: {}", change.safety, change.coordinate, change.description))
             .collect();
         assert_eq!(
-            told,
+            reported,
             ["Safe Note: Adds the collection.", "Safe Authored: Note belongs to it. Cursors of its lists begin anew."]
         );
         // A field that is required from now on is filled first, and shared by all only then.

@@ -1,4 +1,4 @@
-//! Aggregates and groups: how they are read, what they say at the edges, what they refuse.
+//! Aggregates and groups: access paths, edge cases and errors.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
@@ -55,12 +55,12 @@ async fn open() -> Server {
     server
 }
 
-async fn folded(server: &Server, field: &str) -> Value {
+async fn aggregated(server: &Server, field: &str) -> Value {
     server.data(&format!("{{ it: {field} }}"), json!({})).await["it"].take()
 }
 
 #[test]
-fn values_are_folded_by_their_types() {
+fn values_are_aggregated_by_their_types() {
     run(async {
         let server = open().await;
         let all = "sales { aggregate { count id { count countDistinct } land { count countDistinct } amount { sum avg min max countDistinct }
@@ -77,17 +77,17 @@ fn values_are_folded_by_their_types() {
             "kind": { "count": 3, "countDistinct": 2 }, "note": { "countDistinct": 2 },
             "shop": { "count": 4, "countDistinct": 2 }, "number": { "sum": "15", "avg": 3.0, "min": 1, "max": 5 },
         });
-        assert_eq!(folded(&server, all).await["aggregate"], wanted);
+        assert_eq!(aggregated(&server, all).await["aggregate"], wanted);
         let none =
             "sales(where: { number: { gt: 100 } }, first: 1) { aggregate { count amount { count sum avg min max } } }";
         let wanted =
             json!({ "count": 0, "amount": { "count": 0, "sum": null, "avg": null, "min": null, "max": null } });
-        assert_eq!(folded(&server, none).await["aggregate"], wanted);
+        assert_eq!(aggregated(&server, none).await["aggregate"], wanted);
     });
 }
 
 #[test]
-fn a_sum_that_its_type_does_not_hold_is_an_error_at_its_place() {
+fn an_overflowing_sum_is_a_field_error() {
     run(async {
         let server = open().await;
         let answer = server.ask("{ sales { aggregate { big { sum avg max } } } }", json!({})).await;
@@ -101,7 +101,7 @@ fn a_sum_that_its_type_does_not_hold_is_an_error_at_its_place() {
 }
 
 #[test]
-fn a_sum_that_its_type_does_not_hold_fails_the_mutation_that_asks_for_it() {
+fn an_overflowing_sum_fails_the_mutation_that_selects_it() {
     run(async {
         let server = open().await;
         let mutation = "mutation { s: updateSale(by: { number: 3 }, data: { note: \"new\" }) {
@@ -125,18 +125,18 @@ fn groups_have_keys_an_order_and_pages() {
             json!({ "key": key, "aggregate": { "count": count, "amount": { "sum": sum } } })
         };
         let wanted = [group(json!(null), 2, "10.01"), group(json!("DE"), 2, "3.50"), group(json!("FR"), 1, "2.00")];
-        assert_eq!(folded(&server, lands).await["groups"], json!(wanted));
+        assert_eq!(aggregated(&server, lands).await["groups"], json!(wanted));
         let weeks = "sales { groups(by: [{ at: WEEK }], orderBy: [{ count: DESC }, { at: DESC }], first: 2, offset: 1) { key { at } aggregate { count } } }";
         let wanted = json!([
             { "key": { "at": "2025-01-27T00:00:00Z" }, "aggregate": { "count": 1 } },
             { "key": { "at": "2025-01-06T00:00:00Z" }, "aggregate": { "count": 1 } },
         ]);
-        assert_eq!(folded(&server, weeks).await["groups"], wanted);
+        assert_eq!(aggregated(&server, weeks).await["groups"], wanted);
         let shops = "sales(where: { shop: { isNull: false } }) { groups(by: [{ shop: true }, { kind: true }], having: { not: { amount: { max: { lt: \"1.5\" } } } },
             orderBy: [{ amountSum: ASC }, { kind: DESC_NULLS_FIRST }]) { key { shop { name sales(first: 1, orderBy: { number: DESC }) { nodes { number } } } kind } } }";
         let key = |shop: &str, number: i64, kind: &str| json!({ "key": { "shop": { "name": shop, "sales": { "nodes": [{ "number": number }] } }, "kind": kind } });
         assert_eq!(
-            folded(&server, shops).await["groups"],
+            aggregated(&server, shops).await["groups"],
             json!([key("A", 4, "OLD"), key("A", 4, "NEW"), key("B", 3, "NEW")])
         );
         let months = "sales { groups(by: [{ day: MONTH }, { count: true }], orderBy: [{ day: ASC_NULLS_LAST }]) { key { day count } } }";
@@ -145,12 +145,12 @@ fn groups_have_keys_an_order_and_pages() {
             { "key": { "day": "2024-03-01", "count": 7 } },
             { "key": { "day": null, "count": null } },
         ]);
-        assert_eq!(folded(&server, months).await["groups"], wanted);
+        assert_eq!(aggregated(&server, months).await["groups"], wanted);
     });
 }
 
 #[test]
-fn each_parent_has_its_own() {
+fn nested_aggregates_are_computed_per_parent() {
     run(async {
         let server = open().await;
         let query = "{ shops(orderBy: { name: ASC }) { nodes { name tags { aggregate { count word { countDistinct } } } count: tags { aggregate { count } }
@@ -177,7 +177,7 @@ fn each_parent_has_its_own() {
 }
 
 #[test]
-fn an_index_that_tells_all_is_read_alone() {
+fn a_covering_index_is_read_without_documents() {
     run(async {
         let server = open().await;
         let covered = [
@@ -214,7 +214,7 @@ fn an_index_that_tells_all_is_read_alone() {
                 "warning: The aggregate of \"sales.aggregate\" reads all sales.",
             ]
         );
-        // An entry does not say how the filter's other condition comes out.
+        // The index does not cover the filter's other condition.
         let filtered =
             "{ sales(where: { land: { eq: \"DE\" }, note: { eq: \"n\" } }) { aggregate { count at { min } } } }";
         assert!(!server.explain(filtered, json!({})).await.contains("from entries alone"));
@@ -222,7 +222,7 @@ fn an_index_that_tells_all_is_read_alone() {
 }
 
 #[test]
-fn bad_arguments_are_refused_where_they_stand() {
+fn bad_arguments_are_refused_with_their_path() {
     run(async {
         let server = open().await;
         let cases = [
@@ -256,22 +256,22 @@ fn bad_arguments_are_refused_where_they_stand() {
             let error = server.error(&query, json!({})).await;
             assert_eq!(error["extensions"]["code"], "GRAPHQL_VALIDATION_FAILED", "{invalid}");
         }
-        let none = folded(&server, "sales { groups(by: { land: true }, first: 0) { aggregate { count } } }").await;
+        let none = aggregated(&server, "sales { groups(by: { land: true }, first: 0) { aggregate { count } } }").await;
         assert_eq!(none["groups"], json!([]));
     });
 }
 
 #[test]
-fn a_having_that_says_nothing_counts_as_not_written() {
+fn an_empty_having_is_ignored() {
     run(async {
         let server = open().await;
-        let all = folded(&server, "sales { groups(by: { land: true }) { aggregate { count } } }").await;
+        let all = aggregated(&server, "sales { groups(by: { land: true }) { aggregate { count } } }").await;
         for having in
             ["{}", "{ amount: {} }", "{ amount: { sum: { gt: null } } }", "{ and: [], not: {} }", "{ or: [{}] }"]
         {
             let query =
                 format!("sales {{ groups(by: {{ land: true }}, having: {having}) {{ aggregate {{ count }} }} }}");
-            assert_eq!(folded(&server, &query).await, all, "{having}");
+            assert_eq!(aggregated(&server, &query).await, all, "{having}");
         }
         let query = "query ($least: Int) { sales { groups(by: { land: true }, having: { count: { gte: $least } }) { aggregate { count } } } }";
         assert_eq!(server.data(query, json!({})).await["sales"], all);

@@ -34,7 +34,7 @@ async fn verified(server: &Server) {
 }
 
 #[test]
-fn they_are_read_filtered_sorted_and_kept_unique_like_others() {
+fn computed_fields_are_read_filtered_sorted_and_kept_unique() {
     run(async {
         let server = Server::open(ORDERS).await;
         let lines = r#"lines: [{ sku: "a", qty: 1, amount: "9.90" }, { sku: "b", qty: 2, amount: "0.105" }]"#;
@@ -58,7 +58,7 @@ fn they_are_read_filtered_sorted_and_kept_unique_like_others() {
 }
 
 #[test]
-fn what_cannot_be_computed_is_not_written() {
+fn a_failing_expression_fails_the_write() {
     run(async {
         let server = Server::open(ORDERS).await;
         let (code, _, message) = refused(
@@ -152,7 +152,7 @@ fn expressions_mean_what_they_say() {
 }
 
 #[test]
-fn schemas_change_under_them() {
+fn computed_fields_follow_schema_changes() {
     run(async {
         let plain = "type Order @collection { id: ID! number: Int! note: String }";
         let server = Server::open(plain).await;
@@ -171,7 +171,7 @@ fn schemas_change_under_them() {
             assert_eq!(added.backfilled, 3);
             let found = server.data(list, json!({})).await;
             assert_eq!(found, json!({ "orders": { "nodes": [{ "twice": 4 }, { "twice": 6 }] } }));
-            // Another name for what it is made of changes nothing; another expression is computed anew.
+            // Renaming an operand changes nothing; a new expression is recomputed.
             apply(&with("number * 2 ", more)).await.unwrap();
             let changed = apply(&with("number * -2", more)).await.unwrap();
             assert_eq!(changed.backfilled, 3);
@@ -193,9 +193,9 @@ fn schemas_change_under_them() {
     });
 }
 
-/// Orders of which the last two have one note. Something else than `before` in their type is to be `after`, and notes
-/// unique, which cannot be; meanwhile others write and delete.
-async fn taken_back(before: &str, after: &str) -> Server {
+/// Changes `before` to `after` in the type of orders and makes their notes unique, under concurrent writes and deletes.
+/// The last two orders share a note, so the change rolls back.
+async fn rolled_back(before: &str, after: &str) -> Server {
     let schema = |unique: &str, more: &str| {
         format!("type Order @collection {{ id: ID! number: Int! note: String{unique} {more} }}")
     };
@@ -235,11 +235,11 @@ async fn taken_back(before: &str, after: &str) -> Server {
 }
 
 #[test]
-fn a_change_of_an_expression_that_is_taken_back_leaves_nothing_behind() {
+fn a_rolled_back_expression_change_leaves_nothing_behind() {
     run(async {
         for more in [") @index", ", stored: true)", ", stored: true) @index"] {
             let twice = |expression: &str| format!("twice: Int! @computed(expr: \"{expression}\"{more}");
-            let server = taken_back(&twice("number * 2"), &twice("number * 3")).await;
+            let server = rolled_back(&twice("number * 2"), &twice("number * 3")).await;
             let found =
                 server.data("{ orders(first: 1000, orderBy: { twice: ASC }) { nodes { number twice } } }", json!({}));
             let found = found.await;
@@ -255,9 +255,9 @@ fn a_change_of_an_expression_that_is_taken_back_leaves_nothing_behind() {
 }
 
 #[test]
-fn a_change_of_a_type_that_is_taken_back_leaves_its_index_whole() {
+fn a_rolled_back_type_change_leaves_its_index_complete() {
     run(async {
-        let server = taken_back("size: String! @default(value: \"s\") @index", "size: Int @index").await;
+        let server = rolled_back("size: String! @default(value: \"s\") @index", "size: Int @index").await;
         let query = "{ orders(where: { size: { eq: \"s\" } }) { totalCount } }";
         assert_eq!(server.data(query, json!({})).await, json!({ "orders": { "totalCount": 600 } }));
         assert!(server.explain(query, json!({})).await.contains("index size on Order"));

@@ -46,7 +46,7 @@ const QUERY: &str = r#"{
 }"#;
 
 #[test]
-fn a_plan_is_told_without_running_it() {
+fn explain_does_not_execute() {
     run(async {
         let server = shop::open().await;
         let answer = explained(&server, QUERY, Explain::Plan).await;
@@ -83,7 +83,7 @@ fn a_plan_is_told_without_running_it() {
 }
 
 #[test]
-fn an_analyzed_operation_says_what_each_step_came_to() {
+fn analyze_reports_the_rows_of_each_step() {
     run(async {
         let server = shop::open().await;
         let answer = explained(&server, QUERY, Explain::Analyze).await;
@@ -173,7 +173,7 @@ fn a_level_is_two_batches_whatever_its_width() {
 }
 
 #[test]
-fn scans_at_the_other_end_of_a_relation_are_told_and_refused() {
+fn scans_of_related_collections_are_reported_and_refused() {
     run(async {
         let server = Server::open(MUSIC).await;
         let query = r#"{ tracks(where: { album: { artist: { name: { contains: "x" } } } }) { totalCount } }"#;

@@ -1,4 +1,4 @@
-//! Several indexes for one list: records that all of them lead to, that one of them leads to, and sorted streams.
+//! Plans over several indexes: intersections, unions and merges of sorted streams.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ async fn check(server: &Server, tasks: i64, filter: &str, path: &str, fits: impl
 }
 
 #[test]
-fn records_that_several_indexes_lead_to_are_found() {
+fn a_conjunction_intersects_indexes() {
     run(async {
         let tasks = 120;
         let server = open(tasks, Limits::default()).await;
@@ -109,15 +109,15 @@ fn records_that_several_indexes_lead_to_are_found() {
             n % 5 == 0 && (n % 4 == 1 || n % 6 == 1)
         })
         .await;
-        // Nothing that one leads to is among what the other leads to.
+        // An empty intersection.
         check(&server, tasks, r#"owner: { eq: "bo" }, tags: { has: "u0" }"#, both, |_| false).await;
     });
 }
 
 #[test]
-fn an_index_that_leads_to_too_many_is_left_to_the_filter() {
+fn an_unselective_index_is_left_to_the_residual_filter() {
     run(async {
-        // Kind 3 is rare, and what is done is looked at no further than that makes it worth.
+        // Kind 3 is rare, so the index of done tasks is abandoned early.
         let tasks = 1_200;
         let server = open(tasks, Limits::default()).await;
         let filter = r#"number: { gte: 600, lt: 610 }, state: { eq: "open" }"#;
@@ -129,7 +129,7 @@ fn an_index_that_leads_to_too_many_is_left_to_the_filter() {
 }
 
 #[test]
-fn records_that_one_of_several_indexes_leads_to_are_found_once() {
+fn a_disjunction_unites_indexes_without_duplicates() {
     run(async {
         let tasks = 120;
         let server = open(tasks, Limits::default()).await;
@@ -138,7 +138,7 @@ fn records_that_one_of_several_indexes_leads_to_are_found_once() {
             (n % 7 == 3 && n % 5 != 0) || n % 6 == 5
         })
         .await;
-        // What holds beside the branches is asked of all, and an index may serve both.
+        // A conjunct beside the branches applies to each, and one index may serve both.
         check(&server, tasks, r#"due: { lt: 30 }, or: [{ kind: { eq: 3 } }, { owner: { eq: "cid" } }]"#, either, |n| {
             (n * 37) % 101 < 30 && ((n % 7 == 3 && n % 5 != 0) || n % 3 == 2)
         })
@@ -151,7 +151,7 @@ fn records_that_one_of_several_indexes_leads_to_are_found_once() {
             |n| n == 4 || n == 5 || (n % 7 == 2 && n % 5 != 0 && n % 2 == 1),
         )
         .await;
-        // One branch that no index serves: everything is read, and said to be.
+        // A branch without an index forces a full scan, which is reported.
         let query =
             r#"{ tasks(where: { or: [{ kind: { eq: 3 } }, { number: { ne: 7 }, due: { gt: 99 } }] }) { totalCount } }"#;
         assert!(server.explain(query, json!({})).await.contains("warning: The filter of"));
@@ -209,7 +209,7 @@ fn sorted_streams_are_merged_and_stop_early() {
 }
 
 #[test]
-fn plans_change_their_mind_when_they_gather_too_much() {
+fn plans_fall_back_when_they_collect_too_many_ids() {
     run(async {
         for gather_max in [0, 1, 7] {
             let server = open(90, Limits { gather_max, ..Limits::default() }).await;
@@ -248,7 +248,7 @@ fn entries_of_one_record_do_not_hide_that_there_are_more() {
 }
 
 #[test]
-fn writes_of_several_and_relations_reach_the_same_records() {
+fn bulk_writes_and_relations_reach_the_same_records() {
     run(async {
         let server = open(60, Limits::default()).await;
         let both = r#"state: { eq: "open" }, owner: { eq: "ada" }"#;
@@ -287,9 +287,9 @@ fn writes_of_several_and_relations_reach_the_same_records() {
     });
 }
 
-/// Of two mutations at once that each create a task and list what is like it, one comes first, and the other sees it.
+/// Two concurrent mutations each create a task and list similar ones: the later one sees both.
 #[test]
-fn what_another_creates_meanwhile_is_no_phantom() {
+fn a_concurrent_create_is_not_a_phantom() {
     run(async {
         let server = open(60, Limits::default()).await;
         let lists = [

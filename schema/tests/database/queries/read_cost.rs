@@ -28,7 +28,7 @@ fn numbers(list: &Value) -> Vec<usize> {
 }
 
 #[test]
-fn an_offset_and_a_count_pass_entries_of_an_index_however_far_they_go() {
+fn offsets_and_counts_read_only_index_entries() {
     run(async {
         // Every record and its document would be more.
         let server = open(Limits { rows_read_max: 2 * ROWS as u64 + 50, ..Limits::default() }).await;
@@ -99,7 +99,7 @@ fn an_operation_that_holds_too_much_is_refused_with_the_limit_named() {
             assert_eq!(error["extensions"]["code"], "QUERY_TOO_COMPLEX", "{query}: {error}");
             assert!(error["message"].as_str().unwrap().contains("limits.memory_bytes_max"), "{error}");
         }
-        // What is passed and not kept counts for nothing.
+        // Skipped records do not count towards the limit.
         server
             .data("{ rows(first: 10, offset: 1500, orderBy: { number: ASC }) { nodes { number } } }", json!({}))
             .await;
@@ -107,7 +107,7 @@ fn an_operation_that_holds_too_much_is_refused_with_the_limit_named() {
 }
 
 #[test]
-fn an_index_that_is_there_is_not_asked_for() {
+fn an_existing_index_is_not_suggested() {
     run(async {
         let server = open(Limits::default()).await;
         for order in ["{ number: ASC }", "{ kind: DESC }"] {

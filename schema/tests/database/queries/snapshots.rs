@@ -1,5 +1,4 @@
-//! Pages go on at the newest version, or at one snapshot where that is asked for; damage in storage is told and kept
-//! where it is.
+//! Pagination at the newest version or at one snapshot, and the errors that a corrupt record causes.
 
 use crate::fixtures::server::{Server, json as body, request, run};
 use crate::fixtures::shop;
@@ -37,7 +36,7 @@ const CHANGE: &str = r#"mutation {
 }"#;
 
 #[test]
-fn the_next_page_goes_on_behind_the_cursor_at_the_newest_version() {
+fn the_next_page_starts_after_the_cursor_at_the_newest_version() {
     run(async {
         let server = shop::open().await;
         let first = page(&server, &Value::Null).await;
@@ -52,7 +51,7 @@ fn the_next_page_goes_on_behind_the_cursor_at_the_newest_version() {
         let third = page(&server, &cursor(&second)).await;
         assert_eq!(third["nodes"], json!([{ "name": "Zed" }]));
         assert_eq!(third["pageInfo"]["hasNextPage"], false);
-        // Who waits for more asks behind the last.
+        // A client polls for new records with the last cursor.
         let last = cursor(&third);
         assert_eq!(page(&server, &last).await["nodes"], json!([]));
         let more =
@@ -106,7 +105,7 @@ fn a_cursor_stays_the_same_while_its_record_stays_where_it_is() {
 }
 
 #[test]
-fn the_edge_of_a_write_stands_where_its_list_wants_it() {
+fn a_payload_edge_has_the_cursor_of_its_list() {
     run(async {
         let server = shop::open().await;
         let create = r#"mutation { createCustomer(data: { email: "bob@example.org", name: "Bob" }) {
@@ -153,7 +152,7 @@ fn the_next_page_waits_until_this_node_has_the_version_of_the_one_before() {
 }
 
 #[test]
-fn a_cursor_outlives_its_schema_but_in_its_snapshot() {
+fn only_snapshot_cursors_expire_with_a_schema_change() {
     run(async {
         let server = shop::open().await;
         let first = page_of_one_snapshot(&server, &Value::Null).await;
@@ -170,7 +169,7 @@ fn a_cursor_outlives_its_schema_but_in_its_snapshot() {
 }
 
 #[test]
-fn a_missing_required_value_goes_as_far_up_as_it_must() {
+fn a_missing_required_value_nulls_its_nearest_nullable_parent() {
     run(async {
         let server = shop::open().await;
         let catalog = sdl::declare(shop::SCHEMA, None).unwrap();

@@ -1,4 +1,4 @@
-//! What a client is told when an operation is wrong: the code, the place, the way out.
+//! Errors for invalid operations: code, location and advice.
 
 use crate::fixtures::server::{Server, json as body, request, run};
 use crate::fixtures::shop;
@@ -22,7 +22,7 @@ async fn input_path(server: &Server, query: &str, variables: Value) -> Value {
 }
 
 #[test]
-fn documents_that_are_not_graphql() {
+fn invalid_documents_are_refused() {
     run(async {
         let server = shop::open().await;
         let cases = [
@@ -56,7 +56,7 @@ fn documents_that_are_not_graphql() {
 }
 
 #[test]
-fn who_writes_before_anything_is_declared_is_told_what_to_do() {
+fn a_write_without_a_schema_explains_how_to_declare_one() {
     run(async {
         let server = Server::open("").await;
         let error = server.error("mutation { createTask(data: { title: \"a\" }) { task { id } } }", json!({})).await;
@@ -66,7 +66,7 @@ fn who_writes_before_anything_is_declared_is_told_what_to_do() {
 }
 
 #[test]
-fn conditions_that_say_nothing_count_as_not_written_in_queries() {
+fn queries_ignore_empty_conditions() {
     run(async {
         let server = shop::open().await;
         let total = async |filter: &str, variables: Value| {
@@ -98,7 +98,7 @@ fn conditions_that_say_nothing_count_as_not_written_in_queries() {
         }
         let ada = total("{ name: { eq: \"Ada\" } }", json!({})).await;
         assert_eq!(ada, 1);
-        // What is left says what it says.
+        // The remaining conditions still apply.
         for filter in ["{ and: [{ name: { eq: \"Ada\" } }, {}] }", "{ or: [{ name: { eq: \"Ada\" } }, {}] }"] {
             assert_eq!(total(filter, json!({})).await, ada, "{filter}");
         }
@@ -106,7 +106,7 @@ fn conditions_that_say_nothing_count_as_not_written_in_queries() {
         assert!(any > 0 && any < all);
         assert_eq!(total("{ orders: { some: {} } }", json!({})).await, any);
         assert_eq!(total("{ orders: { none: {} } }", json!({})).await, all - any);
-        // What holds no condition but variables and nulls is none; `{}` asks for any.
+        // A filter of only nulls and unset variables is ignored; a literal `{}` matches any record.
         for filter in [
             "{ orders: { some: { number: { in: null } } } }",
             "{ orders: { none: { customer: { loyaltyPoints: { gte: $min } } } } }",
@@ -152,7 +152,7 @@ fn filters_that_cannot_be_meant_are_refused() {
 
 /// What is left out by mistake would change or delete too much.
 #[test]
-fn filters_of_writes_say_something_in_every_part() {
+fn mutations_refuse_empty_conditions() {
     run(async {
         let server = shop::open().await;
         for (filter, path) in [
@@ -186,7 +186,7 @@ fn filters_of_writes_say_something_in_every_part() {
 
 /// An empty text box, or a selection of nothing, does not mean all records.
 #[test]
-fn a_variable_that_lets_everything_through_changes_nothing() {
+fn mutations_refuse_variables_that_match_everything() {
     run(async {
         let server = shop::open().await;
         let all = 5;
@@ -234,7 +234,7 @@ fn a_variable_that_lets_everything_through_changes_nothing() {
         let data = json!({ "data": { "reviews": { "deleteMany": { "title": { "contains": "" } } } } });
         let path = json!(["data", "reviews", "deleteMany", "title", "contains"]);
         assert_eq!(input_path(&server, related, data).await, path);
-        // What stands in the document was written as it is meant.
+        // Literals are taken as intended.
         let meant = "mutation { updateCustomers(where: { name: { contains: \"\" }, id: { notIn: [] } }, data: { country: \"FR\" }) { affectedCount } }";
         assert_eq!(server.data(meant, json!({})).await["updateCustomers"]["affectedCount"], all);
     });
@@ -250,7 +250,7 @@ fn regexes_that_would_cost_too_much_are_refused() {
         for bomb in ["((((a{1,100}){1,100}){1,100}){1,100}){1,100}", r"\\w{1000}{1000}", &"a".repeat(1_001)] {
             assert_eq!(input_path(&server, &one(bomb), json!({})).await, path, "{bomb}");
         }
-        // What takes for ever elsewhere is linear here.
+        // Patterns that make backtracking engines exponential are linear here.
         let slow = one("^(a+)+(a|aa)+(.*a){12}$");
         assert_eq!(server.data(&slow, json!({})).await, json!({ "customers": { "nodes": [] } }));
         let many = vec!["{ name: { regex: \"a\" } }"; 17].join(", ");
@@ -260,7 +260,7 @@ fn regexes_that_would_cost_too_much_are_refused() {
 }
 
 #[test]
-fn variables_are_told_where_they_do_not_fit() {
+fn invalid_variables_are_reported_with_their_path() {
     run(async {
         let server = shop::open().await;
         let query = "query($n: Int!, $where: CustomerWhere) { customers(first: $n, where: $where) { nodes { name } } }";
@@ -288,7 +288,7 @@ fn variables_are_told_where_they_do_not_fit() {
 }
 
 #[test]
-fn what_is_wrong_with_written_data_is_told_where_it_stands() {
+fn invalid_data_is_reported_with_its_path() {
     run(async {
         let server = shop::open().await;
         for (data, field, path) in [
@@ -319,7 +319,7 @@ fn what_is_wrong_with_written_data_is_told_where_it_stands() {
 }
 
 #[test]
-fn pages_have_rules() {
+fn pagination_arguments_are_validated() {
     run(async {
         let server = shop::open().await;
         let page =
@@ -351,7 +351,7 @@ fn pages_have_rules() {
 }
 
 #[test]
-fn half_a_character_is_named_with_its_field() {
+fn a_lone_surrogate_is_reported_with_its_field() {
     run(async {
         let server = shop::open().await;
         let query = "mutation ($review: ReviewUpdate!) { updateReviews(where: { stars: { eq: 1 } }, data: $review) { affectedCount } }";
@@ -399,7 +399,7 @@ fn limits_are_kept_before_anything_is_read() {
 }
 
 #[test]
-fn an_operation_costs_what_is_there_at_most() {
+fn cost_is_bounded_by_the_records_that_exist() {
     run(async {
         let limits = |cost_max: u64| Limits { cost_max, ..Limits::default() };
         // Room for 101 + 100 * 100 + 100 * 100 * 100 records, in a shop of some dozens.
@@ -442,7 +442,7 @@ fn messages_say_what_may_have_been_meant() {
             ("{ customers(where: { nam: { eq: \"a\" } }) { totalCount } }", "Did you mean name?"),
             ("{ customers(where: { status: { eq: ACTIV } }) { totalCount } }", "Did you mean ACTIVE?"),
             ("{ customers(orderBy: { name: ASC, id: DESC }) { totalCount } }", "Give a list to sort by several"),
-            // What is there, but elsewhere.
+            // Names that exist on another type.
             ("{ customers { name } }", "Did you mean nodes { name }?"),
             ("{ customer(id: \"a\") { name } }", "Did you mean by: { id: ... }?"),
             (
@@ -509,10 +509,10 @@ fn operations_and_variables_that_are_misspelt_are_named() {
 }
 
 #[test]
-fn what_is_wrong_is_told_before_what_is_missing_for_it() {
+fn a_cause_is_reported_before_its_consequences() {
     run(async {
         let server = shop::open().await;
-        for (query, told) in [
+        for (query, reported) in [
             ("{ customer(bye: { customerNo: 1 }) { name } }", vec!["`bye`", "`Query.customer(by:)`"]),
             ("{ ...F } fragment F on Nope { a }", vec!["no type `Nope`"]),
             ("query ($n: Nope) { customers(first: $n) { totalCount } }", vec!["no type `Nope`"]),
@@ -520,8 +520,8 @@ fn what_is_wrong_is_told_before_what_is_missing_for_it() {
         ] {
             let answer = server.ask(query, json!({})).await;
             let errors = answer["errors"].as_array().unwrap();
-            assert_eq!(errors.len(), told.len(), "{answer:#}");
-            for (error, word) in errors.iter().zip(told) {
+            assert_eq!(errors.len(), reported.len(), "{answer:#}");
+            for (error, word) in errors.iter().zip(reported) {
                 assert!(error["message"].as_str().unwrap().contains(word), "{answer:#}");
             }
         }

@@ -1,5 +1,5 @@
-//! What the specification says of documents and the library beneath does not hold: a document for each rule, and random
-//! ones of which nothing may get lost.
+//! Rules of the GraphQL specification that the parser library does not enforce: a document for each rule, and a fuzz
+//! test of the parser.
 
 use crate::fixtures::rng::Rng;
 use crate::fixtures::server::{self, Server, run};
@@ -138,7 +138,7 @@ fn documents_that_the_specification_allows_are_answered() {
 }
 
 #[test]
-fn null_for_what_is_never_null_is_an_error_of_its_field() {
+fn null_for_a_non_null_argument_is_a_field_error() {
     run(async {
         let server = open().await;
         let by = "query ($v: ProbeKey = {no: 1}) { __typename probe(by: $v) { no } }";
@@ -185,7 +185,7 @@ fn conditions_are_told_apart_however_many_there_are() {
 }
 
 #[test]
-fn places_of_errors_count_letters_as_editors_do() {
+fn error_locations_count_characters_as_editors_do() {
     run(async {
         let server = open().await;
         for (query, line, column) in [
@@ -308,10 +308,9 @@ impl Writer {
     }
 }
 
-/// What a document is told to be is all that it says: of what is read, every word is kept. `SPECIFICATION_ROUNDS` asks
-/// for more than the usual number, `SPECIFICATION_SEED` for others than the first ones.
+/// An accepted document keeps every token. `SPECIFICATION_ROUNDS` and `SPECIFICATION_SEED` choose more or other cases.
 #[test]
-fn nothing_that_is_written_is_passed_over() {
+fn the_parser_drops_no_token() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let first = number("SPECIFICATION_SEED").unwrap_or(0);
     let rounds = number("SPECIFICATION_ROUNDS").unwrap_or(1_000);

@@ -1,4 +1,4 @@
-//! How often operations read each index, for whoever wonders what it is good for.
+//! Counts of how often operations read each index.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
@@ -74,7 +74,7 @@ fn an_operation_counts_once_for_each_index_that_it_reads() {
 }
 
 #[test]
-fn a_plan_that_is_not_executed_is_no_use() {
+fn explain_does_not_count_as_usage() {
     run(async {
         let server = Server::open(SCHEMA).await;
         let query = "query ($born: Int) { authors(where: { born: { eq: $born } }) { nodes { id } } }";

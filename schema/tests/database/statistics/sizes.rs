@@ -1,4 +1,4 @@
-//! How large collections and indexes are, for whoever looks after a database.
+//! The reported sizes of collections and indexes.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::json;
@@ -31,7 +31,7 @@ fn records_and_entries_are_counted() {
 }
 
 #[test]
-fn what_is_large_is_counted_no_further_than_a_hundred_thousand() {
+fn counts_stop_at_a_hundred_thousand() {
     run(async {
         let server = Server::open(SCHEMA).await;
         let index = server.database.indexes().await.unwrap().remove(0);

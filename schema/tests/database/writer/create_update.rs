@@ -188,7 +188,7 @@ BadUserInput: A relation is an object with connect, not "x".
 }
 
 #[test]
-fn one_of_a_kind_is_enforced_inside_one_request_and_across() {
+fn uniqueness_is_enforced_within_and_across_requests() {
     run(async {
         let fixture = TestNode::open(SHOP).await;
         let mut names = Names::default();
@@ -253,7 +253,7 @@ NotFound: There is no Category with slug: "later".
 }
 
 #[test]
-fn the_far_side_of_one_to_one_takes_over_or_refuses() {
+fn the_inverse_side_of_one_to_one_takes_over_or_refuses() {
     run(async {
         let fixture = TestNode::open(SHOP).await;
         let mut names = Names::default();
@@ -353,7 +353,7 @@ fn a_set_replaces_what_a_list_holds() {
 }
 
 #[test]
-fn numbers_are_unique_and_rise_across_restarts_and_choices() {
+fn sequences_rise_across_restarts_and_explicit_values() {
     run(async {
         let mut fixture = TestNode::open(SHOP).await;
         create(&fixture, "Customer", customer(1, json!({ "email": "ann@example.com" }))).await.unwrap();
@@ -376,7 +376,7 @@ fn numbers_are_unique_and_rise_across_restarts_and_choices() {
         let first = show(&fixture, "Order", ids[0]).await["number"].clone();
         let last = show(&fixture, "Order", ids[249]).await["number"].clone();
         assert_eq!((first, last), (json!("1101"), json!("1350")));
-        // Both think that they are alone: reserved blocks do not meet.
+        // Two independent allocators reserve disjoint blocks.
         let other = Sequences::new(fixture.node.clone(), DATABASE);
         let mut seen = Vec::new();
         for _ in 0..3 {

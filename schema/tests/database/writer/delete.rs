@@ -1,4 +1,4 @@
-//! What deletes do to those who refer to a record, and what holds a record.
+//! Referential actions of deletes.
 
 use crate::fixtures::node::{DATABASE, TestNode, input, run};
 use crate::fixtures::writes::{Names, SHOP, create, create_many, customer, delete, global, show, update};
@@ -41,7 +41,7 @@ NotFound: There is no Customer with id: "(ann)".
 }
 
 #[test]
-fn references_inside_values_and_links_hold_records() {
+fn embedded_references_and_links_restrict_deletes() {
     run(async {
         let fixture = TestNode::open(SHOP).await;
         let mut names = Names::default();

@@ -37,7 +37,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn entries_links_and_sequences_are_on_record() {
+fn entries_links_and_sequences_keep_their_encoding() {
     run(async {
         let fixture = TestNode::open(SCHEMA).await;
         let create = async |collection: &str, last: u8, mut data: Json| {

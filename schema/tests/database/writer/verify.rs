@@ -1,4 +1,4 @@
-//! Verification finds every entry, link and document that is missing or too much.
+//! Verification finds missing and orphaned entries, links and documents.
 
 use crate::fixtures::node::{DATABASE, TestNode, run};
 use crate::fixtures::writes::{Names, SHOP, create, customer};
@@ -8,7 +8,7 @@ use vivarium_schema::write::Writer;
 use vivarium_storage::{Space, key};
 
 #[test]
-fn verification_reports_what_is_missing_and_what_is_too_much() {
+fn verification_reports_missing_and_orphaned_rows() {
     run(async {
         let fixture = TestNode::open(SHOP).await;
         let mut names = Names::default();
