@@ -174,3 +174,9 @@ impl From<vivarium_storage::Error> for Abort {
         Abort::Consensus(error.into())
     }
 }
+
+/// `BAD_USER_INPUT` at a path in the arguments.
+pub(crate) fn bad_input(message: &str, path: &[PathItem]) -> Failure {
+    let path = serde_json::to_value(path).expect("names and numbers are JSON");
+    Failure::new(Code::BadUserInput, message).with("inputPath", path)
+}

@@ -3,6 +3,7 @@
 //! Queries, mutations and relations of inputs all read keys here, so that one key means one record everywhere.
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
+use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
 use crate::{Code, Failure, GlobalId, Input, scalar};
 use vivarium_storage::key::{self, encode_value};
@@ -169,7 +170,7 @@ fn key_value(
     match field.kind {
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
             .map_err(|message| place.fail(Code::BadUserInput, format!("{owner}.{name}: {message}"))),
-        FieldKind::Enum(id) => crate::write::enum_value(catalog, id, input, place),
+        FieldKind::Enum(id) => enum_value(catalog, id, input, place),
         FieldKind::ToOne { target, .. } => {
             let target = catalog.collection(target).expect("a relation leads to a collection");
             global_id(target, input, place).map(Value::Uuid)

@@ -2,7 +2,7 @@
 
 use super::{Expression, Function, ListAggregate};
 use crate::catalog::{Field, FieldKind, Scalar};
-use crate::write::entries::{collect, value_at};
+use crate::field_path::{collect, value_at};
 use crate::{Input, scalar};
 use std::cmp::Ordering;
 use vivarium_storage::value::Decimal;

@@ -1,20 +1,21 @@
 //! Mutations: one transaction for the whole operation, run again when it conflicts, remembered under its key.
 
-use super::Database;
 use super::fingerprint::{self, Fingerprint, hash};
 use super::operation::{PreparedOperation, new_writing, too_large};
 use super::request::{Request, Response};
 use super::response::{self, Extensions};
-use super::schema_change;
+use super::{Database, schema_change};
 use crate::catalog::{Catalog, Collection};
+use crate::error::bad_input;
 use crate::execute::mutation::{Attempt, BoundWrite};
 use crate::execute::{Answer, Patch};
 use crate::filter::Filter;
-use crate::plan::bind::{Binder, bad_input};
+use crate::plan::bind::Binder;
+use crate::plan::index_usage;
 use crate::plan::template::Template;
 use crate::plan::tree::{Action, Root, WritePlan};
 use crate::plan::variables::Variables;
-use crate::plan::{Statistics, index_usage};
+use crate::view::{Statistics, View};
 use crate::write::{Conflict, Deferred, Edit, Overwrite};
 use crate::{Abort, Code, Failure, Input, PathItem, scalar};
 use serde::{Deserialize, Serialize};
@@ -218,9 +219,7 @@ impl<'a> Mutation<'a> {
         writing.shown = Transaction::OWN;
         let runtime = database.node().runtime();
         let mut attempt = Attempt {
-            catalog: &ready.compiled_schema.catalog,
-            database: database.id(),
-            transaction: &mut transaction,
+            view: View::new(database.node(), database.id(), &ready.compiled_schema.catalog, &mut transaction),
             runtime,
             sequences: &database.inner.sequences,
             now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),

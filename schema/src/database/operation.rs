@@ -1,11 +1,10 @@
 //! One request from its text to its answer. Reads are answered here, mutations in `mutate`.
 
-use super::Database;
 use super::compiled_schema::CompiledSchema;
 use super::mutate::{self, MutationResult};
 use super::request::{Explain, Request, Response, Timing};
 use super::response::{self, DATA, Extensions};
-use super::size;
+use super::{Database, size};
 use crate::catalog::Scalar;
 use crate::execute::{Answer, Memory, Reader, Writing, read_roots};
 use crate::plan::analysis::Analysis;
@@ -13,7 +12,8 @@ use crate::plan::bind::{Binder, Bound};
 use crate::plan::document::Prepared;
 use crate::plan::explain::Explained;
 use crate::plan::variables::Variables;
-use crate::plan::{Limits, Plan, Statistics, index_usage};
+use crate::plan::{Limits, Plan, index_usage};
+use crate::view::{Statistics, View};
 use crate::{Abort, Code, Failure, Input, scalar};
 use apollo_compiler::introspection;
 use apollo_compiler::validation::Valid;
@@ -359,9 +359,7 @@ async fn read(
     let introspection = ready.introspection()?;
     let (plan, bound) = (&ready.plan, &ready.bound);
     let mut reader = Reader {
-        catalog: &ready.compiled_schema.catalog,
-        database: database.id(),
-        transaction: &mut transaction,
+        view: View::new(database.node(), database.id(), &ready.compiled_schema.catalog, &mut transaction),
         bound,
         deadline,
         memory: Memory::new(limits.memory_bytes_max),

@@ -4,8 +4,9 @@
 
 use super::{Database, Error};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, TypeId};
+use crate::field_path::collect;
 use crate::write::delete::{LinkSide, holders, link_sides};
-use crate::write::entries::{collect, of_document, of_link};
+use crate::write::entries::{of_document, of_link};
 use crate::{GlobalId, compute};
 use serde::Serialize;
 use std::time::Duration;

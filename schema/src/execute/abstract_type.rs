@@ -6,9 +6,9 @@ use super::level::Child;
 use super::merge::{merge, needs_of};
 use super::sort::SortKeys;
 use crate::Abort;
-use crate::filter::Record;
 use crate::plan::bind::BoundAbstractType;
 use crate::plan::tree::AbstractTypePlan;
+use crate::view::Record;
 
 /// What was read for a list of a family's records.
 #[derive(Debug, Default)]

@@ -7,16 +7,17 @@ use super::groups::{Aggregator, Row};
 use super::index_ids::CandidateIds;
 use super::level::Level;
 use super::reader::BATCH;
-use super::stream::{Ordered, Stream};
+use super::stream::OrderedRange;
 use crate::Abort;
 use crate::plan::access::{Access, AccessPath, Element};
 use crate::plan::aggregate::AggregatePlan;
 use crate::plan::ranges::spans;
 use crate::plan::tree::ConnectionPlan;
+use crate::view::ScanSource;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::sometimes;
-use vivarium_storage::{Document, DocumentId, KeyRange, Space, Value};
+use vivarium_storage::{Document, DocumentId, KeyRange, Value};
 
 /// Entries that are folded between two looks at the clock: about two milliseconds of work.
 const ENTRIES: usize = 5_000;
@@ -133,12 +134,12 @@ impl Reader<'_> {
                 of.push(at);
             }
         }
-        let found = self.transaction.scan_many(Space::Index, &scans).await?;
+        let found = self.view.entries(access_path.index(), &scans).await?;
         for ((rows, scan), at) in found.iter().zip(&scans).zip(of) {
             self.came_to(access_path, rows.len(), None);
-            rows.iter().try_for_each(|(key, _)| aggregates[at].entry(key, room))?;
-            if let Some((last, _)) = rows.last().filter(|_| rows.len() == scan.limit) {
-                let rest = KeyRange { start: successor(last), end: scan.range.end.clone() };
+            rows.iter().try_for_each(|entry| aggregates[at].entry(entry.key(), room))?;
+            if let Some(last) = rows.last().filter(|_| rows.len() == scan.limit) {
+                let rest = KeyRange { start: successor(last.key()), end: scan.range.end.clone() };
                 self.aggregate_range(access_path, rest, &mut aggregates[at], room).await?;
             }
         }
@@ -152,8 +153,11 @@ impl Reader<'_> {
         parent: Option<DocumentId>,
     ) -> Vec<KeyRange> {
         match &access_path.access {
-            Access::Index { index, .. } => spans(key::index(self.database, *index), elements, parent),
-            _ => Ordered::of(self.database, access_path, elements, parent).map(|it| it.range).into_iter().collect(),
+            Access::Index { index, .. } => spans(key::index(self.view.database(), *index), elements, parent),
+            _ => OrderedRange::of(self.view.database(), access_path, elements, parent)
+                .map(|it| it.range)
+                .into_iter()
+                .collect(),
         }
     }
 
@@ -164,8 +168,8 @@ impl Reader<'_> {
         aggregate: &mut Aggregator<'_>,
         room: &mut AggregateBudget,
     ) -> Result<(), Abort> {
-        let mut scan = Scan { range, reverse: false, limit: ENTRIES };
-        loop {
+        let mut scan = self.view.scan(ScanSource::Index(access_path.index()), range, false);
+        while !scan.has_ended() {
             self.check_deadline()?;
             let (mut aggregated, mut rows) = (Ok(()), 0);
             let mut visit = |key: &[u8]| {
@@ -174,12 +178,11 @@ impl Reader<'_> {
                     aggregated = aggregate.entry(key, room);
                 }
             };
-            let last = self.transaction.visit_keys(Space::Index, &scan, &mut visit).await?;
+            scan.visit_keys(&mut self.view, ENTRIES, &mut visit).await?;
             aggregated?;
             self.came_to(access_path, rows, None);
-            let Some(last) = last else { return Ok(()) };
-            scan.range.start = successor(&last);
         }
+        Ok(())
     }
 
     /// Folds records, all folds that no index covers at once.
@@ -221,15 +224,14 @@ impl Reader<'_> {
             return Ok(());
         }
         if let Access::Documents { .. } = access_path.access {
-            let range = key::documents(self.database, access_path.collection);
-            let mut stream = Stream::new(Space::Document, range, false);
+            let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             loop {
-                let rows = stream.next(self, BATCH).await?;
+                let rows = stream.next(&mut self.view, BATCH).await?;
                 self.came_to(access_path, rows.len(), None);
                 if rows.is_empty() {
                     return Ok(());
                 }
-                let found = stream.records(self, access_path.collection, rows).await?;
+                let found = rows.records(&mut self.view).await?;
                 for record in self.matching(access_path.residual.as_ref(), found).await? {
                     add(aggregates, 0, record.document(), room)?;
                 }

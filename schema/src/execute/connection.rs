@@ -6,21 +6,20 @@ use super::merge::{merge, needs_of, part_of};
 use super::ordered_ids::OrderedIdScan;
 use super::reader::BATCH;
 use super::sort::SortKeys;
-use super::stream::{Ordered, Stream};
+use super::stream::OrderedRange;
 use super::top_k::TopK;
-use crate::catalog::Index;
-use crate::filter::Record;
+use crate::Abort;
 use crate::plan::access::{Access, AccessPath, Bound, Element};
 use crate::plan::bind::BoundList;
 use crate::plan::order::Order;
 use crate::plan::paging::Paging;
 use crate::plan::ranges::spans;
 use crate::plan::tree::Needs;
-use crate::{Abort, fetch};
+use crate::view::{RangeScan, Record, ScanSource};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DocumentId, KeyRange, Space};
+use vivarium_storage::{CollectionId, DocumentId, KeyRange};
 
 /// Entries under one parent that are read to count them, before the rest is counted without being kept.
 const TOTAL: usize = 1_000;
@@ -144,7 +143,7 @@ impl Reader<'_> {
         mut among: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<(Vec<Record>, Page), Abort> {
         let Asked { order, paging, needs } = asked;
-        let Some(ordered) = Ordered::of(self.database, access_path, elements, None) else {
+        let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, None) else {
             return Ok((Vec::new(), Page::default()));
         };
         let fixed = self.fixed_keys(access_path, elements, order);
@@ -164,7 +163,7 @@ impl Reader<'_> {
         if let Some(high) = high {
             window.end = high.at.clone().min(window.end);
         }
-        let mut stream = Stream::new(ordered.space, window, ordered.reverse != paging.backward);
+        let mut stream = self.view.scan(ordered.source, window, ordered.reverse != paging.backward);
         let more = if paging.backward { needs.previous } else { needs.next };
         let part = if needs.records || needs.next || needs.previous {
             let want = PageWindow { offset: paging.offset, count: paging.count, more };
@@ -185,17 +184,19 @@ impl Reader<'_> {
         let mut page = Page::default();
         if needs.previous {
             let known = if paging.backward { part.more } else { part.skipped > 0 };
-            page.previous = known || self.any(ordered.space, earlier, access_path, among.as_deref_mut()).await?;
+            page.previous = known || self.any(ordered.source, earlier, access_path, among.as_deref_mut()).await?;
         }
         if needs.next {
             let known = if paging.backward { part.skipped > 0 } else { part.more };
-            page.next = known || self.any(ordered.space, later, access_path, among.as_deref_mut()).await?;
+            page.next = known || self.any(ordered.source, later, access_path, among.as_deref_mut()).await?;
         }
         if needs.total && among.is_none() {
             page.total = match &access_path.access {
-                Access::Documents { .. } => self.size(access_path.collection).await?,
-                Access::Index { elements, .. } if elements.is_empty() => self.size(access_path.collection).await?,
-                _ => Stream::new(ordered.space, ordered.range.clone(), false).count(self).await?,
+                Access::Documents { .. } => self.view.count(access_path.collection).await?,
+                Access::Index { elements, .. } if elements.is_empty() => {
+                    self.view.count(access_path.collection).await?
+                }
+                _ => self.view.scan(ordered.source, ordered.range.clone(), false).count(&mut self.view).await?,
             };
         }
         let mut records = part.records;
@@ -205,28 +206,10 @@ impl Reader<'_> {
         Ok((records, page))
     }
 
-    /// How many records a collection has.
-    async fn size(&mut self, collection: CollectionId) -> Result<u64, Abort> {
-        if let Some(known) = self.transaction.known_count(self.database, collection) {
-            return Ok(known);
-        }
-        let declared = self.catalog.collection(collection).expect("a plan is used with its own catalog");
-        // An index has as many entries, which are quicker to pass. While a mutation runs, two records may share one.
-        let one_each = |index: &&Index| index.ready && !index.elements.iter().any(|element| element.each);
-        let smallest = declared.indexes.iter().filter(one_each).min_by_key(|index| index.elements.len());
-        let (space, range) = match smallest.filter(|_| self.transaction.is_read_only()) {
-            Some(index) => (Space::Index, KeyRange::prefix(&key::index(self.database, index.id))),
-            None => (Space::Document, key::documents(self.database, collection)),
-        };
-        let count = Stream::new(space, range, false).count(self).await?;
-        self.transaction.remember_count(self.database, collection, count);
-        Ok(count)
-    }
-
     /// Reads on until there are enough matching records.
     async fn part(
         &mut self,
-        stream: &mut Stream,
+        stream: &mut RangeScan,
         access_path: &AccessPath,
         among: Option<&mut OrderedIdScan<'_>>,
         want: PageWindow,
@@ -236,31 +219,31 @@ impl Reader<'_> {
         }
         let PageWindow { offset, count, more: more_wanted } = want;
         let Some(filter) = &access_path.residual else {
-            let skipped = stream.skip(self, offset).await?;
-            let mut rows = stream.next(self, count + usize::from(more_wanted)).await?;
+            let skipped = stream.skip(&mut self.view, offset).await?;
+            let mut rows = stream.next(&mut self.view, count + usize::from(more_wanted)).await?;
             self.came_to(access_path, rows.len(), None);
             let more = rows.len() > count;
             rows.truncate(count);
-            let records = stream.records(self, access_path.collection, rows).await?;
+            let records = rows.records(&mut self.view).await?;
             return Ok(Part { records, skipped, more });
         };
         let (mut records, mut skipped) = (Vec::new(), 0);
         let mut batch = (2 * (count + 1)).clamp(16, BATCH);
         if mutant("idx-07") {
-            let rows = stream.next(self, offset + count + usize::from(more_wanted)).await?;
+            let rows = stream.next(&mut self.view, offset + count + usize::from(more_wanted)).await?;
             let more = rows.len() > offset + count;
-            let found = stream.records(self, access_path.collection, rows).await?;
+            let found = rows.records(&mut self.view).await?;
             let mut records = self.matching(Some(filter), found).await?;
             records.truncate(count);
             return Ok(Part { records, skipped: offset, more });
         }
         loop {
-            let rows = stream.next(self, batch).await?;
+            let rows = stream.next(&mut self.view, batch).await?;
             self.came_to(access_path, rows.len(), None);
             if rows.is_empty() {
                 return Ok(Part { records, skipped, more: false });
             }
-            let mut found = stream.records(self, access_path.collection, rows).await?;
+            let mut found = rows.records(&mut self.view).await?;
             if mutant("idx-04") && found.len() == batch {
                 found.pop();
             }
@@ -283,12 +266,12 @@ impl Reader<'_> {
     /// Whether a range has any matching record.
     async fn any(
         &mut self,
-        space: Space,
+        source: ScanSource,
         range: KeyRange,
         access_path: &AccessPath,
         among: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<bool, Abort> {
-        let mut stream = Stream::new(space, range, false);
+        let mut stream = self.view.scan(source, range, false);
         let want = PageWindow { offset: 0, count: 0, more: true };
         Ok(self.part(&mut stream, access_path, among, want).await?.more)
     }
@@ -298,15 +281,14 @@ impl Reader<'_> {
         let access_path = &list.access_path;
         let mut best = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {
-            let range = key::documents(self.database, access_path.collection);
-            let mut stream = Stream::new(Space::Document, range, false);
+            let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             loop {
-                let rows = stream.next(self, BATCH).await?;
+                let rows = stream.next(&mut self.view, BATCH).await?;
                 self.came_to(access_path, rows.len(), None);
                 if rows.is_empty() {
                     break;
                 }
-                let found = stream.records(self, access_path.collection, rows).await?;
+                let found = rows.records(&mut self.view).await?;
                 let records = self.matching(access_path.residual.as_ref(), found).await?;
                 let keys = self.sort_keys(&list.order, &records).await?;
                 best.add(records, keys);
@@ -352,11 +334,11 @@ impl Reader<'_> {
 
     /// Records with their documents, where these were let go.
     async fn with_documents(&mut self, collection: CollectionId, records: Vec<Record>) -> Result<Vec<Record>, Abort> {
-        if records.iter().all(|record| !record.cell.value.is_empty()) {
+        if records.iter().all(|record| !record.bytes().is_empty()) {
             return Ok(records);
         }
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-        whole(fetch::records(self.transaction, self.catalog, self.database, collection, &ids).await?)
+        whole(self.view.records(collection, &ids).await?)
     }
 
     /// The pages of a nested connection, one for each of `parents`, which may repeat.
@@ -411,26 +393,27 @@ impl Reader<'_> {
         let shown = paging.offset + paging.count + 1;
         let limit = if needs.total { shown.max(TOTAL) } else { shown };
         let nothing = KeyRange { start: Box::default(), end: Box::default() };
-        let scan = |parent: &DocumentId| match Ordered::of(self.database, access_path, elements, Some(*parent)) {
-            Some(ordered) => Scan { range: ordered.range, reverse: ordered.reverse != paging.backward, limit },
-            None => Scan { range: nothing.clone(), reverse: false, limit: 0 },
-        };
+        let scan =
+            |parent: &DocumentId| match OrderedRange::of(self.view.database(), access_path, elements, Some(*parent)) {
+                Some(ordered) => Scan { range: ordered.range, reverse: ordered.reverse != paging.backward, limit },
+                None => Scan { range: nothing.clone(), reverse: false, limit: 0 },
+            };
         let scans: Vec<Scan> = parents.iter().map(scan).collect();
-        let rows = self.transaction.scan_many(Space::Index, &scans).await?;
+        let rows = self.view.entries(access_path.index(), &scans).await?;
         let mut ids = Vec::new();
         let mut pages = Vec::with_capacity(parents.len());
         for (rows, scan) in rows.iter().zip(&scans) {
             let mut total = rows.len() as u64;
-            if let Some((last, _)) = rows.last().filter(|_| needs.total && rows.len() == limit) {
-                total += Stream::behind(Space::Index, scan, last).count(self).await?;
+            if let Some(last) = rows.last().filter(|_| needs.total && rows.len() == limit) {
+                total += self.view.scan_after(access_path.index(), scan, last).count(&mut self.view).await?;
             }
             let start = ids.len();
             let passed = paging.offset.min(rows.len());
             let shown = &rows[passed..rows.len().min(passed + paging.count)];
             let (more, skipped) = (rows.len() > passed + paging.count, passed > 0);
             self.came_to(access_path, rows.len(), None);
-            for (key, cell) in shown {
-                ids.push(fetch::entry_id(key, cell)?);
+            for entry in shown {
+                ids.push(entry.id()?);
             }
             if paging.backward {
                 ids[start..].reverse();
@@ -439,8 +422,7 @@ impl Reader<'_> {
             pages.push(Page { start, count: shown.len(), next, previous, total });
         }
         let records = if needs.records {
-            let found =
-                fetch::records(self.transaction, self.catalog, self.database, access_path.collection, &ids).await?;
+            let found = self.view.records(access_path.collection, &ids).await?;
             whole(found)?
         } else {
             Vec::new()
@@ -496,8 +478,8 @@ impl Reader<'_> {
         let mut all = Vec::with_capacity(parents.len());
         for parent in parents {
             let ranges = match &access_path.access {
-                Access::Index { index, .. } => spans(key::index(self.database, *index), elements, Some(*parent)),
-                _ => Ordered::of(self.database, access_path, elements, Some(*parent))
+                Access::Index { index, .. } => spans(key::index(self.view.database(), *index), elements, Some(*parent)),
+                _ => OrderedRange::of(self.view.database(), access_path, elements, Some(*parent))
                     .map(|it| it.range)
                     .into_iter()
                     .collect(),
@@ -505,7 +487,7 @@ impl Reader<'_> {
             under.push(ranges.len());
             all.extend(ranges);
         }
-        let mut found = fetch::entries(self.transaction, all, usize::MAX).await?.into_iter();
+        let mut found = self.view.ids_in_ranges(access_path.index(), all, usize::MAX).await?.into_iter();
         // Which parents each record is under, by record.
         let mut pairs: Vec<(DocumentId, usize)> = Vec::new();
         for (parent, ranges) in under.into_iter().enumerate() {

@@ -3,10 +3,10 @@
 //! Its record need not have a row there: the filter of this page may leave it out.
 
 use super::Reader;
-use super::stream::Ordered;
+use super::stream::OrderedRange;
+use crate::Abort;
 use crate::plan::access::{Access, AccessPath, Bound, Element};
 use crate::plan::order::{Order, OrderKey};
-use crate::{Abort, fetch};
 use std::cmp::Ordering;
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
@@ -32,7 +32,7 @@ impl Reader<'_> {
         order: &Order,
     ) -> Vec<(usize, Value)> {
         let Access::Index { index, .. } = &access_path.access else { return Vec::new() };
-        let collection = self.catalog.collection(access_path.collection).expect("a plan is used with its own catalog");
+        let collection = self.view.collection(access_path.collection);
         let index = collection.index(*index).expect("a choice is used with its own catalog");
         let value = |path: &[FieldId]| {
             let (_, element) = index
@@ -52,18 +52,18 @@ impl Reader<'_> {
     /// Where a cursor stands among the rows.
     pub(super) async fn place(
         &mut self,
-        ordered: &Ordered,
+        ordered: &OrderedRange,
         access_path: &AccessPath,
         fixed: &[(usize, Value)],
         order: &Order,
         position: &[u8],
     ) -> Result<CursorPosition, Abort> {
-        let place = ordered.place(self.database, access_path, fixed, order, position);
+        let place = ordered.place(self.view.database(), access_path, fixed, order, position);
         if !place.shared {
             return Ok(place);
         }
         // A unique entry is one record's, which need not be the one that the cursor came from.
-        let found = fetch::unique(self.transaction, std::slice::from_ref(&place.at)).await?;
+        let found = self.view.unique(access_path.index(), std::slice::from_ref(&place.at)).await?;
         let ids: Vec<DocumentId> = found.into_iter().flatten().collect();
         let records = self.records(access_path.collection, &ids).await?;
         let keys = self.sort_keys(order, &records).await?;
@@ -74,7 +74,7 @@ impl Reader<'_> {
     }
 }
 
-impl Ordered {
+impl OrderedRange {
     /// Where a position of the order lies among the rows. It may be that of a record that has no row here.
     fn place(
         &self,

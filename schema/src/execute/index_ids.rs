@@ -5,14 +5,14 @@
 
 use super::Reader;
 use super::reader::BATCH;
-use super::stream::Stream;
+use crate::Abort;
 use crate::plan::access::{Access, AccessPath, Bound, Element, SemiJoinRelation};
 use crate::plan::ranges::spans;
-use crate::{Abort, fetch};
+use crate::view::{IndexRef, ScanSource};
 use std::collections::BTreeSet;
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DocumentId, Key, KeyRange, Space, Value, ValueRef, key};
+use vivarium_storage::{CollectionId, DocumentId, Key, KeyRange, Value, ValueRef, key};
 
 /// Entries that are collected at once.
 const ENTRIES: usize = 10_000;
@@ -48,17 +48,16 @@ impl Reader<'_> {
     /// The ids of all records that a choice leads to, ascending.
     pub(super) async fn select(&mut self, access_path: &AccessPath) -> Result<Vec<DocumentId>, Abort> {
         if let (Access::Documents { .. }, filter) = (&access_path.access, &access_path.residual) {
-            let range = key::documents(self.database, access_path.collection);
-            let mut stream = Stream::new(Space::Document, range, false);
+            let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             let mut ids = Vec::new();
             loop {
                 let began = self.began();
-                let rows = stream.next(self, BATCH).await?;
+                let rows = stream.next(&mut self.view, BATCH).await?;
                 self.came_to(access_path, rows.len(), began);
                 if rows.is_empty() {
                     return Ok(ids);
                 }
-                let records = stream.records(self, access_path.collection, rows).await?;
+                let records = rows.records(&mut self.view).await?;
                 let records = self.matching(filter.as_ref(), records).await?;
                 ids.extend(records.iter().map(|record| record.id));
             }
@@ -94,11 +93,11 @@ impl Reader<'_> {
             Access::Ids(ids) => ids.clone(),
             Access::Index { index, unique, elements, rest, .. } => {
                 let elements = self.resolved(elements).await?;
-                let ranges = spans(key::index(self.database, *index), &elements, None);
+                let ranges = spans(key::index(self.view.database(), *index), &elements, None);
                 let ids = if *unique && rest.is_empty() {
-                    self.points_and_ranges(ranges, &elements, most).await?
+                    self.points_and_ranges(access_path.index(), ranges, &elements, most).await?
                 } else {
-                    self.entries(ranges, most).await?
+                    self.entries(access_path.index(), ranges, most).await?
                 };
                 // Not all were read, and a record may have several: how many records they are says nothing.
                 if ids.len() > most {
@@ -109,7 +108,7 @@ impl Reader<'_> {
             }
             Access::SemiJoin { relation, from } => {
                 let selected = Box::pin(self.select(from)).await?;
-                self.back(*relation, from.collection, &selected).await?
+                self.back(*relation, from.collection, &selected, access_path.collection).await?
             }
             Access::Intersection(parts) => {
                 let Some(reached) = Box::pin(self.intersect(parts, most)).await? else { return Ok(None) };
@@ -145,7 +144,7 @@ impl Reader<'_> {
             let found = match self.between(part, *least, *greatest) {
                 // They come by id: no further than the ids that they are to be found among.
                 Some(range) => {
-                    let ids = self.entries(vec![range], most).await?;
+                    let ids = self.entries(part.index(), vec![range], most).await?;
                     self.came_to(part, ids.len(), None);
                     (ids.len() <= most).then_some(CandidateIds { ids, followed: true })
                 }
@@ -179,7 +178,7 @@ impl Reader<'_> {
         if !rest.is_empty() || !elements.iter().all(one) {
             return None;
         }
-        let prefix = spans(key::index(self.database, *index), elements, None).pop()?.start.into_vec();
+        let prefix = spans(key::index(self.view.database(), *index), elements, None).pop()?.start.into_vec();
         let at = |id: DocumentId| {
             let mut key = prefix.clone();
             key::push_id(&mut key, id);
@@ -190,6 +189,7 @@ impl Reader<'_> {
 
     async fn points_and_ranges(
         &mut self,
+        index: IndexRef,
         ranges: Vec<KeyRange>,
         elements: &[Element],
         most: usize,
@@ -200,27 +200,28 @@ impl Reader<'_> {
             Bound::Parent | Bound::Selected(_) => false,
         };
         // While a mutation runs, records may share a unique key: all but one stand behind its entry.
-        if elements.iter().any(has_null) || !self.transaction.is_read_only() {
-            return self.entries(ranges, most).await;
+        if elements.iter().any(has_null) || self.view.has_writes() {
+            return self.entries(index, ranges, most).await;
         }
         // Each range holds the one key that it begins with.
         let keys: Vec<Key> = ranges.into_iter().map(|range| range.start).collect();
-        Ok(fetch::unique(self.transaction, &keys).await?.into_iter().flatten().collect())
+        Ok(self.view.unique(index, &keys).await?.into_iter().flatten().collect())
     }
 
     /// The ids that all entries in the ranges lead to, one for each; no further than to know that there are more than `most`.
-    async fn entries(&mut self, ranges: Vec<KeyRange>, most: usize) -> Result<Vec<DocumentId>, Abort> {
+    async fn entries(&mut self, index: IndexRef, ranges: Vec<KeyRange>, most: usize) -> Result<Vec<DocumentId>, Abort> {
         let mut ids = Vec::new();
         let enough = most.saturating_add(1);
         if ranges.len() == 1 {
-            let mut stream = Stream::new(Space::Index, ranges.into_iter().next().expect("there is one"), false);
+            let mut stream =
+                self.view.scan(ScanSource::Index(index), ranges.into_iter().next().expect("there is one"), false);
             loop {
-                let rows = stream.next(self, ENTRIES.min(enough - ids.len())).await?;
+                let rows = stream.next(&mut self.view, ENTRIES.min(enough - ids.len())).await?;
                 if rows.is_empty() {
                     return Ok(ids);
                 }
-                for (key, cell) in &rows {
-                    ids.push(fetch::entry_id(key, cell)?);
+                for id in rows.ids() {
+                    ids.push(id?);
                 }
                 self.memory.check(size_of_val(ids.as_slice()))?;
             }
@@ -229,7 +230,7 @@ impl Reader<'_> {
             if ids.len() > most {
                 break;
             }
-            let found = fetch::entries(self.transaction, ranges.to_vec(), enough).await?;
+            let found = self.view.ids_in_ranges(index, ranges.to_vec(), enough).await?;
             ids.extend(found.into_iter().flatten());
             self.memory.check(size_of_val(ids.as_slice()))?;
         }
@@ -241,6 +242,7 @@ impl Reader<'_> {
         relation: SemiJoinRelation,
         collection: CollectionId,
         selected: &[DocumentId],
+        target: CollectionId,
     ) -> Result<Vec<DocumentId>, Abort> {
         let mut ids = BTreeSet::new();
         for selected in selected.chunks(BATCH) {
@@ -254,7 +256,7 @@ impl Reader<'_> {
                     }
                 }
                 SemiJoinRelation::Links(index) => {
-                    let found = fetch::relatives(self.transaction, self.database, index, selected).await?;
+                    let found = self.view.relatives(IndexRef::new(index, target), selected, usize::MAX).await?;
                     ids.extend(found.into_iter().flatten());
                 }
             }

@@ -4,13 +4,12 @@ use super::Reader;
 use super::aggregate::AggregateLevel;
 use super::connection::{Page, Pages};
 use super::sort::SortKeys;
-use crate::filter::Record;
+use crate::Abort;
 use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordPlan};
-use crate::{Abort, fetch};
+use crate::view::{IndexRef, Record};
 use std::future::Future;
 use std::pin::Pin;
-use vivarium_storage::key::Direction;
-use vivarium_storage::{DocumentId, FieldId, Key, ValueRef};
+use vivarium_storage::{DocumentId, FieldId, ValueRef};
 
 /// Records of one selection, and what was read below them.
 #[derive(Debug, Default)]
@@ -89,11 +88,7 @@ impl Reader<'_> {
                     let mut parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
                     parents.sort_unstable();
                     parents.dedup();
-                    let entry = |id: &DocumentId| -> Key {
-                        fetch::under(self.database, *index, Direction::Ascending, *id).into_boxed_slice()
-                    };
-                    let keys: Vec<Key> = parents.iter().map(entry).collect();
-                    let referring = fetch::unique(self.transaction, &keys).await?;
+                    let referring = self.view.referrers(IndexRef::new(*index, record.collection), &parents).await?;
                     let mut ids: Vec<DocumentId> = referring.iter().flatten().copied().collect();
                     ids.sort_unstable();
                     let found = self.records(record.collection, &ids).await?;

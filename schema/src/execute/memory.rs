@@ -1,6 +1,6 @@
 //! Bytes that an operation holds of what it read: what stays until the answer is written, and what it gathers on the way.
 
-use crate::filter::Record;
+use crate::view::Record;
 use crate::{Code, Failure};
 
 /// Bytes of documents from which on it is worth finding out which of them are the same.
@@ -48,12 +48,12 @@ impl Memory {
 /// Bytes of records. A document that several of them share counts once.
 fn bytes_of(records: &[Record]) -> usize {
     let own = size_of_val(records);
-    let documents: usize = records.iter().map(|record| record.cell.value.len()).sum();
+    let documents: usize = records.iter().map(|record| record.bytes().len()).sum();
     if documents < SHARED_MIN {
         return own + documents;
     }
     let mut places: Vec<(usize, usize)> =
-        records.iter().map(|record| (record.cell.value.as_ptr().addr(), record.cell.value.len())).collect();
+        records.iter().map(|record| (record.bytes().as_ptr().addr(), record.bytes().len())).collect();
     places.sort_unstable();
     places.dedup();
     own + places.iter().map(|(_, bytes)| bytes).sum::<usize>()
@@ -63,11 +63,9 @@ fn bytes_of(records: &[Record]) -> usize {
 mod tests {
     use super::*;
     use vivarium_storage::engine::Bytes;
-    use vivarium_storage::{Cell, DocumentId, Version};
 
     fn records(value: &Bytes, count: usize) -> Vec<Record> {
-        let record = Record { id: DocumentId([0; 16]), cell: Cell { version: Version(1), value: value.clone() } };
-        vec![record; count]
+        vec![Record::with_bytes(value.clone()); count]
     }
 
     #[test]

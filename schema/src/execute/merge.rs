@@ -2,9 +2,9 @@
 //! of an index, of several indexes.
 
 use super::connection::{Page, Pages};
-use crate::filter::Record;
 use crate::plan::paging::Paging;
 use crate::plan::tree::Needs;
+use crate::view::Record;
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{mutant, sometimes};
 

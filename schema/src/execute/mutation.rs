@@ -1,24 +1,23 @@
 //! Root fields of a mutation: one after the other in one transaction, each payload read right after its write.
 
+use super::level::{Child, Level};
 use super::memory::Memory;
 use super::reader::Reader;
 use super::roots::{RootLevel, read_roots};
 use super::sort::SortKeys;
 use super::write::{Null, Writing};
-use crate::catalog::{Catalog, Collection};
-use crate::filter::{Filter, Record};
+use crate::catalog::Collection;
+use crate::filter::Filter;
 use crate::plan::bind::{AFFECTED_MAX, Bound, BoundList};
 use crate::plan::paging::Paging;
 use crate::plan::tree::*;
 use crate::record_key::RecordKey;
+use crate::view::{Record, UNCOMMITTED, View};
 use crate::write::{Conflict, Deferred, Edit, Origin, Sequences, Writer};
-use crate::{Abort, Code, Failure, GlobalId, Input, PathItem, fetch, scalar};
+use crate::{Abort, Code, Failure, GlobalId, Input, PathItem, scalar};
 use serde_json::Value;
-use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::{Instant, Runtime};
-use vivarium_storage::{DatabaseId, DocumentId, Version};
-
-use super::level::{Child, Level};
+use vivarium_storage::{DocumentId, Version};
 
 /// A root field of a mutation with its arguments bound: what each attempt begins with.
 #[derive(Debug)]
@@ -39,9 +38,7 @@ pub(crate) struct BoundWrite {
 
 /// What writing needs beyond reading.
 pub(crate) struct Attempt<'a> {
-    pub(crate) catalog: &'a Catalog,
-    pub(crate) database: DatabaseId,
-    pub(crate) transaction: &'a mut Transaction,
+    pub(crate) view: View<'a>,
     pub(crate) runtime: &'a Runtime,
     pub(crate) sequences: &'a Sequences,
     pub(crate) now_micros: i64,
@@ -54,9 +51,7 @@ pub(crate) struct Attempt<'a> {
 impl Attempt<'_> {
     fn reader(&mut self) -> Reader<'_> {
         Reader {
-            catalog: self.catalog,
-            database: self.database,
-            transaction: self.transaction,
+            view: self.view.reborrow(),
             bound: self.bound,
             deadline: self.deadline,
             memory: Memory::new(self.memory_bytes_max),
@@ -65,9 +60,7 @@ impl Attempt<'_> {
 
     fn writer(&mut self) -> Writer<'_> {
         Writer {
-            catalog: self.catalog,
-            database: self.database,
-            transaction: self.transaction,
+            view: self.view.reborrow(),
             runtime: self.runtime,
             sequences: self.sequences,
             now_micros: self.now_micros,
@@ -131,7 +124,7 @@ impl Attempt<'_> {
         bound: &BoundWrite,
         writing: &mut Writing<'_>,
     ) -> Result<Result<(), Null>, Abort> {
-        let collection = self.catalog.collection(plan.collection).expect("a plan is used with its own catalog");
+        let collection = self.view.collection(plan.collection);
         let path = |argument: &str| [PathItem::Name(argument.to_owned())];
         let ids = |records: &[Record]| records.iter().map(|record| record.id).collect::<Vec<_>>();
         let touched = match plan.action {
@@ -186,8 +179,8 @@ impl Attempt<'_> {
     /// The record that a write's key names, if there is one.
     async fn found(&mut self, collection: &Collection, bound: &BoundWrite) -> Result<Option<Record>, Abort> {
         let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
-        let Some(id) = self.reader().find(key).await? else { return Ok(None) };
-        let found = fetch::records(self.transaction, self.catalog, self.database, collection.id, &[id]).await?;
+        let Some(id) = self.view.resolve(collection.id, key).await? else { return Ok(None) };
+        let found = self.view.records(collection.id, &[id]).await?;
         Ok(found.into_iter().flatten().next())
     }
 
@@ -239,7 +232,7 @@ impl Attempt<'_> {
         let record = self.found(collection, bound).await?.ok_or_else(not_found)?;
         let failed = |message: &str, name: &str, version: Version| {
             let mut current = Vec::new();
-            if version != Transaction::OWN {
+            if version != UNCOMMITTED {
                 scalar::write_version(version, &mut current);
             }
             let current = String::from_utf8(current).expect("digits are text");
@@ -247,7 +240,7 @@ impl Attempt<'_> {
             let current = if current.is_empty() { Value::Null } else { Value::String(current) };
             Abort::from(failure.with("currentVersion", current))
         };
-        let version = record.cell.version;
+        let version = record.version();
         if bound.version.is_some_and(|wanted| wanted != version) {
             return Err(failed("The record is at another version.", "ifVersion", version));
         }
@@ -256,7 +249,7 @@ impl Attempt<'_> {
         }
         if let Some(condition) = &bound.condition {
             let asked = std::slice::from_ref(&record);
-            let holds = condition.matches(self.catalog, self.database, self.transaction, asked).await?;
+            let holds = condition.matches(&mut self.view, asked).await?;
             if holds != [true] {
                 return Err(failed("The record does not satisfy the condition.", "if", version));
             }
@@ -328,8 +321,8 @@ impl Attempt<'_> {
             (PayloadField::DeletedIds, _) => writing.list(ids.iter(), |writing, id| writing.id(plan.collection, *id)),
             (PayloadField::Commit(fields), _) => writing.object(fields, |writing, _, field| match field.kind {
                 CommitField::Typename => writing.raw(b"\"Commit\""),
-                CommitField::Version => writing.commit_version(Transaction::OWN),
-                CommitField::Time => writing.commit_time(Transaction::OWN),
+                CommitField::Version => writing.commit_version(UNCOMMITTED),
+                CommitField::Time => writing.commit_time(UNCOMMITTED),
             }),
             (PayloadField::Query(roots), PayloadLevel::Query(levels)) => writing.query(roots, levels),
             _ => unreachable!("each field was read as it was planned"),

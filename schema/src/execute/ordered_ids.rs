@@ -3,10 +3,9 @@
 
 use super::connection::{Asked, Page, PageWindow, Part, whole};
 use super::reader::{BATCH, Reader};
-use super::stream::Stream;
-use crate::filter::Record;
+use crate::Abort;
 use crate::plan::access::{Access, AccessPath, Bound};
-use crate::{Abort, fetch};
+use crate::view::{RangeScan, Record};
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{CollectionId, DocumentId};
 
@@ -37,8 +36,7 @@ impl Reader<'_> {
         let wanted = (asked.paging.offset + asked.paging.count + 1) as f64;
         let left = ids.len() * PASSED;
         // They are thought to lie anywhere in the index, which has an entry for each record, and may all lie at its end.
-        let known = self.transaction.known_count(self.database, index.collection);
-        let entries = known.unwrap_or_else(|| self.transaction.documents()) as f64;
+        let entries = self.view.estimated_count(index.collection) as f64;
         let thought = 2.0 * wanted * entries / ids.len().max(1) as f64;
         if selects || index.width() != 1 || thought > left as f64 {
             return Ok(None);
@@ -57,7 +55,7 @@ impl Reader<'_> {
     /// Reads on until there are enough of the records.
     pub(super) async fn part_among(
         &mut self,
-        stream: &mut Stream,
+        stream: &mut RangeScan,
         collection: CollectionId,
         among: &mut OrderedIdScan<'_>,
         want: PageWindow,
@@ -65,15 +63,15 @@ impl Reader<'_> {
         let (mut found, mut skipped, mut more) = (Vec::new(), 0, false);
         let mut batch = (4 * (want.offset + want.count + 1)).clamp(BATCH_MIN, BATCH);
         while !more && (want.more || found.len() < want.count) && skipped + found.len() < among.ids.len() {
-            let rows = stream.next(self, batch.min(among.left)).await?;
+            let rows = stream.next(&mut self.view, batch.min(among.left)).await?;
             if rows.is_empty() {
                 among.gave_up |= !stream.has_ended();
                 break;
             }
             among.left -= rows.len();
             batch = (2 * batch).min(BATCH);
-            for (key, cell) in &rows {
-                let id = fetch::entry_id(key, cell)?;
+            for id in rows.ids() {
+                let id = id?;
                 if among.ids.binary_search(&id).is_err() {
                     continue;
                 }
@@ -87,7 +85,7 @@ impl Reader<'_> {
                 }
             }
         }
-        let records = fetch::records(self.transaction, self.catalog, self.database, collection, &found).await?;
+        let records = self.view.records(collection, &found).await?;
         Ok(Part { records: whole(records)?, skipped, more })
     }
 }

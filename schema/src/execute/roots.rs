@@ -3,13 +3,12 @@
 use super::Reader;
 use super::abstract_type::AbstractTypeLevel;
 use super::level::{ConnectionLevel, Level};
-use crate::Abort;
 use crate::plan::tree::{Root, Selected};
 use crate::record_key::RecordKey;
-use crate::{GlobalId, fetch};
-use vivarium_storage::engine::Scan;
+use crate::view::IndexRef;
+use crate::{Abort, GlobalId};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DocumentId, IndexId, KeyRange, Space, key};
+use vivarium_storage::{CollectionId, DocumentId, KeyRange, key};
 
 /// What was read for a root field.
 #[derive(Debug)]
@@ -46,10 +45,10 @@ impl Reader<'_> {
                 RootLevel::Unanswered
             }
             Root::Get { slot, record } => {
-                let mut found = self.find(bound.key(*slot)).await?;
+                let mut found = self.view.resolve(record.collection, bound.key(*slot)).await?;
                 // A planted bug: the entry that a search comes to counts as the one that was searched for.
                 if found.is_none() && mutant("idx-09") {
-                    found = self.next_of(bound.key(*slot)).await?;
+                    found = self.next_of(record.collection, bound.key(*slot)).await?;
                 }
                 let records = self.records(record.collection, found.as_slice()).await?;
                 RootLevel::Get(self.level(record, records).await?)
@@ -72,22 +71,13 @@ impl Reader<'_> {
         })
     }
 
-    /// The document that a key names, without looking whether it is there.
-    pub(super) async fn find(&mut self, key: &RecordKey) -> Result<Option<DocumentId>, Abort> {
-        Ok(match key {
-            RecordKey::Id(id) => Some(*id),
-            RecordKey::Unique(key) => fetch::unique(self.transaction, std::slice::from_ref(key)).await?.pop().flatten(),
-            RecordKey::NoMatch => None,
-        })
-    }
-
     /// The document of the next unique entry behind a key, for a planted bug.
-    async fn next_of(&mut self, key: &RecordKey) -> Result<Option<DocumentId>, Abort> {
+    async fn next_of(&mut self, collection: CollectionId, key: &RecordKey) -> Result<Option<DocumentId>, Abort> {
         let RecordKey::Unique(key) = key else { return Ok(None) };
-        let index = &key[..key::index(self.database, IndexId(0)).len()];
-        let range = KeyRange { start: key.clone(), end: KeyRange::prefix(index).end };
-        let rows = self.transaction.scan_many(Space::Index, &[Scan { range, reverse: false, limit: 1 }]).await?;
-        rows.into_iter().flatten().next().map(|(key, cell)| fetch::entry_id(&key, &cell)).transpose()
+        let index = IndexRef::new(key::index_id(key)?, collection);
+        let range =
+            KeyRange { start: key.clone(), end: KeyRange::prefix(&key::index(self.view.database(), index.id)).end };
+        Ok(self.view.ids_in_ranges(index, vec![range], 1).await?.concat().pop())
     }
 
     async fn nodes(

@@ -1,13 +1,12 @@
 //! Sort keys of records: relations on the way are followed in batches.
 
 use super::Reader;
-use crate::filter::Record;
+use crate::Abort;
 use crate::plan::order::{Order, OrderKey, OrderLeaf, Step};
-use crate::{Abort, fetch};
+use crate::view::{IndexRef, Record};
 use std::collections::BTreeMap;
-use vivarium_storage::key::Direction;
 use vivarium_storage::value::RecordRef;
-use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Key, ValueRef};
+use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
 /// The sort keys of records, in their order.
 pub(super) type SortKeys = Vec<Vec<u8>>;
@@ -54,7 +53,7 @@ impl Reader<'_> {
                 }
                 Step::OneToOne { index, target } => {
                     let ids: Vec<Option<DocumentId>> = at.iter().map(|record| Some(record.as_ref()?.id)).collect();
-                    let ids = self.referring(index, &ids).await?;
+                    let ids = self.referring(IndexRef::new(index, target), &ids).await?;
                     at = self.each(target, &ids).await?;
                 }
             }
@@ -79,28 +78,24 @@ impl Reader<'_> {
     /// The record of each id; every one is read once.
     async fn each(&mut self, target: CollectionId, ids: &[Option<DocumentId>]) -> Result<Vec<Option<Record>>, Abort> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let found = fetch::records(self.transaction, self.catalog, self.database, target, &distinct).await?;
+        let found = self.view.records(target, &distinct).await?;
         let record = |id: &Option<DocumentId>| found[distinct.binary_search(&(*id)?).ok()?].clone();
         Ok(ids.iter().map(record).collect())
     }
 
     async fn referring(
         &mut self,
-        index: IndexId,
+        index: IndexRef,
         ids: &[Option<DocumentId>],
     ) -> Result<Vec<Option<DocumentId>>, Abort> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let entry = |id: &DocumentId| -> Key {
-            fetch::under(self.database, index, Direction::Ascending, *id).into_boxed_slice()
-        };
-        let keys: Vec<Key> = distinct.iter().map(entry).collect();
-        let found = fetch::unique(self.transaction, &keys).await?;
+        let found = self.view.referrers(index, &distinct).await?;
         Ok(ids.iter().map(|id| found[distinct.binary_search(&(*id)?).ok()?]).collect())
     }
 
-    async fn counts(&mut self, index: IndexId, ids: &[Option<DocumentId>]) -> Result<Vec<Option<i64>>, Abort> {
+    async fn counts(&mut self, index: IndexRef, ids: &[Option<DocumentId>]) -> Result<Vec<Option<i64>>, Abort> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let relatives = fetch::relatives(self.transaction, self.database, index, &distinct).await?;
+        let relatives = self.view.relatives(index, &distinct, usize::MAX).await?;
         let counts = relatives.iter().map(|ids| i64::try_from(ids.len()).unwrap_or(i64::MAX));
         let by_id: BTreeMap<DocumentId, i64> = distinct.into_iter().zip(counts).collect();
         Ok(ids.iter().map(|id| by_id.get(&(*id)?).copied()).collect())

@@ -2,9 +2,8 @@
 
 use super::connection::Page;
 use super::sort::SortKeys;
-use crate::filter::Record;
 use crate::plan::bind::BoundList;
-use vivarium_storage::engine::Bytes;
+use crate::view::Record;
 
 /// Records that are kept beside the best before these are selected.
 const SLACK: usize = 64;
@@ -66,7 +65,7 @@ impl<'a> TopK<'a> {
         }
         let mut record = record();
         if wanted > WHOLE_MAX {
-            record.cell.value = Bytes::default();
+            record.discard_document();
         }
         self.bytes += bytes_of(&key, &record);
         self.kept.push((key, record));
@@ -115,5 +114,5 @@ impl<'a> TopK<'a> {
 }
 
 fn bytes_of(key: &[u8], record: &Record) -> usize {
-    size_of::<(Vec<u8>, Record)>() + key.len() + record.cell.value.len()
+    size_of::<(Vec<u8>, Record)>() + key.len() + record.bytes().len()
 }

@@ -4,10 +4,9 @@
 
 use super::mutation::{Attempt, BoundWrite};
 use crate::catalog::{Collection, FieldKind};
-use crate::filter::Record;
-use crate::write::{SET_MAX, entries};
+use crate::view::{IndexRef, Record};
+use crate::write::SET_MAX;
 use crate::{Abort, Input};
-use vivarium_storage::KeyRange;
 
 impl Attempt<'_> {
     /// What has changed since the version that the write names: the record, or a relation that the write replaces. One of more records than
@@ -19,19 +18,22 @@ impl Attempt<'_> {
         bound: &BoundWrite,
     ) -> Result<Option<String>, Abort> {
         let Some(since) = bound.since else { return Ok(None) };
-        if record.cell.version > since || since > self.transaction.version() {
+        if record.version() > since || since > self.view.version() {
             return Ok(Some("The record".to_owned()));
         }
         for field in &collection.fields {
             let Some(change) = bound.edit.data.as_ref().and_then(|data| data.field(&field.name)) else { continue };
             let says = |verb: &str| change.field(verb).is_some_and(|said| *said != Input::Null);
             let index = match field.kind {
-                FieldKind::OneToMany { index, .. } | FieldKind::ManyToMany { links: index, .. } if says("set") => index,
-                FieldKind::OneToOne { index, .. } if !says("update") => index,
+                FieldKind::OneToMany { index, target, .. } | FieldKind::ManyToMany { links: index, target, .. }
+                    if says("set") =>
+                {
+                    IndexRef::new(index, target)
+                }
+                FieldKind::OneToOne { index, target, .. } if !says("update") => IndexRef::new(index, target),
                 _ => continue,
             };
-            let range = KeyRange::prefix(&entries::under(self.database, index, record.id));
-            if self.transaction.has_changed(&range, since, SET_MAX).await? != Some(false) {
+            if self.view.relatives_changed(index, record.id, since, SET_MAX).await? != Some(false) {
                 return Ok(Some(format!("{}.{}", collection.name, field.name)));
             }
         }

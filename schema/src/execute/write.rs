@@ -7,13 +7,12 @@ use super::connection::Page;
 use super::level::{Child, ConnectionLevel, Level};
 use super::roots::RootLevel;
 use super::sort::SortKeys;
-use crate::filter::Record;
 use crate::plan::bind::Bound;
 use crate::plan::cursor::Cursor;
 use crate::plan::order::Order;
 use crate::plan::tree::*;
+use crate::view::{Record, UNCOMMITTED};
 use crate::{Code, Failure, GlobalId, PathItem, filter, scalar};
-use vivarium_consensus::Transaction;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef, Version, runtime};
 
@@ -353,7 +352,7 @@ impl Writing<'_> {
     }
 
     fn meta(&mut self, fields: &[Selected<MetaField>], record: &Record) -> Written {
-        let version = record.cell.version;
+        let version = record.version();
         let created = record.document().created().unwrap_or(version);
         self.object(fields, |writing, _, field| match field.kind {
             MetaField::Typename => writing.raw(b"\"RecordMeta\""),
@@ -367,7 +366,7 @@ impl Writing<'_> {
     /// A version as a string; of this transaction's own commit, a place for it.
     pub(super) fn commit_version(&mut self, version: Version) -> Written {
         self.answer.data.push(b'"');
-        if version == Transaction::OWN {
+        if version == UNCOMMITTED {
             self.answer.patches.push((self.answer.data.len(), Patch::Version));
         } else {
             scalar::write_version(version, &mut self.answer.data);
@@ -379,7 +378,7 @@ impl Writing<'_> {
     /// A version's time as a string; of this transaction's own commit, a place for it.
     pub(super) fn commit_time(&mut self, version: Version) -> Written {
         self.answer.data.push(b'"');
-        if version == Transaction::OWN {
+        if version == UNCOMMITTED {
             self.answer.patches.push((self.answer.data.len(), Patch::Time));
         } else {
             scalar::write_date_time(runtime::micros(version), &mut self.answer.data);

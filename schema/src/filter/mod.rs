@@ -10,12 +10,12 @@ mod relations;
 mod test;
 
 use crate::catalog::{Catalog, Check, Collection, Embedded};
+use crate::view::{Record, View};
 use crate::{Abort, Failure, Input, PathItem};
 use compile::{Compiler, Gaps};
 use predicate::{Scope, Unresolved};
-use vivarium_consensus::Transaction;
 use vivarium_storage::value::RecordRef;
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId};
+use vivarium_storage::{CollectionId, Document};
 
 pub(crate) use json::{JsonTest, walk};
 pub(crate) use predicate::{Condition, ListTest, Predicate, Quantifier, Relation, RelationKind, Truth};
@@ -28,22 +28,6 @@ pub struct Filter {
     pub(crate) root: Predicate,
     /// The relations that the predicate follows, as [`Predicate::Related`] numbers them.
     pub(crate) relations: Vec<Relation>,
-}
-
-/// A record under evaluation.
-#[derive(Clone, Debug)]
-pub struct Record {
-    /// Which one.
-    pub id: DocumentId,
-    /// Its stored bytes and version.
-    pub cell: Cell,
-}
-
-impl Record {
-    /// The record's document. Its bytes were checked when they were read.
-    pub fn document(&self) -> Document<'_> {
-        Document::trusted(&self.cell.value)
-    }
 }
 
 impl Filter {
@@ -79,17 +63,11 @@ impl Filter {
         Compiler::new(catalog, Gaps::Ignored, path).filter(collection, predicate)
     }
 
-    /// Which of the records match. Relations are followed in batches through the transaction.
+    /// Which of the records match. Relations are followed in batches through the view.
     ///
     /// # Errors
     /// Those of the transaction.
-    pub async fn matches(
-        &self,
-        catalog: &Catalog,
-        database: DatabaseId,
-        transaction: &mut Transaction,
-        records: &[Record],
-    ) -> Result<Vec<bool>, Abort> {
+    pub async fn matches(&self, view: &mut View<'_>, records: &[Record]) -> Result<Vec<bool>, Abort> {
         let first = |record: &Record| self.root.truth(&Scope::document(record), &Unresolved);
         let mut truths: Vec<Truth> = records.iter().map(first).collect();
         if self.relations.is_empty() {
@@ -99,7 +77,7 @@ impl Filter {
         let open: Vec<usize> = (0..records.len()).filter(|at| truths[*at] == Truth::Open).collect();
         if !open.is_empty() {
             let asked: Vec<&Record> = open.iter().map(|at| &records[*at]).collect();
-            let resolved = relations::resolve(self, catalog, database, transaction, &asked).await?;
+            let resolved = relations::resolve(self, view, &asked).await?;
             for (at, record) in open.into_iter().zip(asked) {
                 truths[at] = self.root.truth(&Scope::document(record), &resolved);
             }

@@ -1,7 +1,8 @@
 //! The tree of a predicate, and its evaluation over one record.
 
 use super::test::Test;
-use super::{Filter, Record, json};
+use super::{Filter, json};
+use crate::view::Record;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Value, ValueRef};
 

@@ -1,13 +1,11 @@
 //! Following relations for a batch of records: each relation is one batch of reads, whatever the number of records.
 
+use super::Filter;
 use super::predicate::{Condition, Quantifier, Relation, RelationKind, Resolution, Scope, Truth};
-use super::{Filter, Record};
-use crate::catalog::Catalog;
-use crate::{Abort, fetch};
+use crate::Abort;
+use crate::view::{IndexRef, Record, View};
 use std::collections::BTreeMap;
-use vivarium_consensus::Transaction;
-use vivarium_storage::key::Direction;
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Key, ValueRef};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
 
 /// What each relation of a filter says of each record that was asked about.
 pub(super) struct Resolved {
@@ -34,14 +32,8 @@ impl Resolution for Resolved {
 }
 
 /// Follows every relation of the filter for all records.
-pub(super) async fn resolve(
-    filter: &Filter,
-    catalog: &Catalog,
-    database: DatabaseId,
-    transaction: &mut Transaction,
-    records: &[&Record],
-) -> Result<Resolved, Abort> {
-    let mut reader = Reader { catalog, database, transaction };
+pub(super) async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, Abort> {
+    let mut reader = RelationReader { view: view.reborrow() };
     let mut relations = Vec::with_capacity(filter.relations.len());
     for (number, relation) in filter.relations.iter().enumerate() {
         relations.push(match relation.kind {
@@ -62,13 +54,11 @@ pub(super) async fn resolve(
     Ok(Resolved { relations })
 }
 
-struct Reader<'a> {
-    catalog: &'a Catalog,
-    database: DatabaseId,
-    transaction: &'a mut Transaction,
+struct RelationReader<'a> {
+    view: View<'a>,
 }
 
-impl Reader<'_> {
+impl RelationReader<'_> {
     async fn targets(&mut self, relation: &Relation, field: FieldId, ids: Vec<DocumentId>) -> Result<Known, Abort> {
         Ok(match &relation.condition {
             // References are always whole: what is referred to is there.
@@ -85,15 +75,11 @@ impl Reader<'_> {
         let parents = ascending(records.iter().map(|record| record.id).collect());
         let relatives = match relation.kind {
             RelationKind::Unique { index, .. } => {
-                let entry = |parent: &DocumentId| -> Key {
-                    fetch::under(self.database, index, Direction::Ascending, *parent).into_boxed_slice()
-                };
-                let keys: Vec<Key> = parents.iter().map(entry).collect();
-                let found = fetch::unique(self.transaction, &keys).await?;
+                let found = self.view.referrers(IndexRef::new(index, relation.target), &parents).await?;
                 found.into_iter().map(Vec::from_iter).collect()
             }
             RelationKind::Many { index, .. } | RelationKind::Links { index, .. } => {
-                fetch::relatives(self.transaction, self.database, index, &parents).await?
+                self.view.relatives(IndexRef::new(index, relation.target), &parents, usize::MAX).await?
             }
             RelationKind::Reference { .. } => unreachable!("references are read from the record"),
         };
@@ -133,10 +119,10 @@ impl Reader<'_> {
         ids: Vec<DocumentId>,
     ) -> Result<Vec<DocumentId>, Abort> {
         let ids = ascending(ids);
-        let found = fetch::records(self.transaction, self.catalog, self.database, target, &ids).await?;
+        let found = self.view.records(target, &ids).await?;
         let records: Vec<Record> = found.into_iter().flatten().collect();
         // A filter may hold filters of its own: the future's size must not depend on how many.
-        let matches = Box::pin(filter.matches(self.catalog, self.database, self.transaction, &records)).await?;
+        let matches = Box::pin(filter.matches(&mut self.view, &records)).await?;
         Ok(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id).collect())
     }
 }

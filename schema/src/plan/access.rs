@@ -1,6 +1,7 @@
 //! Access paths: ways to the records of one list, and what is left to do with what they lead to.
 
 use crate::filter::Filter;
+use crate::view::IndexRef;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
 
@@ -98,6 +99,14 @@ pub(crate) enum Bound {
 }
 
 impl AccessPath {
+    /// The index that an index or link access reads.
+    pub(crate) fn index(&self) -> IndexRef {
+        let (Access::Index { index, .. } | Access::Links { index, .. }) = self.access else {
+            unreachable!("only index and link accesses read entries")
+        };
+        IndexRef::new(index, self.collection)
+    }
+
     /// Its rows come as sorted streams, to be read no further than they are needed.
     pub(crate) fn streams(&self) -> bool {
         let streams = match &self.access {

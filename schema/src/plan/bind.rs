@@ -9,15 +9,16 @@ use super::groups::{BoundAggregate, GroupBinder, columns, looked_at};
 use super::optimizer::{Planning, Requirements};
 use super::order::Order;
 use super::paging::Paging;
-use super::statistics::Statistics;
 use super::suggest::suggestion;
 use super::template::Template;
 use super::tree::{BulkWriteSlot, ListSlot, Needs, Plan, Slot};
 use super::variables::Variables;
 use crate::catalog::{Catalog, Collection};
+use crate::error::bad_input;
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
+use crate::view::Statistics;
 use crate::{Code, Failure, GlobalId, Input, PathItem};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Version};
 
@@ -532,9 +533,4 @@ impl Binder<'_> {
 
 fn name(name: &str) -> PathItem {
     PathItem::Name(name.to_owned())
-}
-
-pub(crate) fn bad_input(message: &str, path: &[PathItem]) -> Failure {
-    let path = serde_json::to_value(path).expect("names and numbers are JSON");
-    Failure::new(Code::BadUserInput, message).with("inputPath", path)
 }

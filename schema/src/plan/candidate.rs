@@ -5,10 +5,10 @@ use super::cost::{self, FILTERED, FIRST_EQUAL, ResidualWork, part};
 use super::indexable::{IndexablePredicate, conjuncts, facts_of};
 use super::optimizer::{Planning, Requirements, select};
 use super::ranges::spans;
-use super::statistics::Entries;
 use super::tree::RelationPath;
 use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
 use crate::filter::{Condition, Filter, Predicate, Quantifier, RelationKind};
+use crate::view::EntryCount;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{FieldId, Value};
 
@@ -85,7 +85,7 @@ impl<'a> PathEnumerator<'a> {
         requirements: &'a Requirements<'a>,
     ) -> PathEnumerator<'a> {
         let conjuncts = requirements.filter.map(|filter| conjuncts(&filter.root)).unwrap_or_default();
-        let (own, records) = (conjuncts.len(), planning.statistics.thought(planning.database, collection.id));
+        let (own, records) = (conjuncts.len(), planning.statistics.estimated_records(planning.database, collection.id));
         let mut chooser = PathEnumerator {
             planning,
             collection,
@@ -140,8 +140,8 @@ impl<'a> PathEnumerator<'a> {
             }
             let ranges = spans(key::index(self.planning.database, *index), elements, None);
             match self.planning.statistics.entries(&ranges) {
-                Some(Entries::Exactly(entries)) => candidate.rows = entries as f64,
-                Some(Entries::MoreThan(entries)) => candidate.rows = candidate.rows.max(2.0 * entries as f64),
+                Some(EntryCount::Exactly(entries)) => candidate.rows = entries as f64,
+                Some(EntryCount::MoreThan(entries)) => candidate.rows = candidate.rows.max(2.0 * entries as f64),
                 None => continue,
             }
             self.sizes.push((candidate.used.clone(), candidate.rows));

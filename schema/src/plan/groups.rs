@@ -2,11 +2,11 @@
 
 use super::access::{Access, AccessPath};
 use super::aggregate::{AggregateSlot, AggregationPlan, GroupTemplates, RequiredStatistics, measured};
-use super::bind::bad_input;
 use super::template::Template;
 use super::variables::Variables;
 use super::{Limits, having};
 use crate::catalog::{Catalog, Collection, FieldKind, KeyForm, Scalar};
+use crate::error::bad_input;
 use crate::scalar::Bucket;
 use crate::{Code, Failure, Input, PathItem};
 use vivarium_storage::FieldId;

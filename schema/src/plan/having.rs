@@ -3,8 +3,8 @@
 //! Truth has three values, as in filters: what is compared with null is unknown, and only what is true is answered.
 
 use super::aggregate::{AggregationPlan, RequiredStatistics, measured};
-use super::bind::bad_input;
 use crate::catalog::{Aggregation, Catalog, Collection, Scalar};
+use crate::error::bad_input;
 use crate::filter::{Test, Truth};
 use crate::{Failure, Input, PathItem};
 use vivarium_storage::ValueRef;

@@ -32,7 +32,7 @@ mod plan_node;
 pub(crate) mod ranges;
 mod rules;
 mod selection;
-mod statistics;
+
 mod suggest;
 pub(crate) mod template;
 pub(crate) mod tree;
@@ -40,5 +40,5 @@ pub(crate) mod variables;
 
 pub(crate) use cardinality::Sizes;
 pub use limits::Limits;
-pub(crate) use statistics::Statistics;
+
 pub(crate) use tree::Plan;

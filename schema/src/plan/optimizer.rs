@@ -3,10 +3,10 @@
 use super::access::{Access, AccessPath};
 use super::candidate::{Candidate, PathEnumerator};
 use super::order::Order;
-use super::statistics::{Entries, Statistics};
 use super::tree::RelationPath;
 use crate::catalog::{Catalog, Collection};
 use crate::filter::Filter;
+use crate::view::{EntryCount, Statistics};
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, DatabaseId, FieldId};
 
@@ -76,7 +76,7 @@ impl AccessPath {
     /// Replaces the guess of how much a scan reads. What is chosen was chosen as for a collection that has grown.
     fn count(&mut self, planning: &Planning<'_>) {
         if self.scans
-            && let Some(Entries::Exactly(records)) = planning.statistics.records(planning.database, self.collection)
+            && let Some(EntryCount::Exactly(records)) = planning.statistics.records(planning.database, self.collection)
         {
             let records = records as f64;
             self.cost *= records / self.rows.max(1.0);

@@ -3,6 +3,7 @@
 //! A record's sort key is the encoding of all its values and then its id, so that no two are equal.
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use crate::view::IndexRef;
 use crate::{Code, Failure, Input, PathItem};
 use sha2::{Digest, Sha256};
 use vivarium_storage::key::{self, Direction};
@@ -48,7 +49,7 @@ pub(crate) enum OrderLeaf {
     Field(FieldId),
     Id,
     /// The number of entries under the record's id.
-    Count(IndexId),
+    Count(IndexRef),
 }
 
 impl Order {
@@ -204,12 +205,12 @@ impl<'a> Compiler<'a> {
                 let step = Step::OneToOne { index, target };
                 self.step(step, field.required, Owner::Collection(self.target(target)), value)
             }
-            FieldKind::OneToMany { index, .. } | FieldKind::ManyToMany { links: index, .. } => {
+            FieldKind::OneToMany { index, target, .. } | FieldKind::ManyToMany { links: index, target, .. } => {
                 let Some(direction) = value.field("count") else {
                     return Err(failure(&self.path, "A list is sorted by its count.".to_owned()));
                 };
                 self.path.push(PathItem::Name("count".to_owned()));
-                self.leaf(OrderLeaf::Count(index), true, direction)
+                self.leaf(OrderLeaf::Count(IndexRef::new(index, target)), true, direction)
             }
         }
     }
@@ -262,7 +263,7 @@ fn hash(collection: &Collection, keys: &[OrderKey], ids: Direction) -> u64 {
             OrderLeaf::Id => hasher.update([5]),
             OrderLeaf::Count(index) => {
                 hasher.update([6]);
-                hasher.update(index.0.to_be_bytes());
+                hasher.update(index.id.0.to_be_bytes());
             }
         }
         hasher.update([u8::from(key.direction == Direction::Descending), u8::from(key.natural_nulls)]);

@@ -3,18 +3,19 @@
 //! To connect what is connected already, or disconnect what is not, changes nothing and is no error.
 
 use super::coerce::Target;
-use super::delete::{LINKS_EACH_MAX, may_hide, sweeps};
 use super::edit::Changes;
+use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
 use super::relation::{Action, Change, Many, One};
 use super::update::update_one;
 use super::working_set::{WorkingSet, holder};
-use super::{create, delete, entries, violation};
+use super::{create, delete, entries, links, violation};
 use crate::catalog::{Collection, Field, FieldKind};
 use crate::input_path::InputPath;
+use crate::view::{IndexRef, LinkIndexes};
 use crate::{Abort, Code, Failure};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Key, Space, ValueRef};
+use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
 /// The most relatives that `set` and `deleteMany` look at.
 pub const SET_MAX: usize = 10_000;
@@ -38,13 +39,11 @@ pub(super) async fn load_holders(
         let kind = collection.field(change.field).map(|field| field.kind);
         if let Some(FieldKind::OneToOne { target, .. } | FieldKind::OneToMany { target, .. }) = kind {
             for named in change.action.targets() {
-                holders.extend(working_set.find(named)?.map(|id| (target, id)));
+                holders.extend(working_set.find(named).map(|id| (target, id)));
             }
         }
     }
-    let database = working_set.database;
-    let key = |(collection, id)| vivarium_storage::key::document(database, collection, id);
-    working_set.load(Space::Document, holders.into_iter().map(key)).await
+    working_set.load(holders.into_iter().collect()).await
 }
 
 /// Makes the changes of one record, which is written already. What own references lead to is changed with the record.
@@ -61,18 +60,19 @@ pub(super) async fn apply(
         match (&change.action, field.kind) {
             (Action::One(one), FieldKind::OneToOne { index, .. }) => {
                 let (target, reference) = holder(working_set, &field.kind).expect("the other side is in the catalog");
-                let far = InverseHolder { collection: target, reference, index };
+                let far = InverseHolder { collection: target, reference, index: IndexRef::new(index, target) };
                 change_one(working_set, &far, id, one, (collection, field, &place)).await?;
                 touched = ChangeEffect::Records;
             }
             (Action::Many(many), FieldKind::OneToMany { index, .. }) => {
                 let (target, reference) = holder(working_set, &field.kind).expect("the other side is in the catalog");
-                let side = Side::Holders(InverseHolder { collection: target, reference, index });
+                let side =
+                    Side::Holders(InverseHolder { collection: target, reference, index: IndexRef::new(index, target) });
                 change_many(working_set, &side, id, many, (collection, field, &place)).await?;
                 touched = ChangeEffect::Records;
             }
-            (Action::Many(many), FieldKind::ManyToMany { target, links, inverse_links, .. }) => {
-                let side = Side::Links { collection: target, links, inverse_links };
+            (Action::Many(many), FieldKind::ManyToMany { .. }) => {
+                let side = Side::Links(LinkIndexes::of(collection.id, field));
                 if change_many(working_set, &side, id, many, (collection, field, &place)).await?
                     == ChangeEffect::Records
                 {
@@ -94,9 +94,10 @@ pub(super) async fn stays(
     place: &InputPath<'_>,
 ) -> Result<(), Abort> {
     working_set.load_documents(collection.id, [id]).await?;
-    match working_set.document(collection.id, id) {
-        Some(_) => Ok(()),
-        None => Err(place.blame(violation::self_deleted(collection, id)).into()),
+    if working_set.exists(collection.id, id) {
+        Ok(())
+    } else {
+        Err(place.blame(violation::self_deleted(collection, id)).into())
     }
 }
 
@@ -105,13 +106,13 @@ struct InverseHolder<'c> {
     collection: CollectionId,
     reference: &'c Field,
     /// Over the references.
-    index: IndexId,
+    index: IndexRef,
 }
 
 /// The side of a relation to many that stores it.
 enum Side<'c> {
     Holders(InverseHolder<'c>),
-    Links { collection: CollectionId, links: IndexId, inverse_links: IndexId },
+    Links(LinkIndexes),
 }
 
 /// How a new record is related to the one that it is created through.
@@ -119,8 +120,8 @@ enum Side<'c> {
 pub(super) enum Link {
     /// It refers to it.
     Reference(FieldId, DocumentId),
-    /// Both are linked: entries of the one, the one, entries of the new record.
-    Pair(IndexId, DocumentId, IndexId),
+    /// It is linked to this parent. The indexes are seen from the parent.
+    Pair(LinkIndexes, DocumentId),
 }
 
 /// The records that a change of a list names, found before any of them is written.
@@ -195,7 +196,7 @@ impl<'m> ResolvedTargets<'m> {
     async fn still_there(&self, working_set: &mut WorkingSet<'_>) -> Result<(), Abort> {
         for (id, target) in &self.comes {
             working_set.load_documents(target.collection, [*id]).await?;
-            if working_set.document(target.collection, *id).is_none() {
+            if !working_set.exists(target.collection, *id) {
                 let failure = violation::not_found(working_set.collection(target.collection), target.key.clone());
                 return Err(InputPath::Root(&target.path).blame(failure).into());
             }
@@ -222,7 +223,7 @@ async fn change_one(
         },
         _ => None,
     };
-    let there = working_set.under(far.index, &[id], 1).await?.concat();
+    let there = working_set.view.relatives(far.index, &[id], 1).await?.concat();
     if let One::Update(_) | One::Delete = one {
         let target = working_set.collection(far.collection);
         let Some(other) = there.first().copied() else {
@@ -254,7 +255,7 @@ async fn change_one(
     }
     if let Some(left) = left {
         let failure = violation::orphaned(working_set.collection(far.collection), far.reference, left);
-        let shared = entries::under(working_set.database, far.index, id).into_boxed_slice();
+        let shared = entries::under(working_set.database, far.index.id, id).into_boxed_slice();
         working_set.deferred.blame(&shared, place.blame(failure));
     }
     Ok(())
@@ -280,14 +281,12 @@ async fn change_many(
             change_holders(working_set, far, id, &wanted, at).await?;
             touched = ChangeEffect::Records;
         }
-        Side::Links { links, inverse_links, .. } => {
-            change_links(working_set, (*links, *inverse_links), id, &wanted, at).await?
-        }
+        Side::Links(indexes) => change_links(working_set, *indexes, id, &wanted, at).await?,
     }
     for nested in &many.create {
         let (target, link) = match side {
             Side::Holders(far) => (far.collection, Link::Reference(far.reference.id, id)),
-            Side::Links { collection, links, inverse_links } => (*collection, Link::Pair(*links, id, *inverse_links)),
+            Side::Links(indexes) => (indexes.forward.target, Link::Pair(*indexes, id)),
         };
         create::through(working_set, target, nested.clone(), Some(link)).await?;
         touched = ChangeEffect::Records;
@@ -304,10 +303,7 @@ async fn change_related(
     at: At<'_, '_>,
 ) -> Result<(), Abort> {
     let (collection, field, place) = at;
-    let target = working_set.collection(match side {
-        Side::Holders(far) => far.collection,
-        Side::Links { collection, .. } => *collection,
-    });
+    let target = working_set.collection(side.index().target);
     let mut strangers = BTreeSet::new();
     let named = wanted.update.iter().map(|(other, key, _)| (*other, *key));
     for (other, key) in named.chain(wanted.delete.iter().copied()) {
@@ -337,28 +333,18 @@ async fn change_related(
     working_set.spend(to_delete.len(), place)?;
     sometimes("records are deleted through a relation");
     // What is deleted is let go first: links may keep their ends from being deleted.
-    let keys: Vec<[Key; 2]> = to_delete.iter().filter_map(|other| side.keys(working_set, id, *other)).collect();
-    working_set.load(Space::Index, keys.iter().flatten().cloned().collect::<Vec<_>>()).await?;
-    keys.into_iter().for_each(|keys| working_set.link(keys, false));
+    if let Side::Links(indexes) = side {
+        links::update(working_set, *indexes, id, &to_delete, &[]).await?;
+    }
     delete::delete(working_set, target, &to_delete, place).await
 }
 
 impl Side<'_> {
     /// The index that has what a record is related to.
-    fn index(&self) -> IndexId {
+    fn index(&self) -> IndexRef {
         match self {
             Side::Holders(far) => far.index,
-            Side::Links { links, .. } => *links,
-        }
-    }
-
-    /// The entries of a link, where there are links.
-    fn keys(&self, working_set: &WorkingSet<'_>, id: DocumentId, other: DocumentId) -> Option<[Key; 2]> {
-        match self {
-            Side::Holders(_) => None,
-            Side::Links { links, inverse_links, .. } => {
-                Some(entries::of_link(working_set.database, (*links, id), (*inverse_links, other)))
-            }
+            Side::Links(indexes) => indexes.forward,
         }
     }
 }
@@ -370,14 +356,11 @@ async fn is_related(
     other: DocumentId,
 ) -> Result<bool, Abort> {
     match side {
-        Side::Holders(far) => {
-            working_set.load_documents(far.collection, [other]).await?;
-            Ok(refers(working_set, far, other) == Some(id))
-        }
-        Side::Links { links, inverse_links, .. } => {
-            let [key, _] = entries::of_link(working_set.database, (*links, id), (*inverse_links, other));
-            working_set.load(Space::Index, [key.clone()]).await?;
-            Ok(working_set.entry(&key).is_some())
+        Side::Holders(far) => Ok(refers(working_set, far, other).await? == Some(id)),
+        Side::Links(indexes) => {
+            let [forward, _] = indexes.entries(working_set.database, id, other);
+            working_set.load_entries(vec![forward.clone()]).await?;
+            Ok(working_set.entry(&forward.key).is_some())
         }
     }
 }
@@ -396,68 +379,59 @@ async fn change_holders(
     let gone = wanted.gone(&there);
     working_set.load_documents(far.collection, gone.iter().chain(&wanted.connect).copied().collect::<Vec<_>>()).await?;
     for holder in gone {
-        if refers(working_set, far, holder) == Some(id) {
+        if refers(working_set, far, holder).await? == Some(id) {
             working_set.refer(far.collection, holder, far.reference, None, at.2).await?;
         }
     }
     for holder in &wanted.connect {
-        if refers(working_set, far, *holder) != Some(id) {
+        if refers(working_set, far, *holder).await? != Some(id) {
             working_set.refer(far.collection, *holder, far.reference, Some(id), at.2).await?;
         }
     }
     Ok(())
 }
 
-/// What a record refers to now.
-fn refers(working_set: &WorkingSet<'_>, far: &InverseHolder<'_>, holder: DocumentId) -> Option<DocumentId> {
-    let cell = working_set.document(far.collection, holder)?;
-    match Document::trusted(&cell.value).field(far.reference.id) {
+/// The record that `holder` currently refers to.
+async fn refers(
+    working_set: &mut WorkingSet<'_>,
+    far: &InverseHolder<'_>,
+    holder: DocumentId,
+) -> Result<Option<DocumentId>, Abort> {
+    let Some(cell) = working_set.document(far.collection, holder).await? else { return Ok(None) };
+    Ok(match Document::trusted(&cell.value).field(far.reference.id) {
         ValueRef::Uuid(id) => Some(id),
         _ => None,
-    }
+    })
 }
 
 async fn change_links(
     working_set: &mut WorkingSet<'_>,
-    (links, inverse_links): (IndexId, IndexId),
+    indexes: LinkIndexes,
     id: DocumentId,
     wanted: &ResolvedTargets<'_>,
-    at: At<'_, '_>,
+    (.., place): At<'_, '_>,
 ) -> Result<(), Abort> {
-    let mut there = match &wanted.set {
-        Some(_) => working_set.under(links, &[id], LINKS_EACH_MAX + 1).await?.concat(),
-        None => Vec::new(),
-    };
-    let many = there.len() > LINKS_EACH_MAX;
-    if many && !may_hide(working_set) {
-        return Err(at.2.blame(violation::too_many_links(at.0, id)).into());
+    let mut linked = Vec::new();
+    if wanted.set.is_some() {
+        let first = working_set.view.relatives(indexes.forward, &[id], LINKS_EACH_MAX + 1).await?.concat();
+        match RemovalPlanner::default().plan(&mut working_set.view, indexes, id, first, place).await? {
+            Removal::OneByOne(all) => linked = all,
+            // This removes the links that stay as well, which are then written again.
+            Removal::Tombstone => working_set.put_tombstone(indexes, id)?,
+        }
     }
-    if many || may_hide(working_set) && sweeps(&there) {
-        // All go, and those that are to stay come again.
-        working_set.unlink(&working_set.links_of(id, links, inverse_links))?;
-        there.clear();
-    }
-    let database = working_set.database;
-    let keys = |other: &DocumentId| entries::of_link(database, (links, id), (inverse_links, *other));
-    let gone = wanted.gone(&there);
-    working_set.load(Space::Index, gone.iter().chain(&wanted.connect).flat_map(keys).collect::<Vec<_>>()).await?;
-    for other in &gone {
-        working_set.link(keys(other), false);
-    }
-    for other in &wanted.connect {
-        working_set.link(keys(other), true);
-    }
-    Ok(())
+    let connect: Vec<DocumentId> = wanted.connect.iter().copied().collect();
+    links::update(working_set, indexes, id, &wanted.gone(&linked), &connect).await
 }
 
 /// All that a record is related to.
 async fn relatives(
     working_set: &mut WorkingSet<'_>,
-    index: IndexId,
+    index: IndexRef,
     id: DocumentId,
     (collection, field, place): At<'_, '_>,
 ) -> Result<Vec<DocumentId>, Abort> {
-    let there = working_set.under(index, &[id], SET_MAX + 1).await?.concat();
+    let there = working_set.view.relatives(index, &[id], SET_MAX + 1).await?.concat();
     if there.len() > SET_MAX {
         let message = format!(
             "{} {} has more than {SET_MAX} {}: name those that are to change instead of setting all.",

@@ -5,9 +5,11 @@
 use super::relation::{self, Action, One, Related};
 use super::{Origin, violation};
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
+use crate::enum_value::enum_value;
 use crate::error::FailureCollector;
 use crate::input_path::InputPath;
 use crate::record_key::{self, RecordKey};
+
 use crate::suggest::did_you_mean;
 use crate::{Code, Failure, Input, PathItem, scalar};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Value};
@@ -341,27 +343,6 @@ pub(super) fn now(field: &Field, now_micros: i64) -> Value {
         }
         _ => Value::DateTime(now_micros),
     }
-}
-
-/// An enum's value as it is stored.
-pub(crate) fn enum_value(
-    catalog: &Catalog,
-    id: TypeId,
-    input: &Input,
-    place: &InputPath<'_>,
-) -> Result<Value, Failure> {
-    let enum_type = catalog.enum_type(id).expect("a field's type is in the catalog");
-    let named = match input {
-        Input::Enum(name) | Input::String(name) => enum_type.value_named(name),
-        _ => None,
-    };
-    named.map(|value| Value::Int(value.number)).ok_or_else(|| {
-        let names: Vec<&str> = enum_type.values.iter().map(|value| value.name.as_str()).collect();
-        let given = if let Input::Enum(given) | Input::String(given) = input { given } else { "" };
-        let (all, meant) = (names.join(", "), did_you_mean(given, names.iter().copied()));
-        let message = format!("{} is one of {all}, not {}.{meant}", enum_type.name, scalar::found(input));
-        place.fail(Code::BadUserInput, message)
-    })
 }
 
 fn null(owner: &str, field: &Field, place: &InputPath<'_>) -> Result<Value, Failure> {

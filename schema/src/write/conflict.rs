@@ -11,11 +11,11 @@ use super::working_set::WorkingSet;
 use crate::catalog::Collection;
 use crate::filter::Filter;
 use crate::input_path::InputPath;
+use crate::view::EntryKey;
 use crate::{Abort, Input};
 use std::collections::BTreeSet;
-use vivarium_storage::key;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Space, Value};
+use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, IndexId, Value};
 
 /// What is done with records that are there.
 #[derive(Clone, Debug)]
@@ -53,7 +53,7 @@ impl Conflict {
         for each in coming {
             keys.extend(self.keys(working_set, each)?);
         }
-        working_set.load(Space::Index, keys).await
+        working_set.load_entries(keys).await
     }
 
     /// The record that has the key of one that is to be created.
@@ -63,29 +63,24 @@ impl Conflict {
         coming: &PendingRecord<'_, '_>,
     ) -> Result<Option<DocumentId>, Abort> {
         if self.key.is_none() {
-            let is_there = coming.draft.id.is_some() && working_set.document(coming.collection.id, coming.id).is_some();
+            let is_there = coming.draft.id.is_some() && working_set.exists(coming.collection.id, coming.id);
             return Ok(is_there.then_some(coming.id));
         }
         working_set.load_targets(coming.draft.connects.iter().map(|(_, target)| target)).await?;
         let keys = self.keys(working_set, coming)?;
-        working_set.load(Space::Index, keys.iter().cloned()).await?;
-        for key in &keys {
-            if let Some(cell) = working_set.entry(key) {
-                return Ok(Some(key::document_id(&cell.value)?));
-            }
-        }
-        Ok(None)
+        working_set.load_entries(keys.clone()).await?;
+        Ok(keys.iter().find_map(|entry| working_set.entry(&entry.key)))
     }
 
     /// The entries that a new record would have in the index. What it refers to and is not there has no key yet.
-    fn keys(&self, working_set: &WorkingSet<'_>, coming: &PendingRecord<'_, '_>) -> Result<Vec<Key>, Abort> {
+    fn keys(&self, working_set: &WorkingSet<'_>, coming: &PendingRecord<'_, '_>) -> Result<Vec<EntryKey>, Abort> {
         let Some(index) = self.key.and_then(|index| coming.collection.index(index)) else { return Ok(Vec::new()) };
         let mut fields = DocumentBuilder::new();
         for (field, value) in &coming.draft.values {
             fields.set(*field, value.clone());
         }
         for (field, target) in &coming.draft.connects {
-            fields.set(*field, working_set.find(target)?.map_or(Value::Null, Value::Uuid));
+            fields.set(*field, working_set.find(target).map_or(Value::Null, Value::Uuid));
         }
         let bytes = working_set.finished(coming.collection, fields, None, &coming.at.place())?;
         let document = Document::trusted(&bytes);
@@ -98,7 +93,7 @@ impl Conflict {
             document,
         );
         let entries = entries.map_err(|failure| coming.at.place().blame(failure))?;
-        Ok(entries.into_iter().map(|(key, _)| key).collect())
+        Ok(entries.into_iter().map(|(key, _)| EntryKey { key, target: coming.collection.id }).collect())
     }
 
     /// Does with a record that is there what is to be done.

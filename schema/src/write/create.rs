@@ -5,19 +5,20 @@
 use super::coerce::Draft;
 use super::conflict::{Conflict, ConflictOutcome};
 use super::relation::{self, Nested};
-use super::working_set::{Revision, WorkingSet, check_references};
-use super::{change, violation};
+use super::revision::Revision;
+use super::working_set::{WorkingSet, check_references};
+use super::{change, links, violation};
 use crate::catalog::{Collection, FieldKind, Scalar};
 use crate::error::FailureCollector;
 use crate::input_path::InputPath;
+use crate::view::LinkIndexes;
 use crate::{Abort, Code, Failure, Input, PathItem};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::ops::Range;
 use std::pin::Pin;
-use vivarium_storage::key;
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Space, Value};
+use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Value};
 
 pub(super) use change::Link;
 
@@ -171,9 +172,7 @@ fn add<'c, 'p>(
             FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. } => {
                 (target, Link::Reference(field, id))
             }
-            FieldKind::ManyToMany { target, links, inverse_links, .. } => {
-                (target, Link::Pair(links, id, inverse_links))
-            }
+            FieldKind::ManyToMany { target, .. } => (target, Link::Pair(LinkIndexes::of(collection.id, field), id)),
             _ => continue,
         };
         below.extend(change.action.take_creates().into_iter().map(|nested| (target, link, nested)));
@@ -211,7 +210,7 @@ async fn write(
     }
     if let Some((_, path)) = &draft.id {
         working_set.load_documents(collection.id, [id]).await?;
-        if working_set.document(collection.id, id).is_some() {
+        if working_set.exists(collection.id, id) {
             return Err(InputPath::Root(path).blame(violation::id_taken(collection, id)).into());
         }
     }
@@ -221,17 +220,15 @@ async fn write(
         _ => {
             working_set.load_targets(draft.connects.iter().map(|(_, target)| target)).await?;
             let revision = revise(working_set, collection, id, &draft, &place)?;
-            working_set.load(Space::Index, revision.unique_keys().cloned().collect::<Vec<_>>()).await?;
+            working_set.load_entries(revision.unique_keys().collect::<Vec<_>>()).await?;
             revision
         }
     };
     working_set.write(revision, &place).await?;
-    if let Some(Link::Pair(links, from, inverse_links)) = link
+    if let Some(Link::Pair(indexes, from)) = link
         && !mutant("nest-01")
     {
-        let keys = super::entries::of_link(working_set.database, (links, from), (inverse_links, id));
-        working_set.load(Space::Index, keys.iter().cloned()).await?;
-        working_set.link(keys, true);
+        links::update(working_set, indexes, from, &[], &[id]).await?;
     }
     let changed = draft.changes.iter().flat_map(|change| change.action.targets());
     working_set.load_targets(changed).await?;
@@ -309,13 +306,12 @@ async fn pass_chosen(
 
 /// Lays everything on the desk that the drafts name, a batch for each step, and makes what can be made ahead.
 async fn fetch(working_set: &mut WorkingSet<'_>, coming: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
-    let database = working_set.database;
     let chosen = coming.iter().filter(|each| each.draft.id.is_some());
-    let chosen = chosen.map(|each| key::document(database, each.collection.id, each.id));
+    let chosen = chosen.map(|each| (each.collection.id, each.id));
     let references = coming.iter().flat_map(|each| &each.draft.references);
-    let references = references.map(|reference| key::document(database, reference.target, reference.id));
+    let references = references.map(|reference| (reference.target, reference.id));
     let documents: Vec<_> = chosen.chain(references).collect();
-    working_set.load(Space::Document, documents).await?;
+    working_set.load(documents).await?;
     let connected = coming.iter().flat_map(|each| &each.draft.connects).map(|(_, target)| target);
     let changed = coming.iter().flat_map(|each| &each.draft.changes).flat_map(|change| change.action.targets());
     working_set.load_targets(connected.chain(changed)).await?;
@@ -326,18 +322,14 @@ async fn fetch(working_set: &mut WorkingSet<'_>, coming: &mut [PendingRecord<'_,
     change::load_holders(working_set, &changes).await?;
     let mut keys = Vec::new();
     for each in coming {
-        let there = each
-            .draft
-            .connects
-            .iter()
-            .try_fold(true, |all, (_, target)| working_set.find(target).map(|found| all && found.is_some()))?;
+        let there = each.draft.connects.iter().all(|(_, target)| working_set.find(target).is_some());
         if there {
             let revision = revise(working_set, each.collection, each.id, &each.draft, &each.at.place())?;
-            keys.extend(revision.unique_keys().cloned());
+            keys.extend(revision.unique_keys());
             each.revision = Some(revision);
         }
     }
-    working_set.load(Space::Index, keys).await
+    working_set.load_entries(keys).await
 }
 
 fn revise<'c>(

@@ -2,25 +2,20 @@
 //!
 //! A record that restricts does not, when it is deleted by the same cascade. Cycles end: a record goes once.
 
+use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
+use super::violation;
 use super::violation::NAMED_MAX;
 use super::working_set::WorkingSet;
-use super::{entries, violation};
 use crate::Abort;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, OnDelete};
 use crate::input_path::InputPath;
+use crate::view::{IndexRef, LinkIndexes};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_consensus::Unlinked;
-use vivarium_storage::runtime::{buggify, mutant, sometimes};
-use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Space, Value};
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Value};
 
 /// Records that one delete may change: they are all in memory, and in one log entry.
 pub const CASCADE_MAX: usize = 10_000;
-
-/// Links of one record that are removed at once. More are only hidden, and a sweep removes them.
-pub(super) const LINKS_EACH_MAX: usize = 1_000;
-
-/// Links that one delete removes at once: two keys each in one log entry.
-const LINKS_MAX: usize = 20_000;
 
 /// Records by collection.
 type Records = BTreeMap<CollectionId, BTreeSet<DocumentId>>;
@@ -34,7 +29,7 @@ pub(super) async fn delete(
 ) -> Result<(), Abort> {
     let Some(first) = ids.first() else { return Ok(()) };
     working_set.load_documents(collection.id, ids.iter().copied()).await?;
-    if let Some(id) = ids.iter().find(|id| working_set.document(collection.id, **id).is_none()) {
+    if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
         let failure = violation::not_found(collection, violation::id_key(collection, *id));
         return Err(place.blame(failure).into());
     }
@@ -49,14 +44,14 @@ pub(super) async fn delete(
     for (to_delete, ids) in &to_delete {
         working_set.load_documents(*to_delete, ids.iter().copied().collect::<Vec<_>>()).await?;
         for id in ids {
-            working_set.remove(working_set.collection(*to_delete), *id)?;
+            working_set.remove(working_set.collection(*to_delete), *id).await?;
         }
     }
     for key in links {
-        working_set.delete(Space::Index, key);
+        working_set.delete_entry(key);
     }
-    for unlinked in unlinked {
-        working_set.unlink(&unlinked)?;
+    for (indexes, id) in unlinked {
+        working_set.put_tombstone(indexes, id)?;
     }
     for (holder, ids) in set_null {
         for (id, paths) in ids {
@@ -102,6 +97,12 @@ pub(crate) struct ForeignKey<'c> {
     pub(crate) target: CollectionId,
     /// What becomes of the documents.
     pub(crate) on_delete: OnDelete,
+}
+
+impl ForeignKey<'_> {
+    fn index_ref(&self) -> IndexRef {
+        IndexRef::new(self.index.id, self.collection.id)
+    }
 }
 
 /// Every reference to a record of any collection, inside embedded values too.
@@ -158,7 +159,7 @@ async fn cascade(
         for holder in &cascading {
             let Some(targets) = level.get(&holder.target) else { continue };
             let targets: Vec<DocumentId> = targets.iter().copied().collect();
-            for id in working_set.under(holder.index.id, &targets, budget.rows()).await?.concat() {
+            for id in working_set.view.relatives(holder.index_ref(), &targets, budget.rows()).await?.concat() {
                 if to_delete.entry(holder.collection.id).or_default().insert(id) {
                     budget.spend(1)?;
                     next.entry(holder.collection.id).or_default().insert(id);
@@ -188,7 +189,7 @@ async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: 
         let going = to_delete.get(&holder.collection.id);
         // So many rows may all be of records that go: one more would tell of one that stays.
         let rows = going.map_or(0, BTreeSet::len) + NAMED_MAX + 1;
-        let found = working_set.under(holder.index.id, &targets, rows).await?;
+        let found = working_set.view.relatives(holder.index_ref(), &targets, rows).await?;
         for (target, by) in targets.into_iter().zip(found) {
             let stays = by.into_iter().filter(|id| going.is_none_or(|going| !going.contains(id)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).collect();
@@ -222,7 +223,7 @@ async fn set_null(
         let going = to_delete.get(&holder.collection.id);
         // Those that go were counted already.
         let rows = budget.rows() + going.map_or(0, BTreeSet::len);
-        for id in working_set.under(holder.index.id, &targets, rows).await?.concat() {
+        for id in working_set.view.relatives(holder.index_ref(), &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
                 let paths = set_null.entry(holder.collection.id).or_default().entry(id).or_default();
                 if paths.is_empty() {
@@ -240,15 +241,20 @@ async fn links(
     working_set: &mut WorkingSet<'_>,
     to_delete: &Records,
     place: &InputPath<'_>,
-) -> Result<(BTreeSet<Key>, Vec<Unlinked>), Abort> {
+) -> Result<(BTreeSet<Key>, Vec<(LinkIndexes, DocumentId)>), Abort> {
     let (mut keys, mut unlinked) = (BTreeSet::new(), Vec::new());
+    let mut planner = RemovalPlanner::default();
     for side in link_sides(working_set.catalog) {
+        let indexes = LinkIndexes {
+            forward: IndexRef::new(side.links, side.other),
+            inverse: IndexRef::new(side.inverse_links, side.collection),
+        };
         let Some(ids) = to_delete.get(&side.collection) else { continue };
         let ids: Vec<DocumentId> = ids.iter().copied().collect();
         let going = to_delete.get(&side.other);
         // So many rows may all be of records that go: one more would tell of one that stays.
         let rows = LINKS_EACH_MAX.max(going.map_or(0, BTreeSet::len) + NAMED_MAX) + 1;
-        let found = working_set.under(side.links, &ids, rows).await?;
+        let found = working_set.view.relatives(indexes.forward, &ids, rows).await?;
         for (id, others) in ids.into_iter().zip(found) {
             let stays = others.iter().filter(|other| going.is_none_or(|going| !going.contains(*other)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).copied().collect();
@@ -260,30 +266,17 @@ async fn links(
                 );
                 return Err(place.blame(failure).into());
             }
-            let many = others.len() > LINKS_EACH_MAX || keys.len() > 2 * LINKS_MAX;
-            if may_hide(working_set) && (many || sweeps(&others)) {
-                unlinked.push(working_set.links_of(id, side.links, side.inverse_links));
-                continue;
-            }
-            if many {
-                return Err(place.blame(violation::too_many_links(working_set.collection(side.collection), id)).into());
-            }
-            for other in others {
-                keys.extend(entries::of_link(working_set.database, (side.links, id), (side.inverse_links, other)));
+            match planner.plan(&mut working_set.view, indexes, id, others, place).await? {
+                Removal::Tombstone => unlinked.push((indexes, id)),
+                Removal::OneByOne(others) => {
+                    let entries = others.into_iter().flat_map(|other| indexes.entries(working_set.database, id, other));
+                    keys.extend(entries.map(|entry| entry.key));
+                    planner.removed = keys.len() / 2;
+                }
             }
         }
     }
     Ok((keys, unlinked))
-}
-
-/// False while the schema changes: the links of the next one are made of those that go or stay one by one.
-pub(super) fn may_hide(working_set: &WorkingSet<'_>) -> bool {
-    working_set.catalog.becoming.is_none()
-}
-
-/// True where a simulated run leaves few links to a sweep too.
-pub(super) fn sweeps(links: &[DocumentId]) -> bool {
-    !links.is_empty() && buggify("buggify: few links are left to a sweep")
 }
 
 /// One side of an n-m relation.
@@ -354,7 +347,7 @@ async fn empty(
     place: &InputPath<'_>,
 ) -> Result<(), Abort> {
     let collection = working_set.collection(holder);
-    let Some(cell) = working_set.document(holder, id).cloned() else { return Ok(()) };
+    let Some(cell) = working_set.document(holder, id).await? else { return Ok(()) };
     let mut roots: BTreeMap<FieldId, Value> = BTreeMap::new();
     for path in paths {
         let Some((first, rest)) = path.split_first() else { continue };

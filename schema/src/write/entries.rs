@@ -3,10 +3,12 @@
 //! Invariant: entries are a function of the catalog and the document, so that they can be made again and compared.
 
 use crate::catalog::{Catalog, Collection, Index, IndexElement};
+use crate::field_path::{collect, value_at};
 use crate::filter::walk;
+use crate::view::link_key;
 use crate::{Code, Failure, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
-use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, IndexId, Key, ValueRef};
+use vivarium_storage::{DatabaseId, Document, DocumentId, IndexId, Key, ValueRef};
 
 /// What stands for every list and object in an index over a part of JSON. It sorts behind all other JSON values.
 pub(crate) const JSON_CONTAINER: &[u8] = &[];
@@ -58,21 +60,10 @@ pub(crate) fn of_link(
     (links, from): (IndexId, DocumentId),
     (inverse_links, to): (IndexId, DocumentId),
 ) -> [Key; 2] {
-    [link(database, links, from, to), link(database, inverse_links, to, from)]
+    [link_key(database, links, from, to), link_key(database, inverse_links, to, from)]
 }
 
-fn link(database: DatabaseId, links: IndexId, from: DocumentId, to: DocumentId) -> Key {
-    let mut bytes = under(database, links, from);
-    key::push_id(&mut bytes, to);
-    bytes.into_boxed_slice()
-}
-
-/// The first bytes of every entry under a record, in an index over references or links.
-pub(crate) fn under(database: DatabaseId, index: IndexId, record: DocumentId) -> Vec<u8> {
-    let mut bytes = key::index(database, index);
-    key::encode(ValueRef::Uuid(record), key::Direction::Ascending, &mut bytes);
-    bytes
-}
+pub(crate) use crate::view::relation_prefix as under;
 
 /// A tuple of an index, as far as it is encoded.
 #[derive(Clone)]
@@ -104,38 +95,6 @@ fn element_value<'a>(document: Document<'a>, element: &IndexElement) -> ValueRef
         // Their contents are not looked up by: one mark stands for all of them, which no JSON value is equal to.
         ValueRef::Map(_) | ValueRef::List(_) => ValueRef::Bytes(JSON_CONTAINER),
         value => value,
-    }
-}
-
-/// The value at the end of a path through embedded values; null where one of them is.
-pub(crate) fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
-    let Some((first, rest)) = path.split_first() else { return ValueRef::Null };
-    rest.iter().fold(document.field(*first), |value, field| match value {
-        ValueRef::Record(record) => record.field(*field),
-        _ => ValueRef::Null,
-    })
-}
-
-/// Every value that a path through lists ends at. A list that is null or empty has none.
-pub(crate) fn collect<'a>(document: Document<'a>, path: &[FieldId], out: &mut Vec<ValueRef<'a>>) {
-    if let Some((first, rest)) = path.split_first() {
-        collect_below(document.field(*first), rest, Within::Value, out);
-    }
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum Within {
-    Value,
-    List,
-}
-
-fn collect_below<'a>(value: ValueRef<'a>, rest: &[FieldId], within: Within, out: &mut Vec<ValueRef<'a>>) {
-    match (value, rest) {
-        (ValueRef::List(items), _) => items.iter().for_each(|item| collect_below(item, rest, Within::List, out)),
-        (ValueRef::Record(record), [first, rest @ ..]) => collect_below(record.field(*first), rest, within, out),
-        (ValueRef::Null, _) if within == Within::Value => {}
-        (value, []) => out.push(value),
-        (_, _) => out.push(ValueRef::Null),
     }
 }
 

@@ -12,26 +12,25 @@ mod deferred;
 pub(crate) mod delete;
 mod edit;
 pub mod entries;
+mod links;
 mod print;
 mod relation;
-mod sequence;
+mod revision;
+
 mod update;
 mod violation;
 mod working_set;
 
-use crate::catalog::{Catalog, Collection};
-use crate::filter::Record;
+use crate::catalog::Collection;
 use crate::input_path::InputPath;
-use crate::record_key::RecordKey;
+use crate::view::{Record, View};
 use crate::{Abort, Input, PathItem};
-use vivarium_consensus::Transaction;
+use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::Runtime;
-use vivarium_storage::{DatabaseId, DocumentId};
-
 use working_set::WorkingSet;
 
-pub(crate) use coerce::enum_value;
-
+pub use crate::sequence::Sequences;
+pub(crate) use crate::sequence::key as sequence_key;
 pub use change::SET_MAX;
 pub use coerce::NESTED_DEPTH_MAX;
 pub use conflict::{Conflict, Overwrite};
@@ -40,8 +39,6 @@ pub use deferred::Deferred;
 pub use delete::CASCADE_MAX;
 pub use edit::Edit;
 pub use entries::of_document;
-pub use sequence::Sequences;
-pub(crate) use sequence::key as sequence_key;
 pub use working_set::NESTED_MAX;
 
 /// Where records come from.
@@ -56,12 +53,8 @@ pub enum Origin {
 
 /// Writes records of one database inside one transaction.
 pub struct Writer<'a> {
-    /// The catalog that the operation was planned with.
-    pub catalog: &'a Catalog,
-    /// The database written to.
-    pub database: DatabaseId,
     /// Where reads and writes go.
-    pub transaction: &'a mut Transaction,
+    pub view: View<'a>,
     /// Time and chance for ids.
     pub runtime: &'a Runtime,
     /// Numbers for `@autoIncrement`.
@@ -175,22 +168,4 @@ impl Writer<'_> {
     fn working_set(&mut self) -> WorkingSet<'_> {
         WorkingSet::of(self)
     }
-}
-
-/// The record that an input of the collection's Key type names: by id or by a unique index.
-///
-/// # Errors
-/// `BAD_USER_INPUT` with `inputPath` below `path` for a value of the wrong form.
-pub async fn find(
-    catalog: &Catalog,
-    database: DatabaseId,
-    transaction: &mut Transaction,
-    collection: &Collection,
-    key: &Input,
-    path: &[PathItem],
-) -> Result<Option<DocumentId>, Abort> {
-    let key = RecordKey::read(catalog, database, collection, key, &InputPath::Root(path))?;
-    let Some((space, at)) = key.cell(database, collection) else { return Ok(None) };
-    let cell = transaction.get_many(space, &[at]).await?.pop().flatten();
-    Ok(key.found(cell.as_ref())?)
 }

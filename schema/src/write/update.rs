@@ -52,8 +52,8 @@ pub(super) fn update_one<'f>(
                 collection.field(*field).and_then(|field| field.relation()).expect("a reference leads on");
             made.push((*field, create::through(working_set, target, nested.as_ref().clone(), None).await?));
         }
-        working_set.load_documents(collection.id, [id]).await?;
-        let Some(cell) = working_set.document(collection.id, id).cloned() else {
+
+        let Some(cell) = working_set.document(collection.id, id).await? else {
             let key = violation::id_key(collection, id);
             return Err(InputPath::Root(changes.base()).blame(violation::not_found(collection, key)).into());
         };

@@ -1,6 +1,7 @@
 //! What clients are told when a constraint stands in the way: every code of a write with its words and its extensions.
 
 use crate::catalog::{Catalog, Check, Collection, Field, Index};
+use crate::field_path::value_at;
 use crate::{Code, Failure, GlobalId, Input};
 use serde_json::Value as Json;
 use vivarium_storage::{Document, DocumentId, FieldId};
@@ -48,7 +49,7 @@ pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, 
     let mut values = serde_json::Map::new();
     for element in &index.elements {
         let name = collection.path_names(catalog, &element.path).join(".");
-        let value = super::entries::value_at(document, &element.path);
+        let value = value_at(document, &element.path);
         if let (false, Some(field)) = (element.each, collection.field_at(catalog, &element.path)) {
             values.insert(name.clone(), super::print::json(catalog, field, value));
         }
@@ -176,6 +177,20 @@ pub(super) fn too_many_links(collection: &Collection, id: DocumentId) -> Failure
         global(collection, id)
     );
     Failure::new(Code::AffectedLimitExceeded, message)
+}
+
+/// Only a tombstone could remove so many links, and some nodes would ignore it.
+pub(super) fn links_need_upgrade(collection: &Collection, id: DocumentId, limit: usize, nodes: &[u64]) -> Failure {
+    let noun = if nodes.len() == 1 { "node" } else { "nodes" };
+    let nodes: Vec<String> = nodes.iter().map(u64::to_string).collect();
+    let message = format!(
+        "{} {} has too many links: one write removes at most {limit} until every node runs this release. Disconnect them in \
+         steps, or upgrade {noun} {}.",
+        collection.name,
+        global(collection, id),
+        nodes.join(", ")
+    );
+    Failure::new(Code::AffectedLimitExceeded, message).with("limit", limit)
 }
 
 /// More records would be written through relations than one field may.

@@ -1,24 +1,21 @@
 //! Whether a record that is there says what a line says: fields that the line leaves out do not count. A list of records names all.
 
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind};
+use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
-use crate::write::{entries, enum_value, find};
+use crate::view::{IndexRef, LinkIndexes, View};
 use crate::{Abort, Input, scalar};
 use std::cmp::Ordering;
-use vivarium_consensus::Transaction;
-use vivarium_storage::engine::Scan;
-use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, ValueRef, key};
+use vivarium_storage::{Document, DocumentId, ValueRef};
 
 /// What the comparison reads with.
-pub(super) struct Comparison<'c, 't> {
-    pub(super) catalog: &'c Catalog,
-    pub(super) database: DatabaseId,
-    pub(super) transaction: &'t mut Transaction,
+pub(super) struct Comparison<'a> {
+    pub(super) view: View<'a>,
     /// Lists of records go on in other rows.
     pub(super) goes_on: bool,
 }
 
-impl Comparison<'_, '_> {
+impl Comparison<'_> {
     /// The fields in which a record differs from an input of its collection's Create type. When it was written last does not
     /// count.
     pub(super) async fn differences(
@@ -33,7 +30,7 @@ impl Comparison<'_, '_> {
         for (name, given) in fields {
             let Some(field) = collection.field_named(name).filter(|field| !field.updated_at) else { continue };
             let same = match field.relation() {
-                None => is_same(self.catalog, field, document.field(field.id), given),
+                None => is_same(self.view.catalog(), field, document.field(field.id), given),
                 Some(_) => self.leads_to(collection, field, (id, document), given).await?,
             };
             if !same {
@@ -55,10 +52,10 @@ impl Comparison<'_, '_> {
         let Some(keys) = given.field("connect") else { return Ok(stored.is_null()) };
         let keys = if let Input::List(keys) = keys { keys.as_slice() } else { std::slice::from_ref(keys) };
         let (target, _) = field.relation().expect("only relations come here");
-        let target = self.catalog.collection(target).expect("a relation leads to a collection");
+        let target = self.view.catalog().collection(target).expect("a relation leads to a collection");
         let mut others = Vec::with_capacity(keys.len());
         for key in keys {
-            match find(self.catalog, self.database, self.transaction, target, key, &[]).await? {
+            match self.view.find(target, key, &[]).await? {
                 Some(other) => others.push(other),
                 None => return Ok(false),
             }
@@ -68,26 +65,27 @@ impl Comparison<'_, '_> {
         if let FieldKind::OneToMany { index, .. } | FieldKind::ManyToMany { links: index, .. } = field.kind
             && !self.goes_on
         {
-            let range = KeyRange::prefix(&entries::under(self.database, index, id));
-            let scan = Scan { range, reverse: false, limit: others.len() + 1 };
-            let there = self.transaction.scan_many(Space::Index, &[scan]).await?;
+            let there = self.view.relatives(IndexRef::new(index, target.id), &[id], others.len() + 1).await?;
             if there.iter().map(Vec::len).sum::<usize>() != others.len() {
                 return Ok(false);
             }
         }
         Ok(match field.kind {
             FieldKind::ToOne { .. } => others.first().is_some_and(|other| refers(stored, *other)),
-            FieldKind::ManyToMany { links, inverse_links, .. } => {
-                let link = |other: &DocumentId| entries::of_link(self.database, (links, id), (inverse_links, *other));
-                let keys: Vec<_> = others.iter().map(|other| link(other)[0].clone()).collect();
-                self.transaction.get_many(Space::Index, &keys).await?.iter().all(Option::is_some)
+            FieldKind::ManyToMany { .. } => {
+                let indexes = LinkIndexes::of(collection.id, field);
+                let keys = others
+                    .iter()
+                    .map(|other| indexes.entries(self.view.database(), id, *other))
+                    .map(|[forward, _]| forward)
+                    .collect();
+                self.view.probe_entries(keys).await?.iter().all(|(_, linked)| linked.is_some())
             }
             FieldKind::OneToOne { field: holder, .. } | FieldKind::OneToMany { field: holder, .. } => {
-                let document = |other: &DocumentId| key::document(self.database, target.id, *other);
-                let keys: Vec<_> = others.iter().map(document).collect();
-                let cells = self.transaction.get_many(Space::Document, &keys).await?;
-                let leads_here = |value: &[u8], holder: FieldId| refers(Document::trusted(value).field(holder), id);
-                cells.iter().all(|cell| cell.as_ref().is_some_and(|cell| leads_here(&cell.value, holder)))
+                let records = self.view.records(target.id, &others).await?;
+                records
+                    .iter()
+                    .all(|record| record.as_ref().is_some_and(|record| refers(record.document().field(holder), id)))
             }
             _ => unreachable!("{} of {} is a relation", field.name, collection.name),
         })

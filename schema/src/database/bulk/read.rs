@@ -6,13 +6,14 @@ use super::order::in_import_order;
 use super::row::natural_key;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
 use crate::database::{Database, read_catalog, response};
-use crate::{Abort, Code, Failure, GlobalId, fetch, scalar};
+use crate::view::relation_prefix;
+use crate::{Abort, Code, Failure, GlobalId, scalar};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Transaction};
 use vivarium_storage::engine::{Bytes, Scan, catalog_key};
-use vivarium_storage::key::{self, Direction};
+use vivarium_storage::key;
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
 };
@@ -238,7 +239,7 @@ impl BulkRead {
     }
 
     fn linking_of(&self, record: DocumentId, at: usize) -> Linking {
-        let under = fetch::under(self.database, self.links[at].index, Direction::Ascending, record);
+        let under = relation_prefix(self.database, self.links[at].index, record);
         Linking { record, at, range: KeyRange::prefix(&under), is_first: true }
     }
 

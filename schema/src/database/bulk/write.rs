@@ -8,16 +8,17 @@ use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, IndexElement}
 use crate::database::{Database, response, schema_change};
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
+use crate::view::View;
 use crate::write::delete::holders;
-use crate::write::{Deferred, Edit, Origin, Sequences, Writer, entries, find};
+use crate::write::{Deferred, Edit, Origin, Sequences, Writer, entries};
 use crate::{Abort, Code, Failure, GlobalId, Input};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, Transaction};
+use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, Node, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{self, Runtime, sometimes};
+use vivarium_storage::runtime::{self, sometimes};
 use vivarium_storage::{Cell, DatabaseId, Document, DocumentId, FieldId, Key, KeyRange, Space, ValueRef, key};
 
 /// How often a batch is run when others write the same. Each further try waits longer.
@@ -192,7 +193,7 @@ impl Database {
             collection,
             database: self.id(),
             transaction: &mut transaction,
-            runtime,
+            node: self.node(),
             sequences: &self.inner.sequences,
             now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
             batch,
@@ -218,7 +219,7 @@ struct Load<'a> {
     collection: &'a Collection,
     database: DatabaseId,
     transaction: &'a mut Transaction,
-    runtime: &'a Runtime,
+    node: &'a Node,
     sequences: &'a Sequences,
     now_micros: i64,
     batch: &'a BulkBatch,
@@ -436,7 +437,7 @@ impl<'a> Load<'a> {
 
     /// The record with a key; none for what is no key, which is told when the row is written.
     async fn look_up(&mut self, collection: &Collection, key: &Input) -> Result<Option<DocumentId>, Abort> {
-        match find(self.catalog, self.database, self.transaction, collection, key, &[]).await {
+        match self.view().find(collection, key, &[]).await {
             Err(Abort::Failed(_)) => Ok(None),
             found => found,
         }
@@ -581,7 +582,7 @@ impl<'a> Load<'a> {
         let at = key::document(database, collection.id, found.id);
         let Some(cell) = self.cells(Space::Document, vec![at]).await?.into_values().next() else { return Ok(()) };
         let goes_on = row.given.part > 0;
-        let mut comparison = Comparison { catalog, database, transaction: self.transaction, goes_on };
+        let mut comparison = Comparison { view: self.view(), goes_on };
         let document = Document::trusted(&cell.value);
         let mut differences = comparison.differences(collection, found.id, document, &row.input).await?;
         // Relations that are left to be written are those of an earlier row.
@@ -710,16 +711,18 @@ impl<'a> Load<'a> {
         }
     }
 
+    fn view(&mut self) -> View<'_> {
+        View::new(self.node, self.database, self.catalog, self.transaction)
+    }
+
     fn writer<'w>(&'w mut self, deferred: &'w mut Deferred) -> Writer<'w> {
         Writer {
-            catalog: self.catalog,
-            database: self.database,
-            transaction: self.transaction,
-            runtime: self.runtime,
+            runtime: self.node.runtime(),
             sequences: self.sequences,
             now_micros: self.now_micros,
             deferred,
             origin: Origin::Copy,
+            view: self.view(),
         }
     }
 

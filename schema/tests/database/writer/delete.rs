@@ -4,7 +4,7 @@ use crate::fixtures::node::{DATABASE, TestNode, input, run};
 use crate::fixtures::writes::{Names, SHOP, create, create_many, customer, delete, global, show, update};
 use insta::assert_snapshot;
 use serde_json::{Value as Json, json};
-use vivarium_schema::write::{Writer, find};
+use vivarium_schema::write::Writer;
 use vivarium_storage::Space;
 
 #[test]
@@ -118,9 +118,8 @@ AffectedLimitExceeded: Deleting Category (top) would change more than 10000 reco
             let gone: Vec<_> = (0..1000).map(|at| input(json!({ "slug": format!("{chunk}-{at}") }))).collect();
             fixture
                 .write(async |writer: &mut Writer<'_>| {
-                    let (catalog, database) = (writer.catalog, writer.database);
                     for by in &gone {
-                        let id = find(catalog, database, writer.transaction, collection, by, &[]).await?.unwrap();
+                        let id = writer.view.find(collection, by, &[]).await?.unwrap();
                         writer.delete(collection, &[id], &[]).await?;
                     }
                     Ok(())

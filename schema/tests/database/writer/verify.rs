@@ -4,7 +4,6 @@ use crate::fixtures::node::{DATABASE, TestNode, run};
 use crate::fixtures::writes::{Names, SHOP, create, customer};
 use insta::assert_snapshot;
 use serde_json::json;
-use vivarium_schema::write::Writer;
 use vivarium_storage::{Space, key};
 
 #[test]
@@ -25,16 +24,7 @@ fn verification_reports_missing_and_orphaned_rows() {
         let mut said = Vec::new();
         let entries = fixture.rows(Space::Index, vivarium_storage::KeyRange::prefix(&DATABASE.0.to_be_bytes())).await;
         for (key, cell) in &entries {
-            let damage = async |value: Option<Vec<u8>>| {
-                let done = fixture.write(async |writer: &mut Writer<'_>| {
-                    match value {
-                        Some(value) => writer.transaction.put(Space::Index, key.clone().into_boxed_slice(), value),
-                        None => writer.transaction.delete(Space::Index, key.clone().into_boxed_slice()),
-                    }
-                    Ok(())
-                });
-                done.await.unwrap();
-            };
+            let damage = async |value: Option<Vec<u8>>| fixture.write_raw(Space::Index, key, value).await;
             damage(None).await;
             said.push(format!("gone: {}", fixture.problems().await.join(" ")));
             damage(Some(vec![1; 16])).await;
@@ -44,11 +34,7 @@ fn verification_reports_missing_and_orphaned_rows() {
         }
         for (space, collection, id) in [(Space::Document, "Product", product), (Space::Document, "Customer", ann)] {
             let key = key::document(DATABASE, fixture.collection(collection).id, id);
-            let done = fixture.write(async |writer: &mut Writer<'_>| {
-                writer.transaction.delete(space, key);
-                Ok(())
-            });
-            done.await.unwrap();
+            fixture.write_raw(space, &key, None).await;
             said.push(format!("no document: {}", fixture.problems().await.join(" ")));
         }
         let mut said = said.join("\n");

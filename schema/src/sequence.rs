@@ -42,7 +42,7 @@ impl Sequences {
     ///
     /// # Errors
     /// Those of the node.
-    pub(super) async fn take(
+    pub(crate) async fn take(
         &self,
         collection: CollectionId,
         field: FieldId,
@@ -65,7 +65,7 @@ impl Sequences {
     ///
     /// # Errors
     /// Those of the node.
-    pub(super) async fn pass(
+    pub(crate) async fn pass(
         &self,
         collection: CollectionId,
         field: FieldId,

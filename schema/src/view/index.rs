@@ -1,0 +1,156 @@
+//! Batched reads of indexes: by unique key, by range, and by the parent of a relation.
+//!
+//! Invariant: a read stays inside the index that it names.
+
+use super::View;
+use super::scan::ScanSource;
+use crate::Abort;
+use crate::catalog::{Catalog, Field, FieldKind};
+use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::key::Direction;
+use vivarium_storage::{
+    Cell, CollectionId, DatabaseId, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, Version, key,
+};
+
+/// Entries that are held in memory at once.
+const BATCH_ENTRIES_MAX: usize = 100_000;
+/// Entries of each range that the first batch reads at least.
+const RANGE_ENTRIES_MIN: usize = 100;
+
+/// An index, or one direction of a relation's links, with the collection that its entries point to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct IndexRef {
+    pub(crate) id: IndexId,
+    pub(crate) target: CollectionId,
+}
+
+impl IndexRef {
+    pub(crate) fn new(id: IndexId, target: CollectionId) -> IndexRef {
+        IndexRef { id, target }
+    }
+
+    /// Whether the catalog agrees that the entries point to `target`.
+    pub(super) fn is_declared(self, catalog: &Catalog) -> bool {
+        catalog.collections.iter().any(|collection| {
+            let is_links = |field: &Field| match field.kind {
+                FieldKind::ManyToMany { target, links, inverse_links, .. } => {
+                    self == IndexRef::new(links, target) || self == IndexRef::new(inverse_links, collection.id)
+                }
+                _ => false,
+            };
+            collection.id == self.target && collection.index(self.id).is_some()
+                || collection.fields.iter().any(is_links)
+        })
+    }
+}
+
+/// One entry of an index.
+pub(crate) struct IndexEntry((Bytes, Cell));
+
+impl IndexEntry {
+    /// The index's prefix, then the encoded values.
+    pub(crate) fn key(&self) -> &[u8] {
+        &self.0.0
+    }
+
+    /// The record that it points to.
+    pub(crate) fn id(&self) -> Result<DocumentId, Abort> {
+        entry_id(self.key(), &self.0.1)
+    }
+}
+
+impl View<'_> {
+    /// The record that holds each key of a unique index.
+    pub(crate) async fn unique(&mut self, index: IndexRef, keys: &[Key]) -> Result<Vec<Option<DocumentId>>, Abort> {
+        debug_assert!(index.is_declared(self.catalog), "{index:?} is in the catalog");
+        assert!(keys.iter().all(|key| key::index_id(key).is_ok_and(|id| id == index.id)), "keys lie in their index");
+        let cells = self.transaction.get_many(Space::Index, keys).await?;
+        cells.into_iter().map(|cell| Ok(cell.map(|cell| key::document_id(&cell.value)).transpose()?)).collect()
+    }
+
+    /// The record that refers to each parent in a one-to-one relation.
+    pub(crate) async fn referrers(
+        &mut self,
+        index: IndexRef,
+        parents: &[DocumentId],
+    ) -> Result<Vec<Option<DocumentId>>, Abort> {
+        let key = |parent: &DocumentId| relation_prefix(self.database, index.id, *parent).into_boxed_slice();
+        let keys: Vec<Key> = parents.iter().map(key).collect();
+        self.unique(index, &keys).await
+    }
+
+    /// The first `limit` records that are related to each parent, in index order.
+    pub(crate) async fn relatives(
+        &mut self,
+        index: IndexRef,
+        parents: &[DocumentId],
+        limit: usize,
+    ) -> Result<Vec<Vec<DocumentId>>, Abort> {
+        let ranges = parents.iter().map(|parent| self.relation_range(index, *parent)).collect();
+        self.ids_in_ranges(index, ranges, limit).await
+    }
+
+    /// Whether a parent has gained or lost related records after a version; `None` if it has more than `limit`.
+    pub(crate) async fn relatives_changed(
+        &mut self,
+        index: IndexRef,
+        parent: DocumentId,
+        since: Version,
+        limit: usize,
+    ) -> Result<Option<bool>, Abort> {
+        let range = self.relation_range(index, parent);
+        Ok(self.transaction.has_changed(&range, since, limit).await?)
+    }
+
+    /// The ids of the first `each` entries of each range, in index order. Entries take more memory than ids, so long ranges are read in
+    /// several batches.
+    pub(crate) async fn ids_in_ranges(
+        &mut self,
+        index: IndexRef,
+        ranges: Vec<KeyRange>,
+        each: usize,
+    ) -> Result<Vec<Vec<DocumentId>>, Abort> {
+        let limit = (BATCH_ENTRIES_MAX / ranges.len().max(1)).max(RANGE_ENTRIES_MIN).min(each);
+        let mut scans: Vec<Scan> = ranges.into_iter().map(|range| Scan { range, reverse: false, limit }).collect();
+        let first = self.entries(index, &scans).await?;
+        let mut found = Vec::with_capacity(scans.len());
+        for (mut entries, scan) in first.into_iter().zip(&mut scans) {
+            let mut ids = Vec::with_capacity(entries.len());
+            loop {
+                for entry in &entries {
+                    ids.push(entry.id()?);
+                }
+                let more = entries.len() == scan.limit && ids.len() < each;
+                let Some(last) = entries.last().filter(|_| more) else { break };
+                scan.range.start = key::successor(last.key());
+                scan.limit = BATCH_ENTRIES_MAX.min(each - ids.len());
+                entries = self.entries(index, std::slice::from_ref(scan)).await?.pop().unwrap_or_default();
+            }
+            found.push(ids);
+        }
+        Ok(found)
+    }
+
+    /// The entries of several ranges of one index.
+    pub(crate) async fn entries(&mut self, index: IndexRef, scans: &[Scan]) -> Result<Vec<Vec<IndexEntry>>, Abort> {
+        self.assert_within(ScanSource::Index(index), scans.iter().map(|scan| &scan.range));
+        let found = self.transaction.scan_many(Space::Index, scans).await?;
+        Ok(found.into_iter().map(|rows| rows.into_iter().map(IndexEntry).collect()).collect())
+    }
+
+    fn relation_range(&self, index: IndexRef, parent: DocumentId) -> KeyRange {
+        KeyRange::prefix(&relation_prefix(self.database, index.id, parent))
+    }
+}
+
+/// The prefix of a parent's entries in an index over references or links.
+pub(crate) fn relation_prefix(database: DatabaseId, index: IndexId, parent: DocumentId) -> Vec<u8> {
+    let mut prefix = key::index(database, index);
+    key::encode(ValueRef::Uuid(parent), Direction::Ascending, &mut prefix);
+    prefix
+}
+
+/// Unique entries have the record's id in their value, others at the end of their key.
+pub(super) fn entry_id(key: &[u8], cell: &Cell) -> Result<DocumentId, Abort> {
+    Ok(key::document_id(if cell.value.is_empty() { key } else { &cell.value })?)
+}

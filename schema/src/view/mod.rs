@@ -1,0 +1,164 @@
+//! The one gate to records: every document and index entry that an operation reads or writes passes a [`View`].
+//!
+//! The transaction and the node are private to this module, and every read names the collection whose records it reveals.
+//! One call is one batch, however many keys it has.
+
+mod index;
+mod record;
+mod scan;
+mod statistics;
+mod write;
+
+use crate::catalog::{Catalog, Collection, Index};
+use crate::input_path::InputPath;
+use crate::record_key::RecordKey;
+use crate::{Abort, Input, PathItem, compute};
+use std::borrow::Cow;
+use vivarium_consensus::{Node, Transaction};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
+
+pub(crate) use index::{IndexRef, relation_prefix};
+pub use record::Record;
+pub(crate) use scan::{RangeScan, ScanSource};
+pub(crate) use statistics::EntryCount;
+pub use statistics::Statistics;
+pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
+
+/// The version of records that the view's own transaction wrote.
+pub(crate) const UNCOMMITTED: Version = Transaction::OWN;
+
+/// One database as one transaction sees it, in the terms of its catalog.
+pub struct View<'a> {
+    node: &'a Node,
+    database: DatabaseId,
+    catalog: &'a Catalog,
+    transaction: &'a mut Transaction,
+}
+
+impl<'a> View<'a> {
+    /// A view through `transaction`, which began on `node`. `catalog` is that of the transaction's snapshot.
+    pub fn new(
+        node: &'a Node,
+        database: DatabaseId,
+        catalog: &'a Catalog,
+        transaction: &'a mut Transaction,
+    ) -> View<'a> {
+        View { node, database, catalog, transaction }
+    }
+
+    /// The same view, lent to a reader or a writer.
+    pub fn reborrow(&mut self) -> View<'_> {
+        View { transaction: self.transaction, ..*self }
+    }
+
+    /// The catalog of the snapshot.
+    pub fn catalog(&self) -> &'a Catalog {
+        self.catalog
+    }
+
+    /// The database that is read.
+    pub fn database(&self) -> DatabaseId {
+        self.database
+    }
+
+    /// The version of the snapshot.
+    pub fn version(&self) -> Version {
+        self.transaction.version()
+    }
+
+    pub(crate) fn collection(&self, id: CollectionId) -> &'a Collection {
+        self.catalog.collection(id).expect("a plan is used with its own catalog")
+    }
+
+    /// How many batches have been read so far.
+    pub(crate) fn batches(&self) -> u64 {
+        self.transaction.batches()
+    }
+
+    pub(crate) fn has_writes(&self) -> bool {
+        !self.transaction.is_read_only()
+    }
+
+    /// The record of each id, or `None` if it does not exist. `ids` may repeat.
+    pub(crate) async fn records(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<Option<Record>>, Abort> {
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut sorted = Cow::Borrowed(ids);
+        if !ids.is_sorted_by(|one, next| one < next) {
+            sorted.to_mut().sort_unstable();
+            sorted.to_mut().dedup();
+        }
+        let keys: Vec<Key> = sorted.iter().map(|id| key::document(self.database, collection, *id)).collect();
+        let cells = self.transaction.get_many(Space::Document, &keys).await?;
+        let collection = self.collection(collection);
+        let found: Vec<_> =
+            sorted.iter().zip(cells).map(|(id, cell)| Some(self.admit(collection, *id, cell?))).collect();
+        let Cow::Owned(sorted) = sorted else { return Ok(found) };
+        Ok(ids.iter().map(|id| found[sorted.binary_search(id).expect("every id was sorted in")].clone()).collect())
+    }
+
+    /// Turns a stored document into a record, with its virtual fields. Every [`Record`] is made here.
+    pub(crate) fn admit(&self, collection: &Collection, id: DocumentId, stored: Cell) -> Record {
+        Record { id, cell: compute::with_computed(collection, stored) }
+    }
+
+    /// The id that a key stands for. A key that is an id is returned without checking that its record exists.
+    pub(crate) async fn resolve(
+        &mut self,
+        collection: CollectionId,
+        key: &RecordKey,
+    ) -> Result<Option<DocumentId>, Abort> {
+        Ok(match key {
+            RecordKey::Id(id) => Some(*id),
+            RecordKey::Unique(key) => {
+                let index = IndexRef::new(key::index_id(key)?, collection);
+                self.unique(index, std::slice::from_ref(key)).await?.pop().flatten()
+            }
+            RecordKey::NoMatch => None,
+        })
+    }
+
+    /// The id of the record that an input of the collection's Key type names, if it exists.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` with `inputPath` below `path` for a malformed key; those of the transaction.
+    pub async fn find(
+        &mut self,
+        collection: &Collection,
+        key: &Input,
+        path: &[PathItem],
+    ) -> Result<Option<DocumentId>, Abort> {
+        match RecordKey::read(self.catalog, self.database, collection, key, &InputPath::Root(path))? {
+            RecordKey::Id(id) => Ok(self.records(collection.id, &[id]).await?.pop().flatten().map(|record| record.id)),
+            key => self.resolve(collection.id, &key).await,
+        }
+    }
+
+    /// How many records a collection has.
+    pub(crate) async fn count(&mut self, collection: CollectionId) -> Result<u64, Abort> {
+        if let Some(known) = self.transaction.known_count(self.database, collection) {
+            return Ok(known);
+        }
+        // Index entries are quicker to count than documents. During a mutation, though, two records may share one.
+        let one_each = |index: &&Index| index.ready && !index.elements.iter().any(|element| element.each);
+        let indexes = self.collection(collection).indexes.iter();
+        let smallest = indexes.filter(one_each).min_by_key(|index| index.elements.len());
+        let source = match smallest.filter(|_| !self.has_writes()) {
+            Some(index) => ScanSource::Index(IndexRef::new(index.id, collection)),
+            None => ScanSource::Collection(collection),
+        };
+        let count = self.full_scan(source).count(self).await?;
+        self.transaction.remember_count(self.database, collection, count);
+        Ok(count)
+    }
+
+    /// The cached count of a collection, or else the approximate count of all collections together.
+    pub(crate) fn estimated_count(&self, collection: CollectionId) -> u64 {
+        self.transaction.known_count(self.database, collection).unwrap_or_else(|| self.transaction.documents())
+    }
+}

@@ -1,0 +1,43 @@
+//! A record: a stored document with its virtual fields. Only the view can make one.
+
+use vivarium_storage::engine::Bytes;
+use vivarium_storage::{Cell, Document, DocumentId, Version};
+
+/// One record of a collection.
+#[derive(Clone, Debug)]
+pub struct Record {
+    /// Its id within the collection.
+    pub id: DocumentId,
+    pub(super) cell: Cell,
+}
+
+impl Record {
+    /// The record's fields. The bytes were validated when they were read.
+    pub fn document(&self) -> Document<'_> {
+        Document::trusted(&self.cell.value)
+    }
+
+    /// The commit that last wrote it.
+    pub fn version(&self) -> Version {
+        self.cell.version
+    }
+
+    /// The encoded document; empty after [`Record::discard_document`].
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.cell.value
+    }
+
+    /// Frees the document and keeps the id, by which it can be fetched again.
+    pub(crate) fn discard_document(&mut self) {
+        self.cell.value = Bytes::default();
+    }
+
+    pub(crate) fn into_cell(self) -> Cell {
+        self.cell
+    }
+
+    #[cfg(test)]
+    pub(crate) fn with_bytes(value: Bytes) -> Record {
+        Record { id: DocumentId([0; 16]), cell: Cell { version: Version(1), value } }
+    }
+}

@@ -1,0 +1,179 @@
+//! Range scans: one range of an index or a collection, read batch by batch in one direction.
+
+use super::View;
+use super::index::{IndexEntry, IndexRef, entry_id};
+use super::record::Record;
+use crate::Abort;
+use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, KeyRange, Space, key};
+
+/// Rows that one batch skips or counts.
+const SKIP_BATCH: usize = 10_000;
+
+/// What a scan reads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ScanSource {
+    Collection(CollectionId),
+    Index(IndexRef),
+}
+
+/// A scan in progress.
+pub(crate) struct RangeScan {
+    source: ScanSource,
+    /// The part that has not been read yet.
+    range: KeyRange,
+    reverse: bool,
+    ended: bool,
+}
+
+/// Rows of a scan. Their documents are only accessible as records.
+pub(crate) struct RowBatch {
+    source: ScanSource,
+    rows: Vec<(Bytes, Cell)>,
+}
+
+impl View<'_> {
+    /// Opens a scan of `range`, which must lie within `source`.
+    pub(crate) fn scan(&self, source: ScanSource, range: KeyRange, reverse: bool) -> RangeScan {
+        self.assert_within(source, [&range].into_iter());
+        RangeScan { source, ended: range.is_empty(), range, reverse }
+    }
+
+    /// Opens an ascending scan of a whole index or collection.
+    pub(crate) fn full_scan(&self, source: ScanSource) -> RangeScan {
+        RangeScan { source, range: source.range(self.database), reverse: false, ended: false }
+    }
+
+    /// Continues a scan of [`View::entries`] after its last entry.
+    pub(crate) fn scan_after(&self, index: IndexRef, scan: &Scan, last: &IndexEntry) -> RangeScan {
+        let mut rest = self.scan(ScanSource::Index(index), scan.range.clone(), scan.reverse);
+        rest.advance_past(last.key());
+        rest
+    }
+
+    pub(super) fn assert_within<'r>(&self, source: ScanSource, mut ranges: impl Iterator<Item = &'r KeyRange>) {
+        if let ScanSource::Index(index) = source {
+            debug_assert!(index.is_declared(self.catalog), "{index:?} is in the catalog");
+        }
+        let all = source.range(self.database);
+        let is_within = |range: &KeyRange| all.start <= range.start && range.end <= all.end || range.is_empty();
+        assert!(ranges.all(is_within), "a scan stays within {source:?}");
+    }
+}
+
+impl ScanSource {
+    fn space(self) -> Space {
+        match self {
+            ScanSource::Collection(_) => Space::Document,
+            ScanSource::Index(_) => Space::Index,
+        }
+    }
+
+    fn range(self, database: DatabaseId) -> KeyRange {
+        match self {
+            ScanSource::Collection(collection) => key::documents(database, collection),
+            ScanSource::Index(index) => KeyRange::prefix(&key::index(database, index.id)),
+        }
+    }
+}
+
+impl RangeScan {
+    /// The next rows, at most `limit`; none at the end.
+    pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, Abort> {
+        let source = self.source;
+        if self.ended || limit == 0 {
+            return Ok(RowBatch { source, rows: Vec::new() });
+        }
+        let rows = view.transaction.scan_many(source.space(), &[self.batch(limit)]).await?.pop().unwrap_or_default();
+        self.ended = rows.len() < limit;
+        if let Some((last, _)) = rows.last() {
+            self.advance_past(last);
+        }
+        Ok(RowBatch { source, rows })
+    }
+
+    /// Calls `visit` with the keys of the next rows, at most `limit`, without copying them.
+    pub(crate) async fn visit_keys(
+        &mut self,
+        view: &mut View<'_>,
+        limit: usize,
+        visit: &mut (impl FnMut(&[u8]) + Send),
+    ) -> Result<(), Abort> {
+        match view.transaction.visit_keys(self.source.space(), &self.batch(limit), visit).await? {
+            Some(last) => self.advance_past(&last),
+            None => self.ended = true,
+        }
+        Ok(())
+    }
+
+    /// Skips up to `count` rows and returns how many there were.
+    pub(crate) async fn skip(&mut self, view: &mut View<'_>, count: usize) -> Result<usize, Abort> {
+        let mut skipped = 0;
+        while skipped < count && !self.ended {
+            self.visit_keys(view, (count - skipped).min(SKIP_BATCH), &mut |_| skipped += 1).await?;
+        }
+        Ok(skipped)
+    }
+
+    /// Counts the remaining rows.
+    pub(crate) async fn count(mut self, view: &mut View<'_>) -> Result<u64, Abort> {
+        Ok(self.skip(view, usize::MAX).await? as u64)
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended
+    }
+
+    fn batch(&self, limit: usize) -> Scan {
+        Scan { range: self.range.clone(), reverse: self.reverse, limit }
+    }
+
+    fn advance_past(&mut self, key: &[u8]) {
+        if self.reverse {
+            self.range.end = key.into();
+        } else {
+            self.range.start = key::successor(key);
+        }
+    }
+}
+
+impl RowBatch {
+    pub(crate) fn len(&self) -> usize {
+        self.rows.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    pub(crate) fn truncate(&mut self, len: usize) {
+        self.rows.truncate(len);
+    }
+
+    /// The id of each row's record.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = Result<DocumentId, Abort>> {
+        self.rows.iter().map(|(key, cell)| match self.source {
+            ScanSource::Collection(_) => Ok(key::document_id(key)?),
+            ScanSource::Index(_) => entry_id(key, cell),
+        })
+    }
+
+    /// The rows' records. Those of index entries are fetched in one batch.
+    pub(crate) async fn records(self, view: &mut View<'_>) -> Result<Vec<Record>, Abort> {
+        match self.source {
+            ScanSource::Collection(collection) => {
+                let collection = view.collection(collection);
+                let record = |(key, cell): (Bytes, Cell)| {
+                    // The store validates documents that are read by key, but not those of a scan.
+                    Document::open(&cell.value)?;
+                    Ok(view.admit(collection, key::document_id(&key)?, cell))
+                };
+                self.rows.into_iter().map(record).collect()
+            }
+            ScanSource::Index(index) => {
+                let ids = self.ids().collect::<Result<Vec<_>, Abort>>()?;
+                Ok(view.records(index.target, &ids).await?.into_iter().flatten().collect())
+            }
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! The view's side for the writer: documents as they are stored, the entries that constraints depend on, and the writes.
+
+use super::View;
+use super::index::{IndexRef, entry_id, relation_prefix};
+use crate::Abort;
+use crate::catalog::{Field, FieldKind};
+use vivarium_consensus::Unlinked;
+use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, IndexId, Key, Space, key};
+
+/// The key of one index entry, with the collection that the entry points to.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct EntryKey {
+    pub(crate) key: Key,
+    pub(crate) target: CollectionId,
+}
+
+/// The two indexes of a many-to-many relation, seen from one side.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LinkIndexes {
+    /// Keyed by this side.
+    pub(crate) forward: IndexRef,
+    /// Keyed by the other side.
+    pub(crate) inverse: IndexRef,
+}
+
+/// Why no link tombstone may be written now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TombstoneObstacle {
+    /// A schema change derives the next schema's links from the individual entries that a commit writes.
+    SchemaChange,
+    /// These nodes may run a release that ignores tombstones, and would go on serving the dead links.
+    OutdatedNodes(Vec<u64>),
+}
+
+impl LinkIndexes {
+    /// The indexes of a many-to-many field of `collection`.
+    pub(crate) fn of(collection: CollectionId, field: &Field) -> LinkIndexes {
+        let FieldKind::ManyToMany { target, links, inverse_links, .. } = field.kind else {
+            unreachable!("only many-to-many relations have links")
+        };
+        LinkIndexes { forward: IndexRef::new(links, target), inverse: IndexRef::new(inverse_links, collection) }
+    }
+
+    /// The forward and the inverse entry of one link.
+    pub(crate) fn entries(self, database: DatabaseId, from: DocumentId, to: DocumentId) -> [EntryKey; 2] {
+        [(self.forward, from, to), (self.inverse, to, from)]
+            .map(|(index, from, to)| EntryKey { key: link_key(database, index.id, from, to), target: index.target })
+    }
+}
+
+/// The key of a link in one direction.
+pub(crate) fn link_key(database: DatabaseId, links: IndexId, from: DocumentId, to: DocumentId) -> Key {
+    let mut bytes = relation_prefix(database, links, from);
+    key::push_id(&mut bytes, to);
+    bytes.into_boxed_slice()
+}
+
+impl View<'_> {
+    /// Documents without their virtual fields, to be rewritten or to check a constraint. Answers are made of [`View::records`].
+    pub(crate) async fn stored_documents(
+        &mut self,
+        ids: &[(CollectionId, DocumentId)],
+    ) -> Result<Vec<Option<Cell>>, Abort> {
+        let keys: Vec<Key> =
+            ids.iter().map(|(collection, id)| key::document(self.database, *collection, *id)).collect();
+        Ok(self.transaction.get_many(Space::Document, &keys).await?)
+    }
+
+    /// Each key with the record that its entry points to, if the entry exists.
+    pub(crate) async fn probe_entries(
+        &mut self,
+        entries: Vec<EntryKey>,
+    ) -> Result<Vec<(Key, Option<DocumentId>)>, Abort> {
+        let is_declared = |entry: &EntryKey| {
+            key::index_id(&entry.key).is_ok_and(|id| IndexRef::new(id, entry.target).is_declared(self.catalog))
+        };
+        debug_assert!(entries.iter().all(is_declared), "entries point to the collections that they name");
+        let keys: Vec<Key> = entries.into_iter().map(|entry| entry.key).collect();
+        let cells = self.transaction.get_many(Space::Index, &keys).await?;
+        let with_id = |(key, cell): (Key, Option<Cell>)| {
+            let id = cell.map(|cell| entry_id(&key, &cell)).transpose()?;
+            Ok((key, id))
+        };
+        keys.into_iter().zip(cells).map(with_id).collect()
+    }
+
+    pub(crate) fn put_document(&mut self, collection: CollectionId, id: DocumentId, document: Vec<u8>) {
+        self.transaction.put(Space::Document, key::document(self.database, collection, id), document);
+    }
+
+    pub(crate) fn delete_document(&mut self, collection: CollectionId, id: DocumentId) {
+        self.transaction.delete(Space::Document, key::document(self.database, collection, id));
+    }
+
+    pub(crate) fn put_entry(&mut self, key: Key, value: Vec<u8>) {
+        self.transaction.put(Space::Index, key, value);
+    }
+
+    pub(crate) fn delete_entry(&mut self, key: Key) {
+        self.transaction.delete(Space::Index, key);
+    }
+
+    /// What forbids [`View::put_tombstone`], if anything. May ask other nodes, so call it only when a tombstone is due.
+    pub(crate) async fn tombstone_obstacle(&mut self) -> Result<Option<TombstoneObstacle>, Abort> {
+        if self.catalog.becoming.is_some() {
+            return Ok(Some(TombstoneObstacle::SchemaChange));
+        }
+        let outdated = self.node.outdated_members().await?;
+        Ok((!outdated.is_empty()).then_some(TombstoneObstacle::OutdatedNodes(outdated)))
+    }
+
+    /// Hides all links of a record in one relation with a single write. The sweep removes them later.
+    pub(crate) fn put_tombstone(&mut self, indexes: LinkIndexes, record: DocumentId) -> Result<(), Abort> {
+        let (links, inverse_links) = (indexes.forward.id, indexes.inverse.id);
+        Ok(self.transaction.unlink(&Unlinked { database: self.database, links, inverse_links, record })?)
+    }
+}

@@ -1,0 +1,279 @@
+//! Writing one record: its next document, its checks, and the index entries that change with it.
+
+use super::deferred::{KeyRelease, behind};
+use super::working_set::WorkingSet;
+use super::{Origin, entries, violation};
+use crate::catalog::{Collection, Field, FieldKind, Index};
+use crate::error::FailureCollector;
+use crate::input_path::InputPath;
+use crate::view::{EntryKey, UNCOMMITTED};
+use crate::{Abort, Code, Failure, compute};
+use std::future::Future;
+use std::pin::Pin;
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{
+    Cell, CollectionId, Document, DocumentBuilder, DocumentId, Error, FieldId, IndexId, Key, Value, Version,
+};
+
+/// A record as it is going to be, checked but for the keys that others may have.
+pub(super) struct Revision<'c> {
+    pub(super) collection: &'c Collection,
+    pub(super) id: DocumentId,
+    document: Vec<u8>,
+    /// Entries that it did not have before.
+    added: Vec<(Key, Vec<u8>, &'c Index)>,
+    /// Entries that it has no longer.
+    removed: Vec<(Key, &'c Index)>,
+    /// The checks that it breaks.
+    broken: Option<Failure>,
+}
+
+/// A reference on its way to another record: the write of one may let another go.
+pub(super) type Refer<'f> = Pin<Box<dyn Future<Output = Result<(), Abort>> + Send + 'f>>;
+
+impl Revision<'_> {
+    /// Keys that no other record may have.
+    pub(super) fn unique_keys(&self) -> impl Iterator<Item = EntryKey> {
+        self.added
+            .iter()
+            .filter(|(.., index)| index.unique)
+            .map(|(key, ..)| EntryKey { key: key.clone(), target: self.collection.id })
+    }
+}
+
+impl<'a> WorkingSet<'a> {
+    /// The document of a record, with its computed fields.
+    pub(super) fn finished(
+        &self,
+        collection: &Collection,
+        fields: DocumentBuilder,
+        created: Option<Version>,
+        place: &InputPath<'_>,
+    ) -> Result<Vec<u8>, Abort> {
+        let finish = |fields: DocumentBuilder| {
+            fields.finish(self.catalog.version, created).map_err(|error| unfit(collection, error, place))
+        };
+        let document = finish(fields)?;
+        let computed = compute::stored(collection, Document::trusted(&document));
+        let computed = match computed {
+            // What it is made of may be what is wrong.
+            Err(_) if self.deferred.is_broken() => Vec::new(),
+            computed => computed.map_err(|(field, fragment)| uncomputed(collection, field, &fragment, place))?,
+        };
+        if computed.is_empty() {
+            return Ok(document);
+        }
+        let mut fields = DocumentBuilder::from_document(Document::trusted(&document));
+        computed.into_iter().for_each(|(field, value)| fields.set(field, value));
+        finish(fields)
+    }
+
+    /// Makes a revision of a record: its bytes, its checks, and how its entries change.
+    pub(super) fn revise<'c>(
+        &mut self,
+        collection: &'c Collection,
+        id: DocumentId,
+        old: Option<&Cell>,
+        fields: DocumentBuilder,
+        place: &InputPath<'_>,
+    ) -> Result<Revision<'c>, Abort> {
+        let before = old.map(|cell| Document::trusted(&cell.value));
+        let created = old.and_then(|cell| {
+            let written = (cell.version != UNCOMMITTED).then_some(cell.version);
+            Document::trusted(&cell.value).created().or(written)
+        });
+        let document = self.finished(collection, fields, created, place)?;
+        let after = Document::trusted(&document);
+        let seen = compute::read(collection, after);
+        let mut broken = FailureCollector::default();
+        let shown = seen.as_deref().map_or(after, Document::trusted);
+        self.checks.hold(self.catalog, collection, shown, place, &mut broken)?;
+        let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
+        let mut revision = Revision { collection, id, document: Vec::new(), added, removed, broken };
+        for index in collection.indexes.iter().filter(|index| index.ready || !mutant("idx-06")) {
+            let of = |document| entries::of_document(self.catalog, self.database, collection, index, id, document);
+            // A planted bug: an index over several fields follows its first one only.
+            let looked_at = if mutant("idx-10") { 1 } else { index.elements.len() };
+            if let Some(before) = before
+                && !compute::is_over_virtual(collection, index)
+                && index.elements.iter().take(looked_at).all(|element| same(before, after, &element.path))
+            {
+                continue;
+            }
+            let new = of(after).map_err(|failure| place.blame(failure))?;
+            let old = before.map(of).transpose()?.unwrap_or_default();
+            let gone = old.iter().filter(|entry| new.binary_search(entry).is_err());
+            revision.removed.extend(gone.map(|(key, _)| (key.clone(), index)));
+            let come = new.into_iter().filter(|entry| old.binary_search(entry).is_err());
+            revision.added.extend(come.map(|(key, value)| (key, value, index)));
+        }
+        revision.document = document;
+        Ok(revision)
+    }
+
+    /// Writes a revision whose unique keys are loaded.
+    pub(super) async fn write(&mut self, revision: Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
+        for (holder, field) in self.displaced(&revision) {
+            sometimes("a record is let go by the one that refers to its place");
+            let collection = revision.collection.id;
+            self.refer(collection, holder, field, None, place).await?;
+        }
+        let Revision { collection, id, document, added, removed, broken } = revision;
+        broken.into_iter().for_each(|broken| self.deferred.refuse(broken));
+        for (key, index) in removed.into_iter().filter(|_| !mutant("idx-01")) {
+            if index.unique { self.release(key, id) } else { self.delete_entry(key) }
+        }
+        for (key, value, index) in added {
+            if index.unique
+                && let Some(there) = self.entry(&key)
+                && !mutant("idx-05")
+            {
+                let failure = self.taken(collection, index, &document, place);
+                self.deferred.share(&key, there, id, failure);
+                self.put_entry(behind(&key, there), there.0.to_vec(), there);
+            }
+            self.put_entry(key, value, id);
+        }
+        self.put_document(collection.id, id, document);
+        Ok(())
+    }
+
+    /// Records whose reference a revision takes over: on either side of a one-to-one relation, what is connected moves.
+    fn displaced(&self, revision: &Revision<'_>) -> Vec<(DocumentId, &'a Field)> {
+        let mut displaced = Vec::new();
+        for (key, _, index) in revision.added.iter().filter(|(.., index)| index.unique && index.relation) {
+            let Some(there) = self.entry(key) else { continue };
+
+            // One that is required stays, and shares the place until it leads elsewhere.
+            let holds = |field: &&Field| !field.required && self.is_one_to_one(field, index.id);
+            let field = self.collection(revision.collection.id).fields.iter().find(holds);
+            displaced.extend(field.filter(|_| there != revision.id).map(|field| (there, field)));
+        }
+        displaced
+    }
+
+    fn is_one_to_one(&self, field: &Field, over: IndexId) -> bool {
+        let FieldKind::ToOne { target, inverse: Some(inverse), index, .. } = field.kind else { return false };
+        let other = self.collection(target).field(inverse);
+        index == Some(over) && other.is_some_and(|other| matches!(other.kind, FieldKind::OneToOne { .. }))
+    }
+
+    /// The failure of a record whose unique key another has.
+    fn taken(&self, collection: &Collection, index: &Index, document: &[u8], place: &InputPath<'_>) -> Failure {
+        let document = Document::trusted(document);
+        let seen = compute::read(collection, document);
+        let document = seen.as_deref().map_or(document, Document::trusted);
+        let failure = violation::unique(self.catalog, collection, index, document);
+        match violation::inputs(collection, index).as_slice() {
+            [field] => place.name(&field.name).blame(failure),
+            _ => place.blame(failure),
+        }
+    }
+
+    /// Gives up a unique key of a record.
+    fn release(&mut self, key: Key, id: DocumentId) {
+        match self.deferred.leave(&key, id) {
+            KeyRelease::Free => self.delete_entry(key),
+            KeyRelease::Behind => self.delete_entry(behind(&key, id)),
+            KeyRelease::To(other) => {
+                self.delete_entry(behind(&key, other));
+                self.put_entry(key, other.0.to_vec(), other);
+            }
+        }
+    }
+
+    /// Removes a loaded document and its entries.
+    pub(super) async fn remove(&mut self, collection: &Collection, id: DocumentId) -> Result<(), Abort> {
+        let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
+        for index in &collection.indexes {
+            let document = Document::trusted(&cell.value);
+            for (key, _) in entries::of_document(self.catalog, self.database, collection, index, id, document)? {
+                if index.unique { self.release(key, id) } else { self.delete_entry(key) }
+            }
+        }
+        self.delete_document(collection.id, id);
+        Ok(())
+    }
+
+    /// Sets a reference of a record to another, or empties it.
+    pub(super) fn refer<'f>(
+        &'f mut self,
+        collection: CollectionId,
+        id: DocumentId,
+        field: &'f Field,
+        to: Option<DocumentId>,
+        place: &'f InputPath<'f>,
+    ) -> Refer<'f> {
+        Box::pin(async move {
+            let collection = self.collection(collection);
+
+            let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
+            if to.is_none() && field.required {
+                self.deferred.refuse(place.blame(violation::orphaned(collection, field, id)));
+                return Ok(());
+            }
+            let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
+            fields.set(field.id, to.map_or(Value::Null, Value::Uuid));
+            self.rewrite(collection, id, &cell, fields, place).await
+        })
+    }
+
+    /// Writes other fields of a record that is there, and the time.
+    pub(super) async fn rewrite(
+        &mut self,
+        collection: &Collection,
+        id: DocumentId,
+        old: &Cell,
+        mut fields: DocumentBuilder,
+        place: &InputPath<'_>,
+    ) -> Result<(), Abort> {
+        let is_dated = |field: &&Field| field.updated_at && self.origin == Origin::Application;
+        for field in collection.fields.iter().filter(is_dated) {
+            fields.set(field.id, super::coerce::now(field, self.now_micros));
+        }
+        let revision = self.revise(collection, id, Some(old), fields, place)?;
+        self.pass_numbers(collection, old, &revision).await?;
+        self.load_entries(revision.unique_keys().collect::<Vec<_>>()).await?;
+        self.write(revision, place).await
+    }
+
+    /// Moves the sequences of `@autoIncrement` fields past numbers that a client gives.
+    async fn pass_numbers(&self, collection: &Collection, old: &Cell, revision: &Revision<'_>) -> Result<(), Abort> {
+        for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
+            let held = |document: &[u8]| Document::trusted(document).field(field.id).to_value();
+            if let Value::Int(number) = held(&revision.document)
+                && held(&old.value) != Value::Int(number)
+            {
+                self.sequences.pass(collection.id, field.id, number).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// True where two documents hold the same value at the root of a path.
+fn same(before: Document<'_>, after: Document<'_>, path: &[FieldId]) -> bool {
+    path.first().is_none_or(|field| before.field(*field).to_value() == after.field(*field).to_value())
+}
+
+/// What storage says of a document that does not fit, for the client.
+fn unfit(collection: &Collection, error: Error, place: &InputPath<'_>) -> Abort {
+    let message = match error {
+        Error::DocumentTooLong { limit } => {
+            format!("{} takes at most {limit} bytes: keep large values elsewhere.", violation::a(&collection.name))
+        }
+        Error::ValueTooDeep { limit } => {
+            format!("{} nests lists and objects at most {limit} deep.", violation::a(&collection.name))
+        }
+        other => return other.into(),
+    };
+    place.fail(Code::BadUserInput, message).into()
+}
+
+/// The failure of a computed field that what is written leaves without a value.
+fn uncomputed(collection: &Collection, field: &Field, fragment: &str, place: &InputPath<'_>) -> Abort {
+    let message = format!("{}.{} cannot be computed: {fragment}.", collection.name, field.name);
+    let failure = Failure::new(Code::CheckViolation, message);
+    let failure = failure.with("constraint", format!("{}.{}", collection.name, field.name));
+    place.blame(failure.with("fields", vec![field.name.clone()])).into()
+}
