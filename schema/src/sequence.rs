@@ -20,8 +20,27 @@ const RESERVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Kinds of keys in [`Space::Meta`] begin with a byte; this one's is never reused.
 const SEQUENCE: u8 = 4;
 
-/// What is left of each field's block.
-type Blocks = BTreeMap<(CollectionId, FieldId), Range<i64>>;
+/// The reserved block of each field.
+type Blocks = BTreeMap<(CollectionId, FieldId), Block>;
+
+#[derive(Default)]
+struct Block {
+    unused: Range<i64>,
+    /// The newest schema version that the block was used under.
+    schema_version: u32,
+}
+
+impl Block {
+    /// The numbers that are safe to use under a schema version. In a version that this node skipped, the field may have had no
+    /// `@autoIncrement`, so that clients took numbers of the block unnoticed.
+    fn usable(&mut self, schema_version: u32) -> &mut Range<i64> {
+        if schema_version > self.schema_version + 1 {
+            self.unused = 0..0;
+        }
+        self.schema_version = self.schema_version.max(schema_version);
+        &mut self.unused
+    }
+}
 
 /// The sequences of one database on this node. Cheap to clone.
 #[derive(Clone)]
@@ -44,13 +63,14 @@ impl Sequences {
     /// Those of the node.
     pub(crate) async fn take(
         &self,
+        schema_version: u32,
         collection: CollectionId,
         field: FieldId,
         start: i64,
         count: usize,
     ) -> std::result::Result<Vec<i64>, Abort> {
         let mut blocks = self.blocks.lock().await;
-        let block = blocks.entry((collection, field)).or_default();
+        let block = blocks.entry((collection, field)).or_default().usable(schema_version);
         let mut numbers: Vec<i64> = block.by_ref().filter(|number| *number >= start).take(count).collect();
         let missing = count - numbers.len();
         if missing > 0 {
@@ -67,12 +87,13 @@ impl Sequences {
     /// Those of the node.
     pub(crate) async fn pass(
         &self,
+        schema_version: u32,
         collection: CollectionId,
         field: FieldId,
         number: i64,
     ) -> std::result::Result<(), Abort> {
         let mut blocks = self.blocks.lock().await;
-        let block = blocks.entry((collection, field)).or_default();
+        let block = blocks.entry((collection, field)).or_default().usable(schema_version);
         if number < block.start {
             return Ok(());
         }

@@ -269,7 +269,7 @@ async fn number(
     for (id, count) in wanted {
         let field = collection.field(id).expect("a numbered field is one of the collection's");
         let start = field.auto_increment.unwrap_or(1);
-        let numbers = working_set.sequences.take(collection.id, id, start, count).await?;
+        let numbers = working_set.sequences.take(working_set.catalog.version, collection.id, id, start, count).await?;
         let last = if field.kind == FieldKind::Scalar(Scalar::Int) { i64::from(i32::MAX) } else { i64::MAX };
         if numbers.len() < count || numbers.iter().any(|number| *number > last) {
             let message = format!("{}.{} has no numbers left below {last}.", collection.name, field.name);
@@ -298,7 +298,7 @@ async fn pass_chosen(
         let greatest =
             numbers.filter_map(|(_, value)| if let Value::Int(number) = value { Some(*number) } else { None });
         if let Some(number) = greatest.max() {
-            working_set.sequences.pass(collection.id, field.id, number).await?;
+            working_set.sequences.pass(working_set.catalog.version, collection.id, field.id, number).await?;
         }
     }
     Ok(())

@@ -244,7 +244,7 @@ impl<'a> WorkingSet<'a> {
             if let Value::Int(number) = held(&revision.document)
                 && held(&old.value) != Value::Int(number)
             {
-                self.sequences.pass(collection.id, field.id, number).await?;
+                self.sequences.pass(self.catalog.version, collection.id, field.id, number).await?;
             }
         }
         Ok(())
