@@ -15,6 +15,7 @@ mod global_id;
 mod input;
 mod input_path;
 pub mod plan;
+pub mod query;
 mod record_key;
 pub mod scalar;
 pub mod sdl;

@@ -6,13 +6,15 @@ use super::request::{Explain, Request, Response, Timing};
 use super::response::{self, DATA, Extensions};
 use super::{Database, size};
 use crate::catalog::Scalar;
-use crate::execute::{Answer, Memory, Reader, Writing, read_roots};
-use crate::plan::analysis::Analysis;
-use crate::plan::bind::{Binder, Bound};
+use crate::execute::{Answer, Resolver, Writing, read_roots};
+use crate::plan::bind::Binder;
+use crate::plan::bound::Bound;
 use crate::plan::document::Prepared;
 use crate::plan::explain::Explained;
 use crate::plan::variables::Variables;
 use crate::plan::{Limits, Plan, index_usage};
+use crate::query::Reader;
+use crate::query::read::analysis::Analysis;
 use crate::view::{Statistics, View};
 use crate::{Abort, Code, Failure, Input, scalar};
 use apollo_compiler::introspection;
@@ -358,13 +360,9 @@ async fn read(
     transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
     let introspection = ready.introspection()?;
     let (plan, bound) = (&ready.plan, &ready.bound);
-    let mut reader = Reader {
-        view: View::new(database.node(), database.id(), &ready.compiled_schema.catalog, &mut transaction),
-        bound,
-        deadline,
-        memory: Memory::new(limits.memory_bytes_max),
-    };
-    let levels = read_roots(&mut reader, &plan.roots).await?;
+    let view = View::new(database.node(), database.id(), &ready.compiled_schema.catalog, &mut transaction);
+    let mut resolver = Resolver::new(Reader::new(view, deadline, limits.memory_bytes_max), bound);
+    let levels = read_roots(&mut resolver, &plan.roots).await?;
     let version = transaction.version();
     let mut writing = new_writing(bound, version, &introspection, limits);
     if writing.whole_query(&plan.roots, &levels).await.is_err() {

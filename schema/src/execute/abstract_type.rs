@@ -1,13 +1,11 @@
 //! Pages of a family's records: a page of each member, merged by the bytes that all of them sort by.
 
-use super::Reader;
-use super::connection::Page;
-use super::level::Child;
-use super::merge::{merge, needs_of};
-use super::sort::SortKeys;
+use super::level::{Child, Resolver};
 use crate::Abort;
-use crate::plan::bind::BoundAbstractType;
+use crate::plan::bound::BoundAbstractType;
 use crate::plan::tree::AbstractTypePlan;
+use crate::query::Page;
+use crate::query::read::sort::SortKeys;
 use crate::view::Record;
 
 /// What was read for a list of a family's records.
@@ -24,19 +22,15 @@ pub(crate) struct AbstractTypeLevel {
     pub(crate) views: Vec<Vec<Vec<Child>>>,
 }
 
-impl Reader<'_> {
+impl Resolver<'_> {
     /// The page of a family.
     pub(super) async fn abstract_type(
         &mut self,
         plan: &AbstractTypePlan,
         bound: &BoundAbstractType,
     ) -> Result<AbstractTypeLevel, Abort> {
-        let (needs, began) = (needs_of(plan.needs), self.began());
-        let mut parts = Vec::with_capacity(bound.lists.len());
-        for list in &bound.lists {
-            parts.push(self.root_page(list, needs).await?);
-        }
-        let merged = merge(parts, false, (bound.backward, bound.offset, bound.count));
+        let began = self.reader.start_step();
+        let merged = self.reader.read_merged(&bound.lists, &bound.window).await?;
         let page = merged.page;
         let mut level =
             AbstractTypeLevel { records: vec![Vec::new(); bound.lists.len()], page, ..AbstractTypeLevel::default() };
@@ -46,7 +40,7 @@ impl Reader<'_> {
             level.records[member].push(record);
         }
         for records in &level.records {
-            self.memory.keep(records, &[])?;
+            self.reader.memory.keep(records, &[])?;
         }
         for view in &plan.views {
             let mut below = Vec::with_capacity(view.len());
@@ -55,7 +49,7 @@ impl Reader<'_> {
             }
             level.views.push(below);
         }
-        self.came_to(plan, level.page.count, began);
+        self.reader.record_step(plan, level.page.count, began);
         Ok(level)
     }
 }

@@ -1,11 +1,12 @@
 //! What was read for one node of the plan: records, and below them the levels of its children.
 
-use super::Reader;
 use super::aggregate::AggregateLevel;
-use super::connection::{Page, Pages};
-use super::sort::SortKeys;
 use crate::Abort;
+use crate::plan::bound::Bound;
 use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordPlan};
+use crate::query::read::page::Pages;
+use crate::query::read::sort::SortKeys;
+use crate::query::{Page, Reader, Selection};
 use crate::view::{IndexRef, Record};
 use std::future::Future;
 use std::pin::Pin;
@@ -50,15 +51,25 @@ impl Level {
     }
 }
 
+/// Resolves the fields of one GraphQL operation, level by level, with the query core's reader.
+pub(crate) struct Resolver<'a> {
+    pub(super) reader: Reader<'a>,
+    pub(super) bound: &'a Bound,
+}
+
 type Reading<'f, T> = Pin<Box<dyn Future<Output = Result<T, Abort>> + Send + 'f>>;
 
-impl Reader<'_> {
+impl<'a> Resolver<'a> {
+    pub(crate) fn new(reader: Reader<'a>, bound: &'a Bound) -> Resolver<'a> {
+        Resolver { reader: Reader { analysis: bound.analysis.as_ref(), ..reader }, bound }
+    }
+
     /// Reads what lies below records.
     pub(super) async fn level(&mut self, plan: &RecordPlan, records: Vec<Record>) -> Result<Level, Abort> {
-        self.memory.keep(&records, &[])?;
-        let began = self.began();
+        self.reader.memory.keep(&records, &[])?;
+        let began = self.reader.start_step();
         let children = self.children(plan, &records).await?;
-        self.came_to(plan, records.len(), began);
+        self.reader.record_step(plan, records.len(), began);
         Ok(Level { records, children })
     }
 
@@ -81,17 +92,18 @@ impl Reader<'_> {
                         .for_each(|record| references(record.document().field(path[0]), &path[1..], &mut ids));
                     ids.sort_unstable();
                     ids.dedup();
-                    let found = self.records(record.collection, &ids).await?;
+                    let found = self.reader.records(record.collection, &ids).await?;
                     Child::Reference(self.level(record, found).await?)
                 }
                 ChildPlan::OneToOne { index, record } => {
                     let mut parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
                     parents.sort_unstable();
                     parents.dedup();
-                    let referring = self.view.referrers(IndexRef::new(*index, record.collection), &parents).await?;
+                    let referring =
+                        self.reader.view.referrers(IndexRef::new(*index, record.collection), &parents).await?;
                     let mut ids: Vec<DocumentId> = referring.iter().flatten().copied().collect();
                     ids.sort_unstable();
-                    let found = self.records(record.collection, &ids).await?;
+                    let found = self.reader.records(record.collection, &ids).await?;
                     let level = self.level(record, found).await?;
                     let place = |record: &Record| level.place(referring[parents.binary_search(&record.id).ok()?]?);
                     let of = records.iter().map(place).collect();
@@ -99,12 +111,11 @@ impl Reader<'_> {
                 }
                 ChildPlan::Connection(connection) => {
                     let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-                    let (bound, began) = (self.bound, self.began());
+                    let (bound, began) = (self.bound, self.reader.start_step());
                     let list = bound.list(connection.slot);
-                    let pages = self.child_pages(list, connection.needs, &parents).await?;
-                    let mut level = self.views(connection, pages).await?;
-                    level.aggregates = self.child_aggregates(connection, &parents).await?;
-                    self.came_to(connection, level.records.len(), began);
+                    let selection = self.reader.read_related(list, &parents).await?;
+                    let level = self.connection(connection, selection).await?;
+                    self.reader.record_step(connection, level.records.len(), began);
                     Child::Connection(level)
                 }
             })
@@ -112,14 +123,22 @@ impl Reader<'_> {
     }
 
     /// Reads what lies below a connection's records, once for each selection of them.
-    pub(super) async fn views(&mut self, plan: &ConnectionPlan, pages: Pages) -> Result<ConnectionLevel, Abort> {
-        self.memory.keep(&pages.records, &pages.keys)?;
+    pub(super) async fn connection(
+        &mut self,
+        plan: &ConnectionPlan,
+        selection: Selection,
+    ) -> Result<ConnectionLevel, Abort> {
+        let pages = selection.pages;
         let mut views = Vec::with_capacity(plan.views.len());
         for view in &plan.views {
             views.push(self.children(view, &pages.records).await?);
         }
+        let mut aggregates = Vec::with_capacity(plan.aggregates.len());
+        for (node, rows) in plan.aggregates.iter().zip(selection.aggregates) {
+            aggregates.push(self.aggregate_level(node, rows).await?);
+        }
         let Pages { records, keys, pages } = pages;
-        Ok(ConnectionLevel { records, keys, pages, views, aggregates: Vec::new() })
+        Ok(ConnectionLevel { records, keys, pages, views, aggregates })
     }
 }
 

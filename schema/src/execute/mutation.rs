@@ -1,16 +1,15 @@
 //! Root fields of a mutation: one after the other in one transaction, each payload read right after its write.
 
-use super::level::{Child, Level};
-use super::memory::Memory;
-use super::reader::Reader;
+use super::level::{Child, Level, Resolver};
 use super::roots::{RootLevel, read_roots};
-use super::sort::SortKeys;
 use super::write::{Null, Writing};
 use crate::catalog::Collection;
 use crate::filter::Filter;
-use crate::plan::bind::{AFFECTED_MAX, Bound, BoundList};
-use crate::plan::paging::Paging;
+use crate::plan::bind::AFFECTED_MAX;
+use crate::plan::bound::Bound;
 use crate::plan::tree::*;
+use crate::query::Reader;
+use crate::query::read::sort::SortKeys;
 use crate::record_key::RecordKey;
 use crate::view::{Record, UNCOMMITTED, View};
 use crate::write::{Conflict, Deferred, Edit, Origin, Sequences, Writer};
@@ -49,13 +48,8 @@ pub(crate) struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    fn reader(&mut self) -> Reader<'_> {
-        Reader {
-            view: self.view.reborrow(),
-            bound: self.bound,
-            deadline: self.deadline,
-            memory: Memory::new(self.memory_bytes_max),
-        }
+    fn resolver(&mut self) -> Resolver<'_> {
+        Resolver::new(Reader::new(self.view.reborrow(), self.deadline, self.memory_bytes_max), self.bound)
     }
 
     fn writer(&mut self) -> Writer<'_> {
@@ -206,14 +200,12 @@ impl Attempt<'_> {
     async fn chosen(&mut self, plan: &WritePlan) -> Result<Vec<Record>, Abort> {
         let bound = self.bound;
         let list = bound.list(plan.chosen.expect("a write of several says which"));
-        let needs = Needs { records: true, ..Needs::default() };
-        let found = self.reader().root_page(list, needs).await?;
-        let limit = list.paging.count - 1;
-        if found.records.len() > limit {
+        let found = self.resolver().reader.root_page(list, list.outputs).await?;
+        let limit = list.window.count;
+        if found.pages[0].next {
             // What a client asks a person with has to be the number, as far as one operation could write them.
-            let paging = Paging { count: AFFECTED_MAX + 1, ..list.paging.clone() };
-            let all = BoundList { order: list.order.clone(), paging, access_path: list.access_path.clone() };
-            let matching = self.reader().root_page(&all, needs).await?.records.len();
+            let all = list.with_limit(AFFECTED_MAX + 1);
+            let matching = self.resolver().reader.root_page(&all, all.outputs).await?.records.len();
             let (more, shown) = if matching > AFFECTED_MAX { ("More than ", AFFECTED_MAX) } else { ("", matching) };
             let message = format!("{more}{shown} records match, and maxAffected allows {limit}: nothing was written.");
             let failure = Failure::new(Code::AffectedLimitExceeded, message).with("affected", matching);
@@ -263,18 +255,18 @@ impl Attempt<'_> {
         for field in &plan.payload {
             levels.push(match &field.kind {
                 PayloadField::Record(record) | PayloadField::Records(record) => {
-                    let mut reader = self.reader();
-                    let records = reader.records(record.collection, ids).await?;
-                    PayloadLevel::Records(reader.level(record, records).await?)
+                    let mut resolver = self.resolver();
+                    let records = resolver.reader.records(record.collection, ids).await?;
+                    PayloadLevel::Records(resolver.level(record, records).await?)
                 }
                 PayloadField::Edge { views, order, .. } => {
                     let bound = self.bound;
-                    let mut reader = self.reader();
-                    let records = reader.records(plan.collection, ids).await?;
-                    let keys = reader.sort_keys(bound.order(*order), &records).await?;
+                    let mut resolver = self.resolver();
+                    let records = resolver.reader.records(plan.collection, ids).await?;
+                    let keys = resolver.reader.sort_keys(bound.order(*order), &records).await?;
                     let mut below = Vec::with_capacity(views.len());
                     for view in views {
-                        below.push(reader.level(view, records.clone()).await?.children);
+                        below.push(resolver.level(view, records.clone()).await?.children);
                     }
                     PayloadLevel::Edge { records, keys, views: below }
                 }
@@ -293,7 +285,7 @@ impl Attempt<'_> {
     ) -> Result<Result<(), Null>, Abort> {
         for (field, level) in plan.payload.iter().zip(&mut levels) {
             if let PayloadField::Query(roots) = &field.kind {
-                *level = PayloadLevel::Query(read_roots(&mut self.reader(), roots).await?);
+                *level = PayloadLevel::Query(read_roots(&mut self.resolver(), roots).await?);
             }
         }
         Ok(writing.object(&plan.payload, |writing, at, field| match (&field.kind, &levels[at]) {

@@ -1,8 +1,7 @@
 //! The roots of an operation: each is read with everything below it.
 
-use super::Reader;
 use super::abstract_type::AbstractTypeLevel;
-use super::level::{ConnectionLevel, Level};
+use super::level::{ConnectionLevel, Level, Resolver};
 use crate::plan::tree::{Root, Selected};
 use crate::record_key::RecordKey;
 use crate::view::IndexRef;
@@ -28,15 +27,15 @@ pub(crate) enum RootLevel {
 }
 
 /// Reads the root fields of a query, one after the other.
-pub(crate) async fn read_roots(reader: &mut Reader<'_>, roots: &[Selected<Root>]) -> Result<Vec<RootLevel>, Abort> {
+pub(crate) async fn read_roots(resolver: &mut Resolver<'_>, roots: &[Selected<Root>]) -> Result<Vec<RootLevel>, Abort> {
     let mut levels = Vec::with_capacity(roots.len());
     for root in roots {
-        levels.push(reader.root(&root.kind).await?);
+        levels.push(resolver.root(&root.kind).await?);
     }
     Ok(levels)
 }
 
-impl Reader<'_> {
+impl Resolver<'_> {
     async fn root(&mut self, root: &Root) -> Result<RootLevel, Abort> {
         let bound = self.bound;
         Ok(match root {
@@ -45,21 +44,20 @@ impl Reader<'_> {
                 RootLevel::Unanswered
             }
             Root::Get { slot, record } => {
-                let mut found = self.view.resolve(record.collection, bound.key(*slot)).await?;
+                let mut found = self.reader.view.resolve(record.collection, bound.key(*slot)).await?;
                 // A planted bug: the entry that a search comes to counts as the one that was searched for.
                 if found.is_none() && mutant("idx-09") {
                     found = self.next_of(record.collection, bound.key(*slot)).await?;
                 }
-                let records = self.records(record.collection, found.as_slice()).await?;
+                let records = self.reader.records(record.collection, found.as_slice()).await?;
                 RootLevel::Get(self.level(record, records).await?)
             }
             Root::List(connection) => {
-                let began = self.began();
+                let began = self.reader.start_step();
                 // Boxed: a record by its key needs none of the room that a list takes.
-                let pages = Box::pin(self.root_page(bound.list(connection.slot), connection.needs)).await?;
-                let mut level = Box::pin(self.views(connection, pages)).await?;
-                level.aggregates = Box::pin(self.root_aggregates(connection)).await?;
-                self.came_to(connection, level.records.len(), began);
+                let selection = Box::pin(self.reader.read(bound.list(connection.slot))).await?;
+                let level = Box::pin(self.connection(connection, selection)).await?;
+                self.reader.record_step(connection, level.records.len(), began);
                 RootLevel::List(level)
             }
             Root::AbstractType(abstract_type) => RootLevel::AbstractType(
@@ -75,9 +73,11 @@ impl Reader<'_> {
     async fn next_of(&mut self, collection: CollectionId, key: &RecordKey) -> Result<Option<DocumentId>, Abort> {
         let RecordKey::Unique(key) = key else { return Ok(None) };
         let index = IndexRef::new(key::index_id(key)?, collection);
-        let range =
-            KeyRange { start: key.clone(), end: KeyRange::prefix(&key::index(self.view.database(), index.id)).end };
-        Ok(self.view.ids_in_ranges(index, vec![range], 1).await?.concat().pop())
+        let range = KeyRange {
+            start: key.clone(),
+            end: KeyRange::prefix(&key::index(self.reader.view.database(), index.id)).end,
+        };
+        Ok(self.reader.view.ids_in_ranges(index, vec![range], 1).await?.concat().pop())
     }
 
     async fn nodes(
@@ -91,7 +91,7 @@ impl Reader<'_> {
             let mut wanted: Vec<DocumentId> = ids.iter().filter_map(own).collect();
             wanted.sort_unstable();
             wanted.dedup();
-            let records = self.records(variant.collection, &wanted).await?;
+            let records = self.reader.records(variant.collection, &wanted).await?;
             levels.push(self.level(variant, records).await?);
         }
         let variant_of =

@@ -3,14 +3,12 @@
 //! A null where the type allows none takes its nearest nullable ancestor with it, exactly as the specification says.
 
 use super::abstract_type::AbstractTypeLevel;
-use super::connection::Page;
 use super::level::{Child, ConnectionLevel, Level};
 use super::roots::RootLevel;
-use super::sort::SortKeys;
-use crate::plan::bind::Bound;
-use crate::plan::cursor::Cursor;
-use crate::plan::order::Order;
+use crate::plan::bound::Bound;
 use crate::plan::tree::*;
+use crate::query::read::sort::SortKeys;
+use crate::query::{Cursor, Order, Page};
 use crate::view::{Record, UNCOMMITTED};
 use crate::{Code, Failure, GlobalId, PathItem, filter, scalar};
 use vivarium_storage::value::RecordRef;

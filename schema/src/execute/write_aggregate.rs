@@ -1,20 +1,20 @@
 //! Aggregates and groups as JSON.
 
-use super::accumulator::Total;
 use super::aggregate::AggregateLevel;
-use super::groups::{Row, beyond};
 use super::write::{Null, Writing, Written};
 use crate::catalog::Scalar;
-use crate::plan::aggregate::{AggregateField, AggregatePlan, AggregationField, GroupField, KeyField};
+use crate::plan::aggregate::{AggregateField, AggregateNode, AggregationField, GroupField, KeyField};
 use crate::plan::tree::Selected;
-use crate::scalar;
+use crate::query::AggregateRow;
+use crate::query::read::accumulator::Total;
+use crate::{Code, Failure, scalar};
 use vivarium_storage::Value;
 
 impl Writing<'_> {
     /// Writes the one row of the parent at `parent`.
     pub(super) fn aggregate(
         &mut self,
-        plan: &AggregatePlan,
+        plan: &AggregateNode,
         fields: &[Selected<AggregateField>],
         level: &AggregateLevel,
         parent: usize,
@@ -26,7 +26,7 @@ impl Writing<'_> {
     /// Writes the groups of the parent at `parent`.
     pub(super) fn groups(
         &mut self,
-        plan: &AggregatePlan,
+        plan: &AggregateNode,
         fields: &[Selected<GroupField>],
         level: &AggregateLevel,
         parent: usize,
@@ -47,10 +47,10 @@ impl Writing<'_> {
 
     fn key(
         &mut self,
-        plan: &AggregatePlan,
+        plan: &AggregateNode,
         fields: &[Selected<KeyField>],
         level: &AggregateLevel,
-        row: &Row,
+        row: &AggregateRow,
     ) -> Written {
         let bound = self.bound.aggregate(plan.slot);
         let value = |field| bound.keys.iter().position(|key| key.field == field).map(|key| &row.keys[key]);
@@ -76,28 +76,28 @@ impl Writing<'_> {
         })
     }
 
-    fn aggregated(&mut self, plan: &AggregatePlan, fields: &[Selected<AggregateField>], row: &Row) -> Written {
+    fn aggregated(&mut self, plan: &AggregateNode, fields: &[Selected<AggregateField>], row: &AggregateRow) -> Written {
         let bound = self.bound;
         self.object(fields, |writing, _, field| match &field.kind {
             AggregateField::Typename(name) => writing.raw(name),
             AggregateField::Count => writing.number(row.count),
             AggregateField::Aggregation { aggregation, fields } => {
-                let (plan, measured) =
+                let (plan, result) =
                     (&bound.aggregate(plan.slot).aggregations[*aggregation], &row.aggregations[*aggregation]);
                 let aggregation = plan.aggregation;
                 writing.object(fields, |writing, _, field| match field.kind {
                     AggregationField::Typename => writing.raw(format!("\"{}\"", aggregation.type_name()).as_bytes()),
-                    AggregationField::Count => writing.number(measured.count),
-                    AggregationField::CountDistinct => writing.number(measured.distinct),
-                    AggregationField::Sum => writing.total("sum", aggregation.sum(), &measured.sum, field),
+                    AggregationField::Count => writing.number(result.count),
+                    AggregationField::CountDistinct => writing.number(result.distinct),
+                    AggregationField::Sum => writing.total("sum", aggregation.sum(), &result.sum, field),
                     AggregationField::Average => {
-                        writing.total("average", aggregation.average(), &measured.average, field)
+                        writing.total("average", aggregation.average(), &result.average, field)
                     }
                     AggregationField::Least => {
-                        writing.scalar(aggregation.extreme(), measured.extremes.as_ref().map(|it| &it.0))
+                        writing.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.0))
                     }
                     AggregationField::Greatest => {
-                        writing.scalar(aggregation.extreme(), measured.extremes.as_ref().map(|it| &it.1))
+                        writing.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.1))
                     }
                 })
             }
@@ -137,4 +137,10 @@ impl Writing<'_> {
             _ => self.null(),
         }
     }
+}
+
+/// What is said of a sum or an average that its type does not hold.
+fn beyond(what: &str, scalar: &str) -> Failure {
+    let message = format!("The {what} is no {scalar}: it has too many digits. Filter to fewer records.");
+    Failure::new(Code::BadUserInput, message)
 }

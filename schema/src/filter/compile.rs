@@ -1,8 +1,8 @@
 //! Input to predicate: every name resolved, every operand given its stored type, every mistake located.
 
+use super::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
 use super::json::JsonTest;
 use super::predicate::{Condition, ListTest, Predicate, Quantifier, Relation, RelationKind};
-use super::test::{Operator, Test, TextOperator, folded, folded_text, sorted};
 use super::{Filter, json};
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind, Scalar};
 use crate::{Code, Failure, GlobalId, Input, PathItem, scalar};
@@ -145,17 +145,19 @@ impl<'a> Compiler<'a> {
                 let embedded = catalog.embedded(*type_id).expect("a catalog resolves its own types");
                 if list { self.elements(field, embedded, input) } else { self.embedded_value(field, embedded, input) }
             }
-            (FieldKind::ToOne { target, index, .. }, _) => {
-                self.one_related(RelationKind::Reference { field: id, index: *index }, *target, input)
-            }
-            (FieldKind::OneToOne { target, field, index }, _) => {
-                self.one_related(RelationKind::Unique { index: *index, field: *field }, *target, input)
-            }
-            (FieldKind::OneToMany { target, field, index }, _) => {
-                self.many_related(RelationKind::Many { index: *index, field: *field }, *target, input)
-            }
-            (FieldKind::ManyToMany { target, links, inverse_links, .. }, _) => {
-                self.many_related(RelationKind::Links { index: *links, inverse: *inverse_links }, *target, input)
+            (
+                FieldKind::ToOne { .. }
+                | FieldKind::OneToOne { .. }
+                | FieldKind::OneToMany { .. }
+                | FieldKind::ManyToMany { .. },
+                _,
+            ) => {
+                let (kind, target) = RelationKind::of(field).expect("these fields are relations");
+                if field.is_to_many() {
+                    self.many_related(kind, target, input)
+                } else {
+                    self.one_related(kind, target, input)
+                }
             }
         }
     }
@@ -624,16 +626,13 @@ enum Operand<'a> {
 
 impl Operand<'_> {
     fn coerce(&self, catalog: &Catalog, input: &Input) -> Result<Value, String> {
-        let (kind, precision) = match self {
-            Operand::Field(field) => (field.kind, field.precision),
-            Operand::Scalar(scalar) => (FieldKind::Scalar(*scalar), None),
+        let kind = match self {
+            Operand::Field(field) => field.kind,
+            Operand::Scalar(scalar) => FieldKind::Scalar(*scalar),
         };
         match kind {
-            // A filter may compare with more digits than the field stores.
-            FieldKind::Scalar(Scalar::Decimal) => scalar::coerce(Scalar::Decimal, None, input),
-            // Any text may be looked for in a field of restricted form.
-            FieldKind::Scalar(Scalar::Email | Scalar::CountryCode) => scalar::coerce(Scalar::String, None, input),
-            FieldKind::Scalar(scalar) => scalar::coerce(scalar, precision, input),
+            // An operand may have more digits than the field stores, and need not have its restricted form.
+            FieldKind::Scalar(scalar) => scalar::coerce(scalar.filtered_as(), None, input),
             FieldKind::Enum(type_id) => {
                 let enum_type = catalog.enum_type(type_id).expect("a catalog resolves its own types");
                 let (Input::Enum(name) | Input::String(name)) = input else {

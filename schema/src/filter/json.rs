@@ -1,8 +1,11 @@
 //! Tests of JSON: a path into the document, and what has to be there.
 
+use super::comparison::{Operator, Test};
 use super::predicate::Truth;
-use super::test::{Operator, Test};
 use vivarium_storage::{Value, ValueRef};
+
+/// What stands for every list and object in an index over a part of JSON. It sorts behind all other JSON values.
+pub(crate) const JSON_CONTAINER: &[u8] = &[];
 
 /// What a JSON field is tested for.
 #[derive(Clone, Debug)]

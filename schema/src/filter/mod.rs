@@ -2,12 +2,13 @@
 //!
 //! Truth has three values, as in SQL: what is compared with null is unknown, and only what is true matches.
 
+mod build;
 mod case_fold;
+mod comparison;
 mod compile;
 mod json;
 mod predicate;
 mod relations;
-mod test;
 
 use crate::catalog::{Catalog, Check, Collection, Embedded};
 use crate::view::{Record, View};
@@ -17,9 +18,11 @@ use predicate::{Scope, Unresolved};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document};
 
-pub(crate) use json::{JsonTest, walk};
-pub(crate) use predicate::{Condition, ListTest, Predicate, Quantifier, Relation, RelationKind, Truth};
-pub(crate) use test::{Operator, Test, TextOperator};
+pub(crate) use comparison::Test;
+pub use comparison::{Operator, TextOperator};
+pub(crate) use json::{JSON_CONTAINER, JsonTest, walk};
+pub use predicate::Quantifier;
+pub(crate) use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Truth};
 
 /// A compiled predicate over the records of one collection.
 #[derive(Clone, Debug)]

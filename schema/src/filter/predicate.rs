@@ -1,7 +1,8 @@
 //! The tree of a predicate, and its evaluation over one record.
 
-use super::test::Test;
+use super::comparison::Test;
 use super::{Filter, json};
+use crate::catalog::{Field, FieldKind};
 use crate::view::Record;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Value, ValueRef};
@@ -103,9 +104,12 @@ pub(crate) enum ListTest {
 
 /// How many elements have to satisfy a predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Quantifier {
+pub enum Quantifier {
+    /// At least one.
     Some,
+    /// All of them.
     Every,
+    /// Not one.
     None,
 }
 
@@ -129,6 +133,21 @@ pub(crate) enum RelationKind {
     Many { index: IndexId, field: FieldId },
     /// Links keyed by our id, and those keyed by theirs.
     Links { index: IndexId, inverse: IndexId },
+}
+
+impl RelationKind {
+    /// The kind of a relation field, and the collection that it leads to.
+    pub(super) fn of(field: &Field) -> Option<(RelationKind, CollectionId)> {
+        Some(match field.kind {
+            FieldKind::ToOne { target, index, .. } => (RelationKind::Reference { field: field.id, index }, target),
+            FieldKind::OneToOne { target, field, index } => (RelationKind::Unique { index, field }, target),
+            FieldKind::OneToMany { target, field, index } => (RelationKind::Many { index, field }, target),
+            FieldKind::ManyToMany { target, links, inverse_links, .. } => {
+                (RelationKind::Links { index: links, inverse: inverse_links }, target)
+            }
+            FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => return None,
+        })
+    }
 }
 
 /// What has to hold of the records at the other end.
@@ -299,7 +318,7 @@ impl ListTest {
             ListTest::HasAll(wanted) => Truth::of(wanted.iter().all(has)),
             ListTest::HasAny(wanted) => Truth::of(wanted.iter().any(has)),
             ListTest::ContainedIn(allowed) => {
-                Truth::of(list.iter().all(|element| super::test::contains(allowed, &element)))
+                Truth::of(list.iter().all(|element| super::comparison::contains(allowed, &element)))
             }
             ListTest::IsEmpty(wanted) => Truth::of(list.is_empty() == *wanted),
             ListTest::Length(test) => test.truth(ValueRef::Int(i64::try_from(list.len()).unwrap_or(i64::MAX))),

@@ -6,6 +6,7 @@ use super::selection::{json_string, selected};
 use super::tree::*;
 use crate::Failure;
 use crate::catalog::{AbstractType, Collection};
+use crate::query::Outputs;
 
 impl<'d> Builder<'d> {
     /// A list of all records of a family.
@@ -21,7 +22,7 @@ impl<'d> Builder<'d> {
         let mut plan = AbstractTypePlan {
             slot,
             members: abstract_type.members.clone(),
-            needs: Needs::default(),
+            outputs: Outputs::default(),
             fields: Vec::new(),
             views: Vec::new(),
         };
@@ -31,16 +32,16 @@ impl<'d> Builder<'d> {
             let kind = match field.name() {
                 "__typename" => ConnectionField::Typename(json_string(&connection_type)),
                 "nodes" => {
-                    plan.needs.records = true;
+                    plan.outputs.records = true;
                     ConnectionField::Nodes { view: self.view(field, &members, &mut plan)? }
                 }
                 "edges" => {
-                    plan.needs.records = true;
+                    plan.outputs.records = true;
                     ConnectionField::Edges(self.abstract_type_edges(field, abstract_type, &members, &mut plan)?)
                 }
-                "pageInfo" => ConnectionField::PageInfo(self.page_info(field, &mut plan.needs)?),
+                "pageInfo" => ConnectionField::PageInfo(self.page_info(field, &mut plan.outputs)?),
                 "totalCount" => {
-                    plan.needs.total = true;
+                    plan.outputs.total = true;
                     ConnectionField::TotalCount
                 }
                 _ => return Err(unplanned(field.field())),
@@ -48,9 +49,9 @@ impl<'d> Builder<'d> {
             plan.fields.push(selected(self.lines, field, at, kind));
         }
         self.within.pop();
-        for (member, needs) in (0..members.len()).map(|member| (member, plan.needs)) {
+        for (member, outputs) in (0..members.len()).map(|member| (member, plan.outputs)) {
             if let Slot::AbstractType(slots) = &mut self.slots[slot] {
-                slots[member].needs = needs;
+                slots[member].outputs = outputs;
             }
         }
         Ok(plan)

@@ -4,14 +4,17 @@ use super::build::{Builder, unplanned};
 use super::collect::Collected;
 use super::selection::{json_string, location, selected};
 use super::template::Template;
-use super::tree::{Leaf, RecordPlan, RelationPath, Selected, Slot};
+use super::tree::{Leaf, RecordPlan, Selected, Slot};
 use crate::Failure;
-use crate::catalog::{Aggregation, Collection, Field, FieldKind};
+use crate::catalog::{Aggregation, Collection, FieldKind};
+use crate::query::RequiredStatistics;
+use crate::query::aggregate::FieldAggregate;
+use crate::query::aggregate::add_field_aggregate;
 use vivarium_storage::{CollectionId, FieldId};
 
 /// One fold over the records of a connection, for each parent.
 #[derive(Debug)]
-pub(crate) struct AggregatePlan {
+pub(crate) struct AggregateNode {
     pub(crate) slot: usize,
     /// The records that groups are named by, once for each selection of them.
     pub(crate) relations: Vec<RelationPlan>,
@@ -28,13 +31,16 @@ pub(crate) struct RelationPlan {
 #[derive(Debug)]
 pub(crate) struct AggregateSlot {
     pub(crate) collection: CollectionId,
-    pub(crate) via: Option<RelationPath>,
+    /// The slot of the list whose records are aggregated.
+    pub(crate) list: usize,
+    /// Its position among the aggregates of that list.
+    pub(crate) position: usize,
     /// As in [`super::tree::ListSlot`].
     pub(crate) within: Option<usize>,
     pub(crate) name: Box<str>,
     pub(crate) location: (u32, u32),
     pub(crate) filter: Option<Template>,
-    pub(crate) aggregations: Vec<AggregationPlan>,
+    pub(crate) aggregations: Vec<FieldAggregate>,
     pub(crate) groups: Option<GroupTemplates>,
 }
 
@@ -46,27 +52,6 @@ pub(crate) struct GroupTemplates {
     pub(crate) order: Option<Template>,
     pub(crate) first: Option<Template>,
     pub(crate) offset: Option<Template>,
-}
-
-/// What the values of one field are folded to.
-#[derive(Clone, Debug)]
-pub(crate) struct AggregationPlan {
-    /// `None` for `id`, which every record has one of.
-    pub(crate) field: Option<FieldId>,
-    pub(crate) aggregation: Aggregation,
-    /// Digits behind the point that the field is declared with.
-    pub(crate) scale: Option<u32>,
-    /// No record has null.
-    pub(crate) required: bool,
-    pub(crate) wants: RequiredStatistics,
-}
-
-/// What has to be known of the values, beside their number.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct RequiredStatistics {
-    pub(crate) distinct: bool,
-    pub(crate) sum: bool,
-    pub(crate) extremes: bool,
 }
 
 /// A field of an aggregate.
@@ -105,34 +90,11 @@ pub(crate) enum KeyField {
         field: FieldId,
         leaf: Leaf,
     },
-    /// A number in [`AggregatePlan::relations`].
+    /// A number in [`AggregateNode::relations`].
     Record {
         field: FieldId,
         relation: usize,
     },
-}
-
-impl AggregationPlan {
-    /// What a field is folded to.
-    pub(crate) fn of(field: &Field) -> Option<AggregationPlan> {
-        Some(AggregationPlan {
-            field: Some(field.id),
-            aggregation: field.aggregation()?,
-            scale: field.precision.map(|precision| precision.scale),
-            required: field.required,
-            wants: RequiredStatistics::default(),
-        })
-    }
-
-    fn ids() -> AggregationPlan {
-        let (aggregation, wants) = (Aggregation::Count, RequiredStatistics::default());
-        AggregationPlan { field: None, aggregation, scale: None, required: true, wants }
-    }
-
-    /// The field whose values have to be looked at: none where the number of records tells all.
-    pub(crate) fn looks_at(&self) -> Option<FieldId> {
-        self.field.filter(|_| !self.required || self.wants != RequiredStatistics::default())
-    }
 }
 
 impl RequiredStatistics {
@@ -146,26 +108,13 @@ impl RequiredStatistics {
     }
 }
 
-/// The place of a field's measure among others, and room for it.
-pub(crate) fn measured(aggregations: &mut Vec<AggregationPlan>, wanted: AggregationPlan) -> usize {
-    if let Some(at) = aggregations.iter().position(|aggregation| aggregation.field == wanted.field) {
-        let wants = &mut aggregations[at].wants;
-        wants.distinct |= wanted.wants.distinct;
-        wants.sum |= wanted.wants.sum;
-        wants.extremes |= wanted.wants.extremes;
-        return at;
-    }
-    aggregations.push(wanted);
-    aggregations.len() - 1
-}
-
 impl<'d> Builder<'d> {
     /// `aggregate`. All selections of it in one connection are one fold, whose measures are gathered.
     pub(super) fn aggregate(
         &mut self,
         field: &Collected<'d>,
         collection: &'d Collection,
-        aggregations: &mut Vec<AggregationPlan>,
+        aggregations: &mut Vec<FieldAggregate>,
     ) -> Result<Vec<Selected<AggregateField>>, Failure> {
         let collected = self.collect(&collection.aggregate_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
@@ -175,13 +124,13 @@ impl<'d> Builder<'d> {
                 "count" => AggregateField::Count,
                 name => {
                     let plan = match collection.field_named(name) {
-                        None if name == "id" => Some(AggregationPlan::ids()),
-                        known => known.and_then(AggregationPlan::of),
+                        None if name == "id" => Some(FieldAggregate::ids()),
+                        known => known.and_then(FieldAggregate::of),
                     };
                     let mut plan = plan.ok_or_else(|| unplanned(field.field()))?;
                     let fields = self.aggregation_fields(plan.aggregation, field)?;
                     fields.iter().for_each(|field| plan.wants.add(field.kind));
-                    AggregateField::Aggregation { aggregation: measured(aggregations, plan), fields }
+                    AggregateField::Aggregation { aggregation: add_field_aggregate(aggregations, plan), fields }
                 }
             };
             fields.push(selected(self.lines, field, at, kind));
@@ -212,7 +161,7 @@ impl<'d> Builder<'d> {
         field: &Collected<'d>,
         collection: &'d Collection,
         list: usize,
-    ) -> Result<(AggregatePlan, Vec<Selected<GroupField>>), Failure> {
+    ) -> Result<(AggregateNode, Vec<Selected<GroupField>>), Failure> {
         let arguments = field.field();
         let argument = |name| self.argument(arguments, name);
         let groups = GroupTemplates {
@@ -242,21 +191,23 @@ impl<'d> Builder<'d> {
         if let Slot::Aggregate(aggregate) = &mut self.slots[slot] {
             aggregate.aggregations = aggregations;
         }
-        Ok((AggregatePlan { slot, relations }, fields))
+        Ok((AggregateNode { slot, relations }, fields))
     }
 
     /// The slot of a fold over the records of the list in another slot.
     pub(super) fn aggregate_slot(
         &mut self,
-        list: usize,
+        list_slot: usize,
         (name, location): (&str, (u32, u32)),
-        aggregations: Vec<AggregationPlan>,
+        aggregations: Vec<FieldAggregate>,
         groups: Option<GroupTemplates>,
     ) -> usize {
-        let Slot::List(list) = &self.slots[list] else { unreachable!("records of a list are folded") };
+        let slot = self.slots.len();
+        let Slot::List(list) = &mut self.slots[list_slot] else { unreachable!("records of a list are folded") };
         let aggregate = AggregateSlot {
             collection: list.collection,
-            via: list.via,
+            list: list_slot,
+            position: list.aggregates.len(),
             within: list.within,
             name: format!("{}.{name}", list.name).into(),
             location,
@@ -264,6 +215,7 @@ impl<'d> Builder<'d> {
             aggregations,
             groups,
         };
+        list.aggregates.push(slot);
         self.slot(Slot::Aggregate(Box::new(aggregate)))
     }
 

@@ -2,8 +2,9 @@
 //!
 //! It is never less than what the answer holds in the end, as long as nothing is written meanwhile.
 
-use super::bind::BoundSlot;
-use super::tree::{ListSlot, Plan, RelationPath, Slot};
+use super::bound::BoundSlot;
+use super::tree::{ListSlot, Plan, Slot};
+use crate::query::RelationPath;
 use std::collections::BTreeMap;
 use vivarium_storage::{CollectionId, IndexId};
 
@@ -52,17 +53,19 @@ pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64
         let one_by_one = |all: usize| Cardinality { all: all as u64, times: 1 };
         let amount = match (slot, filled) {
             (Slot::List(list), BoundSlot::List(bound)) => {
-                listed(list, within(list.within), bound.paging.count as u64, sizes)
+                listed(list, within(list.within), bound.window.count as u64, sizes)
             }
-            (Slot::Aggregate(aggregate), BoundSlot::Aggregate(bound)) => {
+            (Slot::Aggregate(aggregate), _) => {
+                let bound = &slots[aggregate.list].selects()[0].aggregates[aggregate.position];
                 let parents = within(aggregate.within).all;
                 let groups = bound.groups.as_ref().map_or(1, |groups| groups.first as u64);
                 let groups = sizes.map_or(groups, |sizes| groups.min(sizes.records[&aggregate.collection].max(1)));
                 let all = parents.saturating_mul(groups);
                 Cardinality { all, times: all }
             }
-            (_, BoundSlot::AbstractType(abstract_type)) => one_by_one(abstract_type.count),
-            (_, BoundSlot::List(list)) => one_by_one(list.paging.count),
+            (_, BoundSlot::AbstractType(abstract_type)) => one_by_one(abstract_type.window.count),
+            // A bulk write looks at one record more than it may change.
+            (_, BoundSlot::List(list)) => one_by_one(list.window.count + 1),
             // One id may be given several times.
             (_, BoundSlot::Ids(ids)) => Cardinality { all: ids.len() as u64, times: ids.len() as u64 },
             _ => ONE,

@@ -1,13 +1,14 @@
 //! EXPLAIN: a bound plan as a tree of steps, with what it is thought to cost and what it came to.
 
-use super::access::{Access, AccessPath, Bound as ElementBound, Element, SemiJoinRelation};
-use super::aggregate::AggregatePlan;
-use super::bind::{Bound, BoundList};
-use super::order::{Order, OrderLeaf, Step};
+use super::aggregate::AggregateNode;
+use super::bound::Bound;
 use super::plan_node::{Estimate, PlanNode};
-use super::suggest::suggestion;
 use super::tree::*;
 use crate::catalog::{Catalog, Collection, FieldKind};
+use crate::query::order::{OrderLeaf, Step};
+use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
+use crate::query::planner::index_advice::suggestion;
+use crate::query::{Order, Outputs, SelectPlan};
 use crate::record_key::RecordKey;
 use std::fmt::{self, Display, Formatter};
 use vivarium_storage::Value;
@@ -131,11 +132,11 @@ impl Explained<'_> {
     fn connection(&self, key: &str, connection: &ConnectionPlan) -> PlanNode {
         let list = self.bound.list(connection.slot);
         let collection = self.collection(connection.collection);
-        let detail = format!("{key}: {} {}", collection.name, self.paging(list));
+        let detail = format!("{key}: {} {}", collection.name, self.window(list));
         let mut node = PlanNode::new("Connection", detail);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(connection));
         // What is only folded is read as its folds say.
-        if connection.needs != Needs::default() {
+        if connection.outputs != Outputs::default() {
             self.list(list, &mut node.children);
         }
         node.children.extend(connection.views.iter().flat_map(|view| self.below(view)));
@@ -144,7 +145,7 @@ impl Explained<'_> {
     }
 
     /// How a list is read, and sorted.
-    fn list(&self, list: &BoundList, nodes: &mut Vec<PlanNode>) {
+    fn list(&self, list: &SelectPlan, nodes: &mut Vec<PlanNode>) {
         self.access_path(&list.access_path, Some(&list.order), nodes);
         if !list.access_path.ordered {
             let order = self.order(self.collection(list.access_path.collection), &list.order);
@@ -152,7 +153,7 @@ impl Explained<'_> {
         }
     }
 
-    fn aggregate(&self, aggregate: &AggregatePlan) -> PlanNode {
+    fn aggregate(&self, aggregate: &AggregateNode) -> PlanNode {
         let bound = self.bound.aggregate(aggregate.slot);
         let collection = self.collection(bound.access_path.collection);
         let name = |id| collection.field(id).map_or("", |field| field.name.as_str());
@@ -177,8 +178,8 @@ impl Explained<'_> {
     fn abstract_type(&self, key: &str, abstract_type: &AbstractTypePlan) -> PlanNode {
         let bound = self.bound.abstract_type(abstract_type.slot);
         let names: Vec<&str> = abstract_type.members.iter().map(|id| self.collection(*id).name.as_str()).collect();
-        let end = if bound.backward { "last" } else { "first" };
-        let detail = format!("{key}: {} merged, {end} {}", names.join(" and "), bound.count);
+        let end = if bound.window.backward { "last" } else { "first" };
+        let detail = format!("{key}: {} merged, {end} {}", names.join(" and "), bound.window.count);
         let mut node = PlanNode::new("Family", detail);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(abstract_type));
         bound.lists.iter().for_each(|list| self.list(list, &mut node.children));
@@ -190,21 +191,21 @@ impl Explained<'_> {
     fn chosen(&self, slot: usize) -> PlanNode {
         let list = self.bound.list(slot);
         let name = &self.collection(list.access_path.collection).name;
-        let mut node = PlanNode::new("Connection", format!("at most {} {name}", list.paging.count - 1));
+        let mut node = PlanNode::new("Connection", format!("at most {} {name}", list.window.count));
         self.access_path(&list.access_path, None, &mut node.children);
         node
     }
 
-    fn paging(&self, list: &BoundList) -> String {
-        let paging = &list.paging;
-        let mut text = format!("{} {}", if paging.backward { "last" } else { "first" }, paging.count);
-        if paging.offset > 0 {
-            text.push_str(&format!(" offset {}", paging.offset));
+    fn window(&self, list: &SelectPlan) -> String {
+        let window = &list.window;
+        let mut text = format!("{} {}", if window.backward { "last" } else { "first" }, window.count);
+        if window.offset > 0 {
+            text.push_str(&format!(" offset {}", window.offset));
         }
-        if paging.after.is_some() {
+        if window.after.is_some() {
             text.push_str(" after a cursor");
         }
-        if paging.before.is_some() {
+        if window.before.is_some() {
             text.push_str(" before a cursor");
         }
         text

@@ -1,15 +1,15 @@
 //! The arguments of `groups`, bound: keys, what has to hold of a group, order, page; and how a fold reads.
 
-use super::access::{Access, AccessPath};
-use super::aggregate::{AggregateSlot, AggregationPlan, GroupTemplates, RequiredStatistics, measured};
+use super::aggregate::{AggregateSlot, GroupTemplates};
 use super::template::Template;
 use super::variables::Variables;
 use super::{Limits, having};
-use crate::catalog::{Catalog, Collection, FieldKind, KeyForm, Scalar};
+use crate::catalog::{Catalog, Collection, KeyForm};
 use crate::error::bad_input;
+use crate::query::RequiredStatistics;
+use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
 use crate::scalar::Bucket;
 use crate::{Code, Failure, Input, PathItem};
-use vivarium_storage::FieldId;
 use vivarium_storage::key::Direction;
 
 /// Keys of one `groups`: more make groups of one.
@@ -18,65 +18,6 @@ const KEYS_MAX: usize = 8;
 const ORDER_MAX: usize = 16;
 /// Groups that a page may skip.
 const OFFSET_MAX: i64 = 1_000_000;
-
-/// A fold, ready to be executed.
-#[derive(Debug)]
-pub(crate) struct BoundAggregate {
-    pub(crate) access_path: AccessPath,
-    /// The entries of the chosen index tell all: for each of its elements what it is good for, no longer than needed.
-    pub(crate) columns: Option<Vec<Column>>,
-    pub(crate) aggregations: Vec<AggregationPlan>,
-    /// What groups have in common; empty where there is one row.
-    pub(crate) keys: Vec<GroupKey>,
-    pub(crate) groups: Option<BoundGroups>,
-}
-
-/// What an element of a covering index is good for.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Column {
-    pub(crate) descending: bool,
-    pub(crate) key: Option<usize>,
-    pub(crate) aggregation: Option<usize>,
-    /// Values come in order within each group: the same ones stand together.
-    pub(crate) sorted: bool,
-}
-
-/// One key of groups.
-#[derive(Clone, Debug)]
-pub(crate) struct GroupKey {
-    pub(crate) field: FieldId,
-    pub(crate) bucket: Option<Bucket>,
-    /// What the key's value is, where that is a scalar.
-    pub(crate) scalar: Option<Scalar>,
-    pub(crate) scale: Option<u32>,
-}
-
-/// Which groups are answered, and how.
-#[derive(Debug)]
-pub(crate) struct BoundGroups {
-    pub(crate) having: Option<having::Having>,
-    pub(crate) order: Vec<GroupOrder>,
-    pub(crate) first: usize,
-    pub(crate) offset: usize,
-}
-
-/// A key that groups are ordered by. Groups that are equal follow each other by their keys.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct GroupOrder {
-    pub(crate) by: Ordered,
-    pub(crate) direction: Direction,
-    pub(crate) nulls_first: bool,
-}
-
-/// What groups are ordered by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ordered {
-    Count,
-    /// A number in [`BoundAggregate::keys`].
-    Key(usize),
-    /// A number in [`BoundAggregate::aggregations`].
-    Sum(usize),
-}
 
 /// What binding the arguments needs to know.
 pub(super) struct GroupBinder<'a> {
@@ -91,8 +32,8 @@ impl GroupBinder<'_> {
     pub(super) fn bind(
         &self,
         templates: &GroupTemplates,
-        aggregations: &mut Vec<AggregationPlan>,
-    ) -> Result<(Vec<GroupKey>, BoundGroups), Failure> {
+        aggregations: &mut Vec<FieldAggregate>,
+    ) -> Result<(Vec<GroupKey>, Grouping), Failure> {
         let keys = self.keys(&templates.by)?;
         let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)) {
             None | Some(Input::Null) => None,
@@ -118,7 +59,7 @@ impl GroupBinder<'_> {
             return Err(bad_input(&format!("An offset is at most {OFFSET_MAX}."), &[name("offset")]));
         }
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-        Ok((keys, BoundGroups { having, order, first, offset }))
+        Ok((keys, Grouping { having, order, first, offset }))
     }
 
     /// An argument whose variables all have values; `None` when nothing or null is given.
@@ -177,18 +118,14 @@ impl GroupBinder<'_> {
             }
             _ => return Err("Name a bucket, such as DAY or MONTH.".to_owned()),
         };
-        let scalar = match field.kind {
-            FieldKind::Scalar(scalar) => Some(scalar),
-            _ => None,
-        };
-        Ok(GroupKey { field: field.id, bucket, scalar, scale: field.precision.map(|precision| precision.scale) })
+        Ok(GroupKey::of(field, bucket))
     }
 
     fn order(
         &self,
         input: &Input,
         keys: &[GroupKey],
-        aggregations: &mut Vec<AggregationPlan>,
+        aggregations: &mut Vec<FieldAggregate>,
     ) -> Result<Vec<GroupOrder>, Failure> {
         let elements = one_or_many(input);
         if elements.len() > ORDER_MAX {
@@ -220,72 +157,29 @@ impl GroupBinder<'_> {
         &self,
         word: &str,
         keys: &[GroupKey],
-        aggregations: &mut Vec<AggregationPlan>,
-    ) -> Result<Ordered, String> {
+        aggregations: &mut Vec<FieldAggregate>,
+    ) -> Result<GroupSortKey, String> {
         if word == "count" {
-            return Ok(Ordered::Count);
+            return Ok(GroupSortKey::Count);
         }
         if let Some(field) = self.collection.field_named(word).filter(|field| field.orders_groups()) {
             let at = keys.iter().position(|key| key.field == field.id);
-            return at.map(Ordered::Key).ok_or_else(|| {
+            return at.map(GroupSortKey::Key).ok_or_else(|| {
                 format!("Records are not grouped by {word}: order by what is in by, by count or by a sum.")
             });
         }
         let summed = |field: &&crate::catalog::Field| field.sum_order().is_some_and(|order| order == word);
-        let plan = self.collection.fields.iter().find(summed).and_then(AggregationPlan::of);
+        let plan = self.collection.fields.iter().find(summed).and_then(FieldAggregate::of);
         let plan = plan.ok_or_else(|| format!("Groups are not ordered by \"{word}\"."))?;
         let wants = RequiredStatistics { sum: true, ..RequiredStatistics::default() };
-        Ok(Ordered::Sum(measured(aggregations, AggregationPlan { wants, ..plan })))
+        Ok(GroupSortKey::Sum(add_field_aggregate(aggregations, FieldAggregate { wants, ..plan })))
     }
-}
-
-/// The fields whose values a fold looks at.
-pub(super) fn looked_at(keys: &[GroupKey], aggregations: &[AggregationPlan]) -> Vec<FieldId> {
-    keys.iter().map(|key| key.field).chain(aggregations.iter().filter_map(AggregationPlan::looks_at)).collect()
-}
-
-/// What the elements of the chosen index are good for, when its entries tell all that a fold looks at.
-pub(super) fn columns(
-    collection: &Collection,
-    access_path: &AccessPath,
-    keys: &[GroupKey],
-    aggregations: &[AggregationPlan],
-) -> Vec<Column> {
-    let Access::Index { index, elements: bound, .. } = &access_path.access else { return Vec::new() };
-    let index = collection.index(*index).expect("a choice is used with its own catalog");
-    let mut columns = Vec::with_capacity(index.elements.len());
-    // As long as everything in front is one value, or what groups differ by.
-    let mut sorted = true;
-    for (at, element) in index.elements.iter().enumerate() {
-        let key = keys.iter().position(|key| element.json.is_empty() && element.path == [key.field]);
-        let looked_at = |aggregation: &AggregationPlan| {
-            aggregation.looks_at().is_some_and(|field| element.json.is_empty() && element.path == [field])
-        };
-        let aggregation = aggregations.iter().position(looked_at);
-        // An index may have one field twice: it counts once.
-        let aggregation =
-            aggregation.filter(|_| !columns.iter().any(|column: &Column| column.aggregation == aggregation));
-        let descending = element.direction == Direction::Descending;
-        columns.push(Column { descending, key, aggregation, sorted });
-        let one = bound.get(at).is_some_and(super::access::Element::is_single);
-        sorted &= one || key.is_some_and(|key| keys[key].bucket.is_none());
-    }
-    let needed = columns.iter().rposition(|column| column.key.is_some() || column.aggregation.is_some());
-    columns.truncate(needed.map_or(0, |last| last + 1));
-    columns
 }
 
 impl AggregateSlot {
     /// What a warning calls it.
     pub(super) fn noun(&self) -> &'static str {
         if self.groups.is_some() { "groups" } else { "aggregate" }
-    }
-}
-
-impl AggregationPlan {
-    /// The field's own scalar, of what has more than a count.
-    pub(crate) fn scalar(&self) -> Option<Scalar> {
-        self.aggregation.extreme()
     }
 }
 

@@ -1,62 +1,15 @@
-//! having: what has to hold of a group, compiled from its input and asked of what the group was folded to.
-//!
-//! Truth has three values, as in filters: what is compared with null is unknown, and only what is true is answered.
+//! The `having` argument, compiled to a [`Having`].
 
-use super::aggregate::{AggregationPlan, RequiredStatistics, measured};
 use crate::catalog::{Aggregation, Catalog, Collection, Scalar};
 use crate::error::bad_input;
-use crate::filter::{Test, Truth};
+use crate::filter::Test;
+use crate::query::RequiredStatistics;
+use crate::query::aggregate::{FieldAggregate, add_field_aggregate};
+use crate::query::having::{Having, Statistic};
 use crate::{Failure, Input, PathItem};
-use vivarium_storage::ValueRef;
 
 /// Objects within objects.
 const DEPTH_MAX: usize = 32;
-
-/// A compiled `having`.
-#[derive(Debug)]
-pub(crate) enum Having {
-    All(Vec<Having>),
-    Any(Vec<Having>),
-    Not(Box<Having>),
-    /// The number of records.
-    Count(Test),
-    /// A number in the measures of the fold, and what it was folded to.
-    Aggregation {
-        aggregation: usize,
-        part: Part,
-        test: Test,
-    },
-}
-
-/// What of a measure is compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
-    Sum,
-    Average,
-    Least,
-    Greatest,
-}
-
-/// A group, as `having` sees it.
-pub(crate) trait Judged {
-    /// Its records.
-    fn count(&self) -> i64;
-    /// What a measure was folded to.
-    fn part(&self, aggregation: usize, part: Part) -> ValueRef<'_>;
-}
-
-impl Having {
-    /// What it says of a group.
-    pub(crate) fn truth(&self, group: &impl Judged) -> Truth {
-        match self {
-            Having::All(parts) => parts.iter().fold(Truth::True, |truth, part| truth.and(part.truth(group))),
-            Having::Any(parts) => parts.iter().fold(Truth::False, |truth, part| truth.or(part.truth(group))),
-            Having::Not(part) => part.truth(group).not(),
-            Having::Count(test) => test.truth(ValueRef::Int(group.count())),
-            Having::Aggregation { aggregation, part, test } => test.truth(group.part(*aggregation, *part)),
-        }
-    }
-}
 
 /// Compiles an input of the collection's Having type. What it compares joins the measures. What says nothing is as if it
 /// was not written, as in [`crate::filter::Filter::of_query`].
@@ -67,7 +20,7 @@ pub(super) fn compile(
     catalog: &Catalog,
     collection: &Collection,
     input: &Input,
-    aggregations: &mut Vec<AggregationPlan>,
+    aggregations: &mut Vec<FieldAggregate>,
 ) -> Result<Option<Having>, Failure> {
     let path = vec![PathItem::Name("having".to_owned())];
     Compiler { catalog, collection, aggregations, path, depth: 0 }.object(input)
@@ -76,7 +29,7 @@ pub(super) fn compile(
 struct Compiler<'a> {
     catalog: &'a Catalog,
     collection: &'a Collection,
-    aggregations: &'a mut Vec<AggregationPlan>,
+    aggregations: &'a mut Vec<FieldAggregate>,
     path: Vec<PathItem>,
     depth: usize,
 }
@@ -102,7 +55,7 @@ impl Compiler<'_> {
             "not" => Ok(self.object(value)?.map(|inner| Having::Not(Box::new(inner)))),
             "count" => Ok(self.test(Scalar::Int, value)?.map(Having::Count)),
             _ => {
-                let plan = self.collection.field_named(name).and_then(AggregationPlan::of);
+                let plan = self.collection.field_named(name).and_then(FieldAggregate::of);
                 let Some(plan) = plan.filter(|plan| plan.aggregation.is_number()) else {
                     return Err(self.failure(&format!("There is no field \"{name}\" to compare groups by.")));
                 };
@@ -111,20 +64,20 @@ impl Compiler<'_> {
         }
     }
 
-    fn part(&mut self, plan: &AggregationPlan, name: &str, value: &Input) -> Result<Option<Having>, Failure> {
+    fn part(&mut self, plan: &FieldAggregate, name: &str, value: &Input) -> Result<Option<Having>, Failure> {
         let aggregation = plan.aggregation;
         let average = if aggregation == Aggregation::Float { Scalar::Float } else { Scalar::Decimal };
         let (part, scalar) = match name {
-            "sum" => (Part::Sum, aggregation.sum()),
-            "avg" => (Part::Average, Some(average)),
-            "min" => (Part::Least, aggregation.extreme()),
-            "max" => (Part::Greatest, aggregation.extreme()),
+            "sum" => (Statistic::Sum, aggregation.sum()),
+            "avg" => (Statistic::Average, Some(average)),
+            "min" => (Statistic::Least, aggregation.extreme()),
+            "max" => (Statistic::Greatest, aggregation.extreme()),
             _ => return Err(self.failure(&format!("There is nothing called \"{name}\" to compare groups by."))),
         };
         let Some(test) = self.test(scalar.expect("a number has all of these"), value)? else { return Ok(None) };
-        let sum = matches!(part, Part::Sum | Part::Average);
+        let sum = matches!(part, Statistic::Sum | Statistic::Average);
         let wants = RequiredStatistics { sum, extremes: !sum, distinct: false };
-        let aggregation = measured(self.aggregations, AggregationPlan { wants, ..plan.clone() });
+        let aggregation = add_field_aggregate(self.aggregations, FieldAggregate { wants, ..plan.clone() });
         Ok(Some(Having::Aggregation { aggregation, part, test }))
     }
 

@@ -3,17 +3,12 @@
 //! A plan depends on the document, the catalog and the variables of `@skip` and `@include`, and on nothing else.
 
 mod abstract_type;
-pub(crate) mod access;
 pub(crate) mod aggregate;
-pub(crate) mod analysis;
 pub(crate) mod bind;
+pub(crate) mod bound;
 mod build;
-mod candidate;
 mod cardinality;
 mod collect;
-mod combine;
-mod cost;
-pub(crate) mod cursor;
 mod did_you_mean;
 pub(crate) mod document;
 pub(crate) mod explain;
@@ -21,19 +16,16 @@ pub(crate) mod groups;
 pub(crate) mod having;
 mod hints;
 pub(crate) mod index_usage;
-mod indexable;
 mod limits;
 mod lines;
 mod mutation;
-mod optimizer;
-pub(crate) mod order;
-pub(crate) mod paging;
+mod order_by;
+mod paging;
 mod plan_node;
-pub(crate) mod ranges;
 mod rules;
 mod selection;
+mod warnings;
 
-mod suggest;
 pub(crate) mod template;
 pub(crate) mod tree;
 pub(crate) mod variables;

@@ -1,6 +1,6 @@
 //! A node of an explained plan, and its forms: lines of text for people, JSON for the playground (docs/http.md).
 
-use super::analysis::Actual;
+use crate::query::read::analysis::Actual;
 use serde_json::{Map, Value, json};
 use std::fmt::{self, Formatter};
 

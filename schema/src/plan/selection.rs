@@ -1,11 +1,13 @@
 //! Selections over records, embedded values and connections, as nodes of the plan.
 
-use super::aggregate::{AggregatePlan, AggregationPlan};
+use super::aggregate::AggregateNode;
 use super::build::{Builder, unplanned};
 use super::collect::Collected;
 use super::lines::Lines;
 use super::tree::*;
 use crate::catalog::{Collection, Field, FieldKind, Scalar};
+use crate::query::aggregate::FieldAggregate;
+use crate::query::{Outputs, RelationPath};
 use crate::{Failure, scalar};
 use apollo_compiler::executable::SelectionSet;
 use vivarium_storage::FieldId;
@@ -166,15 +168,15 @@ impl<'d> Builder<'d> {
         let slot = self.slot(Slot::List(Box::new(slot)));
         self.within.push(slot);
         let shared = std::mem::replace(&mut self.shared, false);
-        let mut needs = Needs::default();
+        let mut outputs = Outputs::default();
         let (mut views, mut aggregates) = (Vec::new(), Vec::new());
-        let fields = self.connection_fields(field, (slot, collection), &mut needs, &mut views, &mut aggregates)?;
+        let fields = self.connection_fields(field, (slot, collection), &mut outputs, &mut views, &mut aggregates)?;
         self.within.pop();
         self.shared = shared;
         if let Slot::List(list) = &mut self.slots[slot] {
-            list.needs = needs;
+            list.outputs = outputs;
         }
-        Ok(ConnectionPlan { slot, collection: collection.id, needs, fields, views, aggregates })
+        Ok(ConnectionPlan { slot, collection: collection.id, outputs, fields, views, aggregates })
     }
 
     /// The arguments of a list of records of a collection.
@@ -199,7 +201,8 @@ impl<'d> Builder<'d> {
             after: argument("after"),
             before: argument("before"),
             offset: argument("offset"),
-            needs: Needs::default(),
+            outputs: Outputs::default(),
+            aggregates: Vec::new(),
         }
     }
 
@@ -207,9 +210,9 @@ impl<'d> Builder<'d> {
         &mut self,
         field: &Collected<'d>,
         (slot, collection): (usize, &'d Collection),
-        needs: &mut Needs,
+        outputs: &mut Outputs,
         views: &mut Vec<RecordPlan>,
-        aggregates: &mut Vec<AggregatePlan>,
+        aggregates: &mut Vec<AggregateNode>,
     ) -> Result<Vec<Selected<ConnectionField>>, Failure> {
         let collected = self.collect(&collection.connection_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
@@ -218,26 +221,26 @@ impl<'d> Builder<'d> {
             let kind = match field.name() {
                 "__typename" => ConnectionField::Typename(json_string(&collection.connection_type())),
                 "nodes" => {
-                    needs.records = true;
+                    outputs.records = true;
                     let record = self.record(collection, &field.selections())?;
                     ConnectionField::Nodes { view: push(views, record) }
                 }
                 "edges" => {
-                    needs.records = true;
+                    outputs.records = true;
                     let edges = self.edges(field, collection, views)?;
-                    needs.cursors |= edges.iter().any(|edge| matches!(edge.kind, EdgeField::Cursor));
+                    outputs.cursors |= edges.iter().any(|edge| matches!(edge.kind, EdgeField::Cursor));
                     ConnectionField::Edges(edges)
                 }
-                "pageInfo" => ConnectionField::PageInfo(self.page_info(field, needs)?),
+                "pageInfo" => ConnectionField::PageInfo(self.page_info(field, outputs)?),
                 "totalCount" => {
-                    needs.total = true;
+                    outputs.total = true;
                     ConnectionField::TotalCount
                 }
                 "aggregate" => {
                     let aggregate = *ungrouped.get_or_insert_with(|| {
                         let place = (field.key, location(self.lines, field));
                         let slot = self.aggregate_slot(slot, place, Vec::new(), None);
-                        push(aggregates, AggregatePlan { slot, relations: Vec::new() })
+                        push(aggregates, AggregateNode { slot, relations: Vec::new() })
                     });
                     let mut aggregations = self.take_aggregations(aggregates[aggregate].slot);
                     let fields = self.aggregate(field, collection, &mut aggregations)?;
@@ -258,7 +261,7 @@ impl<'d> Builder<'d> {
     }
 
     /// What the aggregates so far gather.
-    fn take_aggregations(&mut self, slot: usize) -> Vec<AggregationPlan> {
+    fn take_aggregations(&mut self, slot: usize) -> Vec<FieldAggregate> {
         match &mut self.slots[slot] {
             Slot::Aggregate(aggregate) => std::mem::take(&mut aggregate.aggregations),
             _ => unreachable!("the slot was made for a fold"),
@@ -294,7 +297,7 @@ impl<'d> Builder<'d> {
     pub(super) fn page_info(
         &mut self,
         field: &Collected<'d>,
-        needs: &mut Needs,
+        outputs: &mut Outputs,
     ) -> Result<Vec<Selected<PageInfoField>>, Failure> {
         let fields = self.simple("PageInfo", field, |name| match name {
             "__typename" => Some(PageInfoField::Typename),
@@ -307,11 +310,11 @@ impl<'d> Builder<'d> {
         for field in &fields {
             match field.kind {
                 PageInfoField::Typename => {}
-                PageInfoField::HasNextPage => needs.next = true,
-                PageInfoField::HasPreviousPage => needs.previous = true,
+                PageInfoField::HasNextPage => outputs.next = true,
+                PageInfoField::HasPreviousPage => outputs.previous = true,
                 PageInfoField::StartCursor | PageInfoField::EndCursor => {
-                    needs.cursors = true;
-                    needs.records = true;
+                    outputs.cursors = true;
+                    outputs.records = true;
                 }
             }
         }

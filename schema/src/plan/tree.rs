@@ -1,8 +1,9 @@
 //! The plan's tree: what is read, level by level, and where it stands in the answer.
 
-use super::aggregate::{AggregateField, AggregatePlan, AggregateSlot, GroupField};
+use super::aggregate::{AggregateField, AggregateNode, AggregateSlot, GroupField};
 use super::template::Template;
 use crate::catalog::Scalar;
+use crate::query::{Outputs, RelationPath};
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 /// One operation, ready to be given variables.
@@ -89,7 +90,9 @@ pub(crate) struct ListSlot {
     pub(crate) after: Option<Template>,
     pub(crate) before: Option<Template>,
     pub(crate) offset: Option<Template>,
-    pub(crate) needs: Needs,
+    /// The slots of its `aggregate` and `groups` fields, in the order of [`ConnectionPlan::aggregates`].
+    pub(crate) aggregates: Vec<usize>,
+    pub(crate) outputs: Outputs,
 }
 
 /// The records that a write of several is about.
@@ -100,26 +103,6 @@ pub(crate) struct BulkWriteSlot {
     pub(crate) location: (u32, u32),
     pub(crate) filter: Template,
     pub(crate) at_most: Option<Template>,
-}
-
-/// How the records of a nested connection are found from their parents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RelationPath {
-    /// An index of the target whose first element is the reference `field`.
-    Reference { index: IndexId, field: FieldId },
-    /// Links, keyed by the parent.
-    Links { index: IndexId },
-}
-
-/// What of a connection is selected, and so has to be known.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Needs {
-    /// The records themselves.
-    pub(crate) records: bool,
-    pub(crate) cursors: bool,
-    pub(crate) next: bool,
-    pub(crate) previous: bool,
-    pub(crate) total: bool,
 }
 
 /// A root field.
@@ -245,11 +228,11 @@ pub(crate) enum ChildPlan {
 pub(crate) struct ConnectionPlan {
     pub(crate) slot: usize,
     pub(crate) collection: CollectionId,
-    pub(crate) needs: Needs,
+    pub(crate) outputs: Outputs,
     pub(crate) fields: Vec<Selected<ConnectionField>>,
     /// Each selection of nodes is a view of the same records.
     pub(crate) views: Vec<RecordPlan>,
-    pub(crate) aggregates: Vec<AggregatePlan>,
+    pub(crate) aggregates: Vec<AggregateNode>,
 }
 
 /// A page of records of several collections.
@@ -257,7 +240,7 @@ pub(crate) struct ConnectionPlan {
 pub(crate) struct AbstractTypePlan {
     pub(crate) slot: usize,
     pub(crate) members: Vec<CollectionId>,
-    pub(crate) needs: Needs,
+    pub(crate) outputs: Outputs,
     pub(crate) fields: Vec<Selected<ConnectionField>>,
     /// Each selection of nodes, for each member.
     pub(crate) views: Vec<Vec<RecordPlan>>,

@@ -4,14 +4,11 @@
 
 use crate::catalog::{Catalog, Collection, Index, IndexElement};
 use crate::field_path::{collect, value_at};
-use crate::filter::walk;
+use crate::filter::{JSON_CONTAINER, walk};
 use crate::view::link_key;
 use crate::{Code, Failure, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
 use vivarium_storage::{DatabaseId, Document, DocumentId, IndexId, Key, ValueRef};
-
-/// What stands for every list and object in an index over a part of JSON. It sorts behind all other JSON values.
-pub(crate) const JSON_CONTAINER: &[u8] = &[];
 
 /// The entries of one index for one document, ascending by key, each key once.
 ///

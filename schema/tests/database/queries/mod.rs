@@ -8,4 +8,5 @@ mod explain;
 mod golden;
 mod multi_index;
 mod read_cost;
+mod select;
 mod snapshots;

@@ -80,12 +80,12 @@ pub(crate) enum SemiJoinRelation {
 #[derive(Clone, Debug)]
 pub(crate) struct Element {
     pub(crate) direction: Direction,
-    pub(crate) bound: Bound,
+    pub(crate) bound: ElementBound,
 }
 
 /// What an element is bound to.
 #[derive(Clone, Debug)]
-pub(crate) enum Bound {
+pub(crate) enum ElementBound {
     /// One of these, ascending.
     Values(Vec<Value>),
     /// The id of the parent.
@@ -126,7 +126,7 @@ impl AccessPath {
     pub(crate) fn width(&self) -> usize {
         let Access::Index { elements, .. } = &self.access else { return 1 };
         let values = |element: &Element| match &element.bound {
-            Bound::Values(values) => values.len(),
+            ElementBound::Values(values) => values.len(),
             _ => 1,
         };
         elements.iter().map(values).product()
@@ -157,21 +157,21 @@ impl AccessPath {
 impl Element {
     pub(crate) fn is_single(&self) -> bool {
         match &self.bound {
-            Bound::Values(values) => values.len() == 1,
-            Bound::Parent => true,
-            Bound::Selected(access_path) => access_path.is_point(),
-            Bound::Range { .. } | Bound::Prefix(_) => false,
+            ElementBound::Values(values) => values.len() == 1,
+            ElementBound::Parent => true,
+            ElementBound::Selected(access_path) => access_path.is_point(),
+            ElementBound::Range { .. } | ElementBound::Prefix(_) => false,
         }
     }
 
     pub(super) fn is_equal(&self) -> bool {
-        matches!(self.bound, Bound::Values(_) | Bound::Parent | Bound::Selected(_))
+        matches!(self.bound, ElementBound::Values(_) | ElementBound::Parent | ElementBound::Selected(_))
     }
 
     /// The records of another collection that it is bound to.
     fn selected(&self) -> Option<&AccessPath> {
         match &self.bound {
-            Bound::Selected(access_path) => Some(access_path),
+            ElementBound::Selected(access_path) => Some(access_path),
             _ => None,
         }
     }

@@ -2,7 +2,8 @@
 
 use super::exact_sum::{DecimalSum, FloatSum};
 use crate::catalog::{Aggregation, Scalar};
-use crate::plan::aggregate::AggregationPlan;
+use crate::query::aggregate::FieldAggregate;
+use crate::scalar::Representation;
 use crate::{Abort, Code, Failure};
 use sha2::{Digest, Sha256};
 use std::cmp::Ordering;
@@ -98,6 +99,11 @@ pub(crate) enum Total {
 }
 
 impl Total {
+    /// The value, unless it overflowed.
+    pub(super) fn exact(&self) -> Option<ValueRef<'_>> {
+        matches!(self, Total::Nothing | Total::Value(_)).then(|| self.compared())
+    }
+
     /// What it is compared as.
     pub(crate) fn compared(&self) -> ValueRef<'_> {
         match self {
@@ -130,7 +136,7 @@ impl Total {
 }
 
 impl Accumulator {
-    pub(super) fn new(plan: &AggregationPlan, sorted: bool) -> Accumulator {
+    pub(super) fn new(plan: &FieldAggregate, sorted: bool) -> Accumulator {
         let distinct = match (plan.wants.distinct, sorted) {
             (false, _) => Distinct::Unasked,
             (true, true) => Distinct::Sorted { last: Vec::new(), count: 0 },
@@ -231,7 +237,7 @@ impl Accumulator {
     /// The least and the greatest, as the field's type has them. `direction`: of the encodings.
     pub(super) fn extremes(
         &self,
-        plan: &AggregationPlan,
+        plan: &FieldAggregate,
         direction: Direction,
     ) -> Result<Option<(Value, Value)>, Abort> {
         let (Some((first, last)), Some(scalar)) = (&self.extremes, plan.scalar()) else { return Ok(None) };
@@ -243,7 +249,7 @@ impl Accumulator {
         Ok(Some(if direction == Direction::Ascending { (first, last) } else { (last, first) }))
     }
 
-    pub(super) fn sum(&self, plan: &AggregationPlan) -> Total {
+    pub(super) fn sum(&self, plan: &FieldAggregate) -> Total {
         match &self.sum {
             _ if self.count == 0 => Total::Nothing,
             Sum::Unasked => Total::Nothing,
@@ -306,14 +312,27 @@ fn float(value: &ValueRef<'_>) -> f64 {
 /// A value that was read from a key, as its field's type has it. A Decimal has as many digits behind the point as its
 /// field declares, else no zero at its end: its key does not know how it was written.
 pub(super) fn typed(scalar: Scalar, scale: Option<u32>, value: &Value) -> Value {
-    match (scalar, value) {
-        (Scalar::Decimal, Value::Decimal(value)) => Value::Decimal(scaled(*value, scale)),
-        (Scalar::Decimal, Value::Int(value)) => Value::Decimal(scaled(Decimal::from(*value), scale)),
-        (Scalar::Float, value) => match value.scalar() {
+    use Representation as R;
+    match scalar.representation() {
+        R::Decimal => match value {
+            Value::Decimal(value) => Value::Decimal(scaled(*value, scale)),
+            Value::Int(value) => Value::Decimal(scaled(Decimal::from(*value), scale)),
+            null => null.clone(),
+        },
+        R::Float => match value.scalar() {
             Some(number) if !number.is_null() => Value::Float(float(&number)),
             _ => Value::Null,
         },
-        (_, value) => value.clone(),
+        R::String
+        | R::Boolean
+        | R::Int32
+        | R::Int64
+        | R::DateTime
+        | R::Date
+        | R::Duration
+        | R::Uuid
+        | R::Bytes
+        | R::Json => value.clone(),
     }
 }
 

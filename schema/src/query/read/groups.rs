@@ -1,12 +1,12 @@
 //! A fold under way: which group a record belongs to, what each group has come to, and which are answered.
 
 use super::accumulator::{Accumulator, AggregateBudget, Total, typed};
+use crate::Abort;
 use crate::filter::Truth;
-use crate::plan::access::Access;
-use crate::plan::aggregate::AggregationPlan;
-use crate::plan::groups::{BoundAggregate, BoundGroups, Column, GroupKey, GroupOrder, Ordered};
-use crate::plan::having::{Judged, Part};
-use crate::{Abort, Code, Failure};
+use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping};
+use crate::query::having::{GroupValues, Statistic};
+use crate::query::planner::access_path::Access;
+use crate::query::planner::aggregate::{AggregatePlan, Column};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,48 +17,64 @@ use vivarium_storage::{Document, Value, ValueRef};
 /// Bytes that every entry of an index begins with.
 const INDEX_BYTES: usize = 8;
 
-/// What records were folded to: all of them, or a group.
+/// The aggregates of all matching records, or of one group.
 #[derive(Debug)]
-pub(crate) struct Row {
-    /// By the numbers of [`BoundAggregate::keys`].
-    pub(crate) keys: Vec<Value>,
-    pub(crate) count: u64,
-    /// By the numbers of [`BoundAggregate::aggregations`].
-    pub(crate) aggregations: Vec<AggregationResult>,
+pub struct AggregateRow {
+    /// The values that the group's records share.
+    pub keys: Vec<Value>,
+    /// The number of records.
+    pub count: u64,
+    /// The statistics of each aggregated field.
+    pub aggregations: Vec<AggregationResult>,
     encoded: Vec<u8>,
 }
 
-/// What the values of one field were folded to.
+/// The statistics of one field, as far as they were asked for.
 #[derive(Debug)]
-pub(crate) struct AggregationResult {
-    pub(crate) count: u64,
-    pub(crate) distinct: u64,
+pub struct AggregationResult {
+    /// Values that are not null.
+    pub count: u64,
+    /// Distinct values.
+    pub distinct: u64,
     pub(crate) sum: Total,
     pub(crate) average: Total,
-    pub(crate) extremes: Option<(Value, Value)>,
+    /// The minimum and the maximum.
+    pub extremes: Option<(Value, Value)>,
 }
 
-impl Judged for Row {
+impl AggregationResult {
+    /// The sum: null without values, `None` if it overflows its type.
+    pub fn sum(&self) -> Option<ValueRef<'_>> {
+        self.sum.exact()
+    }
+
+    /// The average: null without values, `None` if it overflows its type.
+    pub fn average(&self) -> Option<ValueRef<'_>> {
+        self.average.exact()
+    }
+}
+
+impl GroupValues for AggregateRow {
     fn count(&self) -> i64 {
         i64::try_from(self.count).unwrap_or(i64::MAX)
     }
-    fn part(&self, aggregation: usize, part: Part) -> ValueRef<'_> {
-        let measured = &self.aggregations[aggregation];
+    fn part(&self, aggregation: usize, part: Statistic) -> ValueRef<'_> {
+        let result = &self.aggregations[aggregation];
         let extreme = |of: fn(&(Value, Value)) -> &Value| {
-            measured.extremes.as_ref().map_or(ValueRef::Null, |both| of(both).scalar().expect("extremes are scalars"))
+            result.extremes.as_ref().map_or(ValueRef::Null, |both| of(both).scalar().expect("extremes are scalars"))
         };
         match part {
-            Part::Sum => measured.sum.compared(),
-            Part::Average => measured.average.compared(),
-            Part::Least => extreme(|(least, _)| least),
-            Part::Greatest => extreme(|(_, greatest)| greatest),
+            Statistic::Sum => result.sum.compared(),
+            Statistic::Average => result.average.compared(),
+            Statistic::Least => extreme(|(least, _)| least),
+            Statistic::Greatest => extreme(|(_, greatest)| greatest),
         }
     }
 }
 
 /// One fold under way.
 pub(super) struct Aggregator<'b> {
-    bound: &'b BoundAggregate,
+    bound: &'b AggregatePlan,
     groups: Vec<Group>,
     /// The groups by their keys.
     places: BTreeMap<Box<[u8]>, usize>,
@@ -82,7 +98,7 @@ struct Group {
 }
 
 impl<'b> Aggregator<'b> {
-    pub(super) fn new(bound: &'b BoundAggregate) -> Aggregator<'b> {
+    pub(super) fn new(bound: &'b AggregatePlan) -> Aggregator<'b> {
         let mut sorted = vec![false; bound.aggregations.len()];
         for column in bound.columns.iter().flatten() {
             if let Some(aggregation) = column.aggregation {
@@ -148,7 +164,7 @@ impl<'b> Aggregator<'b> {
         }
         let place = self.place(room)?;
         for (plan, accumulator) in bound.aggregations.iter().zip(&mut self.groups[place].accumulators) {
-            let Some(field) = plan.looks_at() else { continue };
+            let Some(field) = plan.field_to_read() else { continue };
             let value = document.field(field);
             if value.is_null() {
                 continue;
@@ -248,7 +264,7 @@ impl<'b> Aggregator<'b> {
     }
 
     /// What came out, in its order: the one row, or the page of groups.
-    pub(super) fn finish(self) -> Result<Vec<Row>, Abort> {
+    pub(super) fn finish(self) -> Result<Vec<AggregateRow>, Abort> {
         let bound = self.bound;
         let mut rows = Vec::with_capacity(self.groups.len());
         for group in self.groups {
@@ -277,7 +293,7 @@ impl Column {
     }
 }
 
-fn row(bound: &BoundAggregate, group: Group) -> Result<Row, Abort> {
+fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, Abort> {
     let mut keys = Vec::with_capacity(bound.keys.len());
     let mut rest: &[u8] = &group.key;
     for key in &bound.keys {
@@ -287,25 +303,25 @@ fn row(bound: &BoundAggregate, group: Group) -> Result<Row, Abort> {
             None => value,
         });
     }
-    let measured = |(at, (plan, accumulator)): (usize, (&AggregationPlan, Accumulator))| {
+    let result = |(at, (plan, accumulator)): (usize, (&FieldAggregate, Accumulator))| {
         let column = bound.columns.iter().flatten().find(|column| column.aggregation == Some(at));
         let direction = column.map_or(Direction::Ascending, Column::direction);
-        let looked_at = plan.looks_at().is_some();
-        let count = if looked_at { accumulator.count } else { group.count };
+        let fields_to_read = plan.field_to_read().is_some();
+        let count = if fields_to_read { accumulator.count } else { group.count };
         // No two records have one id.
-        let distinct = if looked_at { accumulator.distinct() } else { group.count };
+        let distinct = if fields_to_read { accumulator.distinct() } else { group.count };
         let (sum, average) = (accumulator.sum(plan), accumulator.average());
         Ok(AggregationResult { count, distinct, sum, average, extremes: accumulator.extremes(plan, direction)? })
     };
     let accumulators = bound.aggregations.iter().zip(group.accumulators).enumerate();
-    let aggregations = accumulators.map(measured).collect::<Result<Vec<AggregationResult>, Abort>>()?;
-    Ok(Row { keys, count: group.count, aggregations, encoded: group.key.into_vec() })
+    let aggregations = accumulators.map(result).collect::<Result<Vec<AggregationResult>, Abort>>()?;
+    Ok(AggregateRow { keys, count: group.count, aggregations, encoded: group.key.into_vec() })
 }
 
 /// The groups that are asked for, in order.
-fn page(groups: &BoundGroups, mut rows: Vec<Row>) -> Vec<Row> {
+fn page(groups: &Grouping, mut rows: Vec<AggregateRow>) -> Vec<AggregateRow> {
     let wanted = groups.offset.saturating_add(groups.first);
-    let compare = |one: &Row, other: &Row| {
+    let compare = |one: &AggregateRow, other: &AggregateRow| {
         let by_order = groups.order.iter().map(|order| compared(order, one, other)).find(|order| order.is_ne());
         by_order.unwrap_or_else(|| one.encoded.cmp(&other.encoded))
     };
@@ -322,17 +338,19 @@ fn page(groups: &BoundGroups, mut rows: Vec<Row>) -> Vec<Row> {
     rows
 }
 
-fn compared(order: &GroupOrder, one: &Row, other: &Row) -> Ordering {
-    fn value<'r>(order: &GroupOrder, row: &'r Row) -> ValueRef<'r> {
+fn compared(order: &GroupOrder, one: &AggregateRow, other: &AggregateRow) -> Ordering {
+    fn value<'r>(order: &GroupOrder, row: &'r AggregateRow) -> ValueRef<'r> {
         match order.by {
-            Ordered::Count => ValueRef::Int(row.count()),
-            Ordered::Key(key) => row.keys[key].scalar().expect("keys are scalars"),
-            Ordered::Sum(aggregation) => row.part(aggregation, Part::Sum),
+            GroupSortKey::Count => ValueRef::Int(row.count()),
+            GroupSortKey::Key(key) => row.keys[key].scalar().expect("keys are scalars"),
+            GroupSortKey::Sum(aggregation) => row.part(aggregation, Statistic::Sum),
         }
     }
-    let compare = |one: &Row, other: &Row| match order.by {
-        Ordered::Sum(aggregation) => one.aggregations[aggregation].sum.compare(&other.aggregations[aggregation].sum),
-        Ordered::Count | Ordered::Key(_) => value(order, one).compare(&value(order, other)),
+    let compare = |one: &AggregateRow, other: &AggregateRow| match order.by {
+        GroupSortKey::Sum(aggregation) => {
+            one.aggregations[aggregation].sum.compare(&other.aggregations[aggregation].sum)
+        }
+        GroupSortKey::Count | GroupSortKey::Key(_) => value(order, one).compare(&value(order, other)),
     };
     let nulls = if order.nulls_first { Ordering::Less } else { Ordering::Greater };
     match (value(order, one).is_null(), value(order, other).is_null()) {
@@ -344,10 +362,4 @@ fn compared(order: &GroupOrder, one: &Row, other: &Row) -> Ordering {
             Direction::Descending => compare(other, one),
         },
     }
-}
-
-/// What is said of a sum or an average that its type does not hold.
-pub(super) fn beyond(what: &str, scalar: &str) -> Failure {
-    let message = format!("The {what} is no {scalar}: it has too many digits. Filter to fewer records.");
-    Failure::new(Code::BadUserInput, message)
 }

@@ -1,10 +1,10 @@
 //! The index that would have served a scan, as its directive in SDL.
 
-use super::access::AccessPath;
-use super::indexable::conjuncts;
-use super::order::{Order, OrderKey};
+use super::access_path::AccessPath;
+use super::filter_to_index_range::conjuncts;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::filter::{JsonTest, ListTest, Operator, Predicate, Quantifier, Test, TextOperator};
+use crate::query::order::{Order, OrderKey};
 use vivarium_storage::FieldId;
 
 /// Elements of a suggested index: what comes behind them decides little.
@@ -20,7 +20,7 @@ enum Use {
 }
 
 /// The directives of the indexes that would serve a scan; `None` when none can.
-pub(super) fn suggestion(
+pub(crate) fn suggestion(
     catalog: &Catalog,
     collection: &Collection,
     access_path: &AccessPath,

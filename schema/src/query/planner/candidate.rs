@@ -1,13 +1,16 @@
 //! Candidates: every way to the records of a list that its filter and its order leave open.
 
-use super::access::{Access, AccessPath, Bound, Element, MERGED_MAX, RANGES_MAX, STREAMS_MAX, SemiJoinRelation};
+use super::Planner;
+use super::access_path::{
+    Access, AccessPath, Element, ElementBound, MERGED_MAX, RANGES_MAX, STREAMS_MAX, SemiJoinRelation,
+};
 use super::cost::{self, FILTERED, FIRST_EQUAL, ResidualWork, part};
-use super::indexable::{IndexablePredicate, conjuncts, facts_of};
-use super::optimizer::{Planning, Requirements, select};
-use super::ranges::spans;
-use super::tree::RelationPath;
+use super::filter_to_index_range::{IndexablePredicate, conjuncts, facts_of};
+use super::key_ranges::key_ranges;
+use super::optimizer::{Requirements, plan_subquery};
 use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
 use crate::filter::{Condition, Filter, Predicate, Quantifier, RelationKind};
+use crate::query::select::RelationPath;
 use crate::view::EntryCount;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{FieldId, Value};
@@ -63,7 +66,7 @@ pub(super) struct KnownPrefix {
 
 /// What candidates of one list are made from.
 pub(super) struct PathEnumerator<'a> {
-    pub(super) planning: &'a Planning<'a>,
+    pub(super) planner: &'a Planner<'a>,
     pub(super) collection: &'a Collection,
     pub(super) requirements: &'a Requirements<'a>,
     /// What all has to hold.
@@ -80,14 +83,14 @@ pub(super) struct PathEnumerator<'a> {
 impl<'a> PathEnumerator<'a> {
     /// Of all that is wanted.
     pub(super) fn of(
-        planning: &'a Planning<'a>,
+        planner: &'a Planner<'a>,
         collection: &'a Collection,
         requirements: &'a Requirements<'a>,
     ) -> PathEnumerator<'a> {
         let conjuncts = requirements.filter.map(|filter| conjuncts(&filter.root)).unwrap_or_default();
-        let (own, records) = (conjuncts.len(), planning.statistics.estimated_records(planning.database, collection.id));
+        let (own, records) = (conjuncts.len(), planner.statistics.estimated_records(planner.database, collection.id));
         let mut chooser = PathEnumerator {
-            planning,
+            planner,
             collection,
             requirements,
             conjuncts,
@@ -104,7 +107,7 @@ impl<'a> PathEnumerator<'a> {
     pub(super) fn learn(&mut self) {
         let Some(filter) = self.requirements.filter else { return };
         for (at, conjunct) in self.conjuncts.iter().enumerate().take(self.own) {
-            facts_of(self.planning, filter, conjunct, at, &[], &mut self.facts);
+            facts_of(self.planner, filter, conjunct, at, &[], &mut self.facts);
         }
     }
 
@@ -134,12 +137,12 @@ impl<'a> PathEnumerator<'a> {
     pub(super) fn refine_estimates(&mut self, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
         for candidate in &mut candidates {
             let Access::Index { index, elements, .. } = &candidate.access else { continue };
-            let plain = |element: &Element| !matches!(element.bound, Bound::Parent | Bound::Selected(_));
+            let plain = |element: &Element| !matches!(element.bound, ElementBound::Parent | ElementBound::Selected(_));
             if elements.is_empty() || !elements.iter().all(plain) {
                 continue;
             }
-            let ranges = spans(key::index(self.planning.database, *index), elements, None);
-            match self.planning.statistics.entries(&ranges) {
+            let ranges = key_ranges(key::index(self.planner.database, *index), elements, None);
+            match self.planner.statistics.entries(&ranges) {
                 Some(EntryCount::Exactly(entries)) => candidate.rows = entries as f64,
                 Some(EntryCount::MoreThan(entries)) => candidate.rows = candidate.rows.max(2.0 * entries as f64),
                 None => continue,
@@ -213,7 +216,7 @@ impl<'a> PathEnumerator<'a> {
             else {
                 return None;
             };
-            let from = select(self.planning, relation.target, inner);
+            let from = plan_subquery(self.planner, relation.target, inner);
             if from.scans {
                 return None;
             }
@@ -256,8 +259,8 @@ impl<'a> PathEnumerator<'a> {
         for element in &index.elements {
             let Some((bound, fact)) = self.bound(element, known.ranges) else { break };
             match &bound {
-                Bound::Values(values) => known.ranges *= values.len().max(1),
-                Bound::Selected(access_path) => known.before += access_path.cost,
+                ElementBound::Values(values) => known.ranges *= values.len().max(1),
+                ElementBound::Selected(access_path) => known.before += access_path.cost,
                 _ => {}
             }
             known.rows *= part(&bound, known.elements.is_empty());
@@ -274,7 +277,7 @@ impl<'a> PathEnumerator<'a> {
             }
         }
         if let Some(RelationPath::Reference { .. }) = self.requirements.via
-            && !matches!(known.elements.first(), Some(Element { bound: Bound::Parent, .. }))
+            && !matches!(known.elements.first(), Some(Element { bound: ElementBound::Parent, .. }))
         {
             return None;
         }
@@ -302,7 +305,7 @@ impl<'a> PathEnumerator<'a> {
             return None;
         }
         let full = index.unique && elements.len() == index.elements.len() && elements.iter().all(Element::is_equal);
-        if full && !elements.iter().any(|element| matches!(element.bound, Bound::Selected(_))) {
+        if full && !elements.iter().any(|element| matches!(element.bound, ElementBound::Selected(_))) {
             rows = ranges as f64;
         }
         let served = if each.is_some() { None } else { self.serves_order(index, &elements) };
@@ -319,21 +322,22 @@ impl<'a> PathEnumerator<'a> {
     }
 
     /// What is known of an element, and the fact that says so.
-    fn bound(&self, element: &IndexElement, ranges: usize) -> Option<(Bound, Option<&IndexablePredicate>)> {
+    fn bound(&self, element: &IndexElement, ranges: usize) -> Option<(ElementBound, Option<&IndexablePredicate>)> {
         if let Some(RelationPath::Reference { field, .. }) = self.requirements.via
             && element.path == [field]
         {
-            return Some((Bound::Parent, None));
+            return Some((ElementBound::Parent, None));
         }
         let fits = |fact: &&IndexablePredicate| {
             let few = match &fact.bound {
-                Bound::Values(values) => ranges * values.len() <= RANGES_MAX,
+                ElementBound::Values(values) => ranges * values.len() <= RANGES_MAX,
                 _ => true,
             };
             fact.path == element.path && fact.json == element.json && fact.each == element.each && few
         };
-        let equal =
-            |fact: &&IndexablePredicate| fits(fact) && !matches!(fact.bound, Bound::Range { .. } | Bound::Prefix(_));
+        let equal = |fact: &&IndexablePredicate| {
+            fits(fact) && !matches!(fact.bound, ElementBound::Range { .. } | ElementBound::Prefix(_))
+        };
         let fact = self.facts.iter().find(equal).or_else(|| self.facts.iter().find(fits))?;
         Some((fact.bound.clone(), Some(fact)))
     }
@@ -345,7 +349,7 @@ impl<'a> PathEnumerator<'a> {
         let merges = |values: &[Value]| self.requirements.via.is_none() && !values.is_empty();
         let streams = elements[..fixed].iter().try_fold(1, |streams, element| match &element.bound {
             _ if element.is_single() => Some(streams),
-            Bound::Values(values) if merges(values) => Some(streams * values.len()),
+            ElementBound::Values(values) if merges(values) => Some(streams * values.len()),
             _ => None,
         })?;
         if streams > 1 && !self.merges(streams) {
@@ -379,7 +383,7 @@ impl<'a> PathEnumerator<'a> {
                 return None;
             }
         }
-        let never_null = |path: &[FieldId]| never_null(self.planning.catalog, self.collection, path);
+        let never_null = |path: &[FieldId]| never_null(self.planner.catalog, self.collection, path);
         let distinct =
             index.unique && index.elements.iter().all(|element| element.json.is_empty() && never_null(&element.path));
         if distinct && keys.len() >= rest.len() {

@@ -1,10 +1,11 @@
 //! The page of records that are known by id, found by an index that has them in order: no document is read but those of
 //! the page, however many records match.
 
-use super::connection::{Asked, Page, PageWindow, Part, whole};
-use super::reader::{BATCH, Reader};
+use super::page::{PageRequest, Part, Slice, whole};
+use super::selection::Page;
+use super::{BATCH, Reader};
 use crate::Abort;
-use crate::plan::access::{Access, AccessPath, Bound};
+use crate::query::planner::access_path::{Access, AccessPath, ElementBound};
 use crate::view::{RangeScan, Record};
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{CollectionId, DocumentId};
@@ -27,13 +28,13 @@ impl Reader<'_> {
     /// The page of the records with these ids, by an index that is in order. `None` when that takes longer than to sort them.
     pub(super) async fn page_among(
         &mut self,
-        asked: Asked<'_>,
+        request: PageRequest<'_>,
         index: &AccessPath,
         ids: &[DocumentId],
     ) -> Result<Option<(Vec<Record>, Page)>, Abort> {
         let Access::Index { elements, .. } = &index.access else { return Ok(None) };
-        let selects = elements.iter().any(|element| matches!(element.bound, Bound::Selected(_)));
-        let wanted = (asked.paging.offset + asked.paging.count + 1) as f64;
+        let selects = elements.iter().any(|element| matches!(element.bound, ElementBound::Selected(_)));
+        let wanted = (request.window.offset + request.window.count + 1) as f64;
         let left = ids.len() * PASSED;
         // They are thought to lie anywhere in the index, which has an entry for each record, and may all lie at its end.
         let entries = self.view.estimated_count(index.collection) as f64;
@@ -42,7 +43,7 @@ impl Reader<'_> {
             return Ok(None);
         }
         let mut among = OrderedIdScan { ids, left, gave_up: false };
-        let (records, mut page) = self.ordered_page(asked, index, elements, Some(&mut among)).await?;
+        let (records, mut page) = self.ordered_page(request, index, elements, Some(&mut among)).await?;
         if among.gave_up {
             sometimes("records that are wanted in order lie too far apart in an index");
             return Ok(None);
@@ -58,11 +59,11 @@ impl Reader<'_> {
         stream: &mut RangeScan,
         collection: CollectionId,
         among: &mut OrderedIdScan<'_>,
-        want: PageWindow,
+        slice: Slice,
     ) -> Result<Part, Abort> {
         let (mut found, mut skipped, mut more) = (Vec::new(), 0, false);
-        let mut batch = (4 * (want.offset + want.count + 1)).clamp(BATCH_MIN, BATCH);
-        while !more && (want.more || found.len() < want.count) && skipped + found.len() < among.ids.len() {
+        let mut batch = (4 * (slice.offset + slice.count + 1)).clamp(BATCH_MIN, BATCH);
+        while !more && (slice.more || found.len() < slice.count) && skipped + found.len() < among.ids.len() {
             let rows = stream.next(&mut self.view, batch.min(among.left)).await?;
             if rows.is_empty() {
                 among.gave_up |= !stream.has_ended();
@@ -75,9 +76,9 @@ impl Reader<'_> {
                 if among.ids.binary_search(&id).is_err() {
                     continue;
                 }
-                if skipped < want.offset {
+                if skipped < slice.offset {
                     skipped += 1;
-                } else if found.len() < want.count {
+                } else if found.len() < slice.count {
                     found.push(id);
                 } else {
                     more = true;

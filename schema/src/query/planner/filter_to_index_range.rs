@@ -1,11 +1,12 @@
 //! Facts: what a filter says that an index could serve, and whether that is all it says.
 
-use super::access::Bound;
-use super::optimizer::{Planning, select};
+use super::Planner;
+use super::access_path::ElementBound;
+use super::optimizer::plan_subquery;
 use crate::filter::{
-    Condition, Filter, JsonTest, ListTest, Operator, Predicate, Quantifier, RelationKind, Test, TextOperator,
+    Condition, Filter, JSON_CONTAINER, JsonTest, ListTest, Operator, Predicate, Quantifier, RelationKind, Test,
+    TextOperator,
 };
-use crate::write::entries::JSON_CONTAINER;
 use vivarium_storage::{FieldId, Value};
 
 /// A condition that an index can serve.
@@ -15,7 +16,7 @@ pub(super) struct IndexablePredicate {
     /// Further into a JSON field.
     pub(super) json: Vec<String>,
     pub(super) each: bool,
-    pub(super) bound: Bound,
+    pub(super) bound: ElementBound,
     /// The conjunct that it comes from.
     pub(super) conjunct: usize,
     /// It says all that the conjunct says.
@@ -31,7 +32,7 @@ pub(super) fn conjuncts(root: &Predicate) -> Vec<&Predicate> {
 }
 
 pub(super) fn facts_of(
-    planning: &Planning<'_>,
+    planner: &Planner<'_>,
     filter: &Filter,
     predicate: &Predicate,
     conjunct: usize,
@@ -62,7 +63,7 @@ pub(super) fn facts_of(
                 path: path(*field),
                 json: Vec::new(),
                 each: true,
-                bound: Bound::Values(values),
+                bound: ElementBound::Values(values),
                 conjunct,
                 whole,
             });
@@ -82,14 +83,14 @@ pub(super) fn facts_of(
         }
         Predicate::Embedded { field, predicate } => {
             let before = facts.len();
-            facts_of(planning, filter, predicate, conjunct, &path(*field), facts);
+            facts_of(planner, filter, predicate, conjunct, &path(*field), facts);
             if facts.len() != before + 1 {
                 facts[before..].iter_mut().for_each(|fact| fact.whole = false);
             }
         }
         Predicate::Elements { field, quantifier: Quantifier::Some, predicate } => {
             let before = facts.len();
-            facts_of(planning, filter, predicate, conjunct, &path(*field), facts);
+            facts_of(planner, filter, predicate, conjunct, &path(*field), facts);
             let alone = facts.len() == before + 1;
             for fact in &mut facts[before..] {
                 fact.each = true;
@@ -98,7 +99,7 @@ pub(super) fn facts_of(
         }
         Predicate::All(parts) => {
             let before = facts.len();
-            parts.iter().for_each(|part| facts_of(planning, filter, part, conjunct, within, facts));
+            parts.iter().for_each(|part| facts_of(planner, filter, part, conjunct, within, facts));
             if parts.len() > 1 {
                 facts[before..].iter_mut().for_each(|fact| fact.whole = false);
             }
@@ -107,12 +108,12 @@ pub(super) fn facts_of(
             let relation = &filter.relations[*number];
             let RelationKind::Reference { field, .. } = relation.kind else { return };
             let bound = match &relation.condition {
-                Condition::Exists(false) => Bound::Values(vec![Value::Null]),
+                Condition::Exists(false) => ElementBound::Values(vec![Value::Null]),
                 Condition::Matches(inner) => match &inner.root {
                     Predicate::Id { ids, among: true } => {
-                        Bound::Values(ids.iter().map(|id| Value::Uuid(*id)).collect())
+                        ElementBound::Values(ids.iter().map(|id| Value::Uuid(*id)).collect())
                     }
-                    _ => Bound::Selected(Box::new(select(planning, relation.target, inner))),
+                    _ => ElementBound::Selected(Box::new(plan_subquery(planner, relation.target, inner))),
                 },
                 _ => return,
             };
@@ -130,7 +131,7 @@ pub(super) fn facts_of(
 }
 
 /// What a test says that an index can serve, and whether that is all it says.
-fn bound_of(test: &Test) -> Option<(Bound, bool)> {
+fn bound_of(test: &Test) -> Option<(ElementBound, bool)> {
     if test.folded {
         return None;
     }
@@ -138,11 +139,11 @@ fn bound_of(test: &Test) -> Option<(Bound, bool)> {
     let (mut lower, mut upper, mut others) = (None, None, false);
     for operator in &test.operators {
         match operator {
-            Operator::Equal(value) => return Some((Bound::Values(vec![value.clone()]), alone)),
-            Operator::In(values) => return Some((Bound::Values(values.clone()), alone)),
-            Operator::IsNull(true) => return Some((Bound::Values(vec![Value::Null]), alone)),
+            Operator::Equal(value) => return Some((ElementBound::Values(vec![value.clone()]), alone)),
+            Operator::In(values) => return Some((ElementBound::Values(values.clone()), alone)),
+            Operator::IsNull(true) => return Some((ElementBound::Values(vec![Value::Null]), alone)),
             Operator::Text(TextOperator::StartsWith(prefix)) if alone && !prefix.is_empty() => {
-                return Some((Bound::Prefix(prefix.clone()), true));
+                return Some((ElementBound::Prefix(prefix.clone()), true));
             }
             Operator::Greater(value) if lower.is_none() => lower = Some((value.clone(), false)),
             Operator::GreaterOrEqual(value) if lower.is_none() => lower = Some((value.clone(), true)),
@@ -151,16 +152,16 @@ fn bound_of(test: &Test) -> Option<(Bound, bool)> {
             _ => others = true,
         }
     }
-    (lower.is_some() || upper.is_some()).then_some((Bound::Range { lower, upper }, !others))
+    (lower.is_some() || upper.is_some()).then_some((ElementBound::Range { lower, upper }, !others))
 }
 
 /// As [`bound_of`], for a part of JSON: numbers are ordered among numbers and strings among strings.
-fn bound_of_json(test: &JsonTest) -> Option<(Bound, bool)> {
+fn bound_of_json(test: &JsonTest) -> Option<(ElementBound, bool)> {
     let container = || Value::Bytes(JSON_CONTAINER.to_vec());
     match test {
-        JsonTest::IsNull(true) => Some((Bound::Values(vec![Value::Null]), true)),
-        JsonTest::Equal(Value::Map(_) | Value::List(_)) => Some((Bound::Values(vec![container()]), false)),
-        JsonTest::Equal(value) => Some((Bound::Values(vec![value.clone()]), true)),
+        JsonTest::IsNull(true) => Some((ElementBound::Values(vec![Value::Null]), true)),
+        JsonTest::Equal(Value::Map(_) | Value::List(_)) => Some((ElementBound::Values(vec![container()]), false)),
+        JsonTest::Equal(value) => Some((ElementBound::Values(vec![value.clone()]), true)),
         JsonTest::Compare(Test { operators, .. }) => {
             let [operator] = operators.as_slice() else { return None };
             let (Operator::Less(value)
@@ -184,7 +185,7 @@ fn bound_of_json(test: &JsonTest) -> Option<(Bound, bool)> {
                 Operator::Greater(_) => ((value.clone(), false), last),
                 _ => ((value.clone(), true), last),
             };
-            Some((Bound::Range { lower: Some(lower), upper: Some(upper) }, true))
+            Some((ElementBound::Range { lower: Some(lower), upper: Some(upper) }, true))
         }
         _ => None,
     }

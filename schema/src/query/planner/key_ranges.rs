@@ -2,16 +2,16 @@
 //!
 //! They are ascending and disjoint, and together hold all entries that fit and no others.
 
-use super::access::{Bound, Element};
+use super::access_path::{Element, ElementBound};
 use vivarium_storage::{DocumentId, KeyRange, Value, ValueRef, key};
 
 /// The ranges that an index's elements allow, ascending.
-pub(crate) fn spans(prefix: Vec<u8>, elements: &[Element], parent: Option<DocumentId>) -> Vec<KeyRange> {
+pub(crate) fn key_ranges(prefix: Vec<u8>, elements: &[Element], parent: Option<DocumentId>) -> Vec<KeyRange> {
     let mut prefixes = vec![prefix];
     for element in elements {
         let direction = element.direction;
         match &element.bound {
-            Bound::Values(values) => {
+            ElementBound::Values(values) => {
                 let extended = |prefix: &Vec<u8>| {
                     let one = |value: &Value| {
                         let mut key = prefix.clone();
@@ -22,17 +22,17 @@ pub(crate) fn spans(prefix: Vec<u8>, elements: &[Element], parent: Option<Docume
                 };
                 prefixes = prefixes.iter().flat_map(extended).collect();
             }
-            Bound::Parent => {
+            ElementBound::Parent => {
                 let parent = parent.expect("nested connections have parents");
                 prefixes.iter_mut().for_each(|key| key::encode(ValueRef::Uuid(parent), direction, key));
             }
-            Bound::Range { .. } | Bound::Prefix(_) => {
+            ElementBound::Range { .. } | ElementBound::Prefix(_) => {
                 let mut ranges: Vec<KeyRange> = prefixes.iter().map(|prefix| bounded(prefix, element)).collect();
                 ranges.retain(|range| !range.is_empty());
                 ranges.sort_by(|one, other| one.start.cmp(&other.start));
                 return ranges;
             }
-            Bound::Selected(_) => unreachable!("selections are resolved before"),
+            ElementBound::Selected(_) => unreachable!("selections are resolved before"),
         }
     }
     let mut ranges: Vec<KeyRange> = prefixes.iter().map(|prefix| KeyRange::prefix(prefix)).collect();
@@ -51,7 +51,7 @@ fn bounded(prefix: &[u8], element: &Element) -> KeyRange {
     let all = KeyRange::prefix(prefix);
     let ascending = element.direction == key::Direction::Ascending;
     match &element.bound {
-        Bound::Range { lower, upper } => {
+        ElementBound::Range { lower, upper } => {
             let after_null = past(&Value::Null);
             let before_null = from(&Value::Null);
             let (low, high) = if ascending { (lower, upper) } else { (upper, lower) };
@@ -69,7 +69,7 @@ fn bounded(prefix: &[u8], element: &Element) -> KeyRange {
             };
             KeyRange { start, end }
         }
-        Bound::Prefix(text) => {
+        ElementBound::Prefix(text) => {
             // The encoding of a string without its end is what all that begin so have in common.
             let whole = encoded(&Value::String(text.clone()));
             let end = encoded(&Value::String(String::new())).len() - prefix.len() - 1;

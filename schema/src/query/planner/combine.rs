@@ -1,9 +1,9 @@
 //! Candidates of several accesses: records that all of them lead to, or that one of them leads to.
 
-use super::access::{Access, AccessPath, Bound};
+use super::access_path::{Access, AccessPath, ElementBound};
 use super::candidate::{Candidate, PathEnumerator};
 use super::cost;
-use super::indexable::conjuncts;
+use super::filter_to_index_range::conjuncts;
 use super::optimizer::cheapest;
 use crate::filter::Predicate;
 
@@ -112,13 +112,14 @@ impl<'a> Branch<'a> {
         let own = all.len();
         let beside = whole.conjuncts.iter().enumerate().filter(|(other, _)| *other != at);
         all.extend(beside.map(|(_, conjunct)| *conjunct));
-        let (planning, collection, requirements) = (whole.planning, whole.collection, whole.requirements);
+        let (planner, collection, requirements) = (whole.planner, whole.collection, whole.requirements);
         let (facts, records, sizes) = (Vec::new(), whole.records, Vec::new());
         let mut chooser =
-            PathEnumerator { planning, collection, requirements, conjuncts: all, own, facts, records, sizes };
+            PathEnumerator { planner, collection, requirements, conjuncts: all, own, facts, records, sizes };
         chooser.learn();
         // Records that others lead to are selected once, not once for each branch.
-        let plain = whole.facts.iter().filter(|fact| fact.conjunct != at && !matches!(fact.bound, Bound::Selected(_)));
+        let plain =
+            whole.facts.iter().filter(|fact| fact.conjunct != at && !matches!(fact.bound, ElementBound::Selected(_)));
         chooser.facts.extend(plain.cloned().map(|mut fact| {
             fact.conjunct = own + if fact.conjunct < at { fact.conjunct } else { fact.conjunct - 1 };
             fact

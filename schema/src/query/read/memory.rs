@@ -22,7 +22,7 @@ impl Memory {
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not fit.
-    pub(super) fn keep(&mut self, records: &[Record], keys: &[Vec<u8>]) -> Result<(), Failure> {
+    pub(crate) fn keep(&mut self, records: &[Record], keys: &[Vec<u8>]) -> Result<(), Failure> {
         let keys: usize = keys.iter().map(|key| size_of_val(key) + key.len()).sum();
         self.kept += bytes_of(records) + keys;
         self.check(0)
@@ -32,7 +32,7 @@ impl Memory {
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not.
-    pub(super) fn check(&self, bytes: usize) -> Result<(), Failure> {
+    pub(crate) fn check(&self, bytes: usize) -> Result<(), Failure> {
         let limit = self.bytes_max;
         if self.kept.saturating_add(bytes) <= limit {
             return Ok(());

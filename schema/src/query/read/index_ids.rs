@@ -3,11 +3,10 @@
 //!
 //! What is gathered is ascending, each id once, and at least all that match: filters are asked of the records.
 
-use super::Reader;
-use super::reader::BATCH;
+use super::{BATCH, Reader};
 use crate::Abort;
-use crate::plan::access::{Access, AccessPath, Bound, Element, SemiJoinRelation};
-use crate::plan::ranges::spans;
+use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
+use crate::query::planner::key_ranges::key_ranges;
 use crate::view::{IndexRef, ScanSource};
 use std::collections::BTreeSet;
 use vivarium_storage::key::successor;
@@ -34,9 +33,9 @@ impl Reader<'_> {
         let mut resolved = Vec::with_capacity(elements.len());
         for element in elements {
             let bound = match &element.bound {
-                Bound::Selected(access_path) => {
-                    let ids = Box::pin(self.select(access_path)).await?;
-                    Bound::Values(ids.into_iter().map(Value::Uuid).collect())
+                ElementBound::Selected(access_path) => {
+                    let ids = Box::pin(self.matching_ids(access_path)).await?;
+                    ElementBound::Values(ids.into_iter().map(Value::Uuid).collect())
                 }
                 other => other.clone(),
             };
@@ -46,14 +45,14 @@ impl Reader<'_> {
     }
 
     /// The ids of all records that a choice leads to, ascending.
-    pub(super) async fn select(&mut self, access_path: &AccessPath) -> Result<Vec<DocumentId>, Abort> {
+    pub(super) async fn matching_ids(&mut self, access_path: &AccessPath) -> Result<Vec<DocumentId>, Abort> {
         if let (Access::Documents { .. }, filter) = (&access_path.access, &access_path.residual) {
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             let mut ids = Vec::new();
             loop {
-                let began = self.began();
+                let began = self.start_step();
                 let rows = stream.next(&mut self.view, BATCH).await?;
-                self.came_to(access_path, rows.len(), began);
+                self.record_step(access_path, rows.len(), began);
                 if rows.is_empty() {
                     return Ok(ids);
                 }
@@ -62,9 +61,9 @@ impl Reader<'_> {
                 ids.extend(records.iter().map(|record| record.id));
             }
         }
-        let began = self.began();
+        let began = self.start_step();
         let CandidateIds { ids, followed } = self.all_reached(access_path).await?;
-        self.came_to(access_path, 0, began);
+        self.record_step(access_path, 0, began);
         let Some(filter) = access_path.left(followed) else { return Ok(ids) };
         let mut matching = Vec::new();
         for ids in ids.chunks(BATCH) {
@@ -93,7 +92,7 @@ impl Reader<'_> {
             Access::Ids(ids) => ids.clone(),
             Access::Index { index, unique, elements, rest, .. } => {
                 let elements = self.resolved(elements).await?;
-                let ranges = spans(key::index(self.view.database(), *index), &elements, None);
+                let ranges = key_ranges(key::index(self.view.database(), *index), &elements, None);
                 let ids = if *unique && rest.is_empty() {
                     self.points_and_ranges(access_path.index(), ranges, &elements, most).await?
                 } else {
@@ -101,13 +100,13 @@ impl Reader<'_> {
                 };
                 // Not all were read, and a record may have several: how many records they are says nothing.
                 if ids.len() > most {
-                    self.came_to(access_path, ids.len(), None);
+                    self.record_step(access_path, ids.len(), None);
                     return Ok(None);
                 }
                 ids
             }
             Access::SemiJoin { relation, from } => {
-                let selected = Box::pin(self.select(from)).await?;
+                let selected = Box::pin(self.matching_ids(from)).await?;
                 self.back(*relation, from.collection, &selected, access_path.collection).await?
             }
             Access::Intersection(parts) => {
@@ -130,7 +129,7 @@ impl Reader<'_> {
         };
         ids.sort_unstable();
         ids.dedup();
-        self.came_to(access_path, ids.len(), None);
+        self.record_step(access_path, ids.len(), None);
         Ok((ids.len() <= most).then_some(CandidateIds { ids, followed }))
     }
 
@@ -145,7 +144,7 @@ impl Reader<'_> {
                 // They come by id: no further than the ids that they are to be found among.
                 Some(range) => {
                     let ids = self.entries(part.index(), vec![range], most).await?;
-                    self.came_to(part, ids.len(), None);
+                    self.record_step(part, ids.len(), None);
                     (ids.len() <= most).then_some(CandidateIds { ids, followed: true })
                 }
                 None => self.reached(part, most).await?,
@@ -174,11 +173,11 @@ impl Reader<'_> {
     /// The range of an index's entries that lead to ids between two, where they come by id.
     fn between(&self, access_path: &AccessPath, least: DocumentId, greatest: DocumentId) -> Option<KeyRange> {
         let Access::Index { index, unique: false, elements, rest, .. } = &access_path.access else { return None };
-        let one = |element: &Element| matches!(&element.bound, Bound::Values(values) if values.len() == 1);
+        let one = |element: &Element| matches!(&element.bound, ElementBound::Values(values) if values.len() == 1);
         if !rest.is_empty() || !elements.iter().all(one) {
             return None;
         }
-        let prefix = spans(key::index(self.view.database(), *index), elements, None).pop()?.start.into_vec();
+        let prefix = key_ranges(key::index(self.view.database(), *index), elements, None).pop()?.start.into_vec();
         let at = |id: DocumentId| {
             let mut key = prefix.clone();
             key::push_id(&mut key, id);
@@ -195,9 +194,9 @@ impl Reader<'_> {
         most: usize,
     ) -> Result<Vec<DocumentId>, Abort> {
         let has_null = |element: &Element| match &element.bound {
-            Bound::Values(values) => values.iter().any(Value::is_null),
-            Bound::Range { .. } | Bound::Prefix(_) => true,
-            Bound::Parent | Bound::Selected(_) => false,
+            ElementBound::Values(values) => values.iter().any(Value::is_null),
+            ElementBound::Range { .. } | ElementBound::Prefix(_) => true,
+            ElementBound::Parent | ElementBound::Selected(_) => false,
         };
         // While a mutation runs, records may share a unique key: all but one stand behind its entry.
         if elements.iter().any(has_null) || self.view.has_writes() {

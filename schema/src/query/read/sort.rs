@@ -2,18 +2,18 @@
 
 use super::Reader;
 use crate::Abort;
-use crate::plan::order::{Order, OrderKey, OrderLeaf, Step};
+use crate::query::order::{Order, OrderKey, OrderLeaf, Step};
 use crate::view::{IndexRef, Record};
 use std::collections::BTreeMap;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
 /// The sort keys of records, in their order.
-pub(super) type SortKeys = Vec<Vec<u8>>;
+pub(crate) type SortKeys = Vec<Vec<u8>>;
 
 impl Reader<'_> {
     /// The bytes that each record sorts by.
-    pub(super) async fn sort_keys(&mut self, order: &Order, records: &[Record]) -> Result<SortKeys, Abort> {
+    pub(crate) async fn sort_keys(&mut self, order: &Order, records: &[Record]) -> Result<SortKeys, Abort> {
         let mut keys: SortKeys = records.iter().map(|_| Vec::with_capacity(24)).collect();
         for key in &order.keys {
             match own_steps(key) {

@@ -1,21 +1,15 @@
 //! The choice among candidates: the cheapest way to the records of a list, and what to do when it was a wrong guess.
 
-use super::access::{Access, AccessPath};
+use super::Planner;
+use super::access_path::{Access, AccessPath};
 use super::candidate::{Candidate, PathEnumerator};
-use super::order::Order;
-use super::tree::RelationPath;
-use crate::catalog::{Catalog, Collection};
+use crate::catalog::Collection;
 use crate::filter::Filter;
-use crate::view::{EntryCount, Statistics};
+use crate::query::order::Order;
+use crate::query::select::RelationPath;
+use crate::view::EntryCount;
 use vivarium_storage::key::Direction;
-use vivarium_storage::{CollectionId, DatabaseId, FieldId};
-
-/// What choosing needs to know.
-pub(crate) struct Planning<'a> {
-    pub(crate) catalog: &'a Catalog,
-    pub(crate) database: DatabaseId,
-    pub(crate) statistics: &'a Statistics<'a>,
-}
+use vivarium_storage::{CollectionId, FieldId};
 
 /// What is asked of an access.
 pub(crate) struct Requirements<'a> {
@@ -28,14 +22,20 @@ pub(crate) struct Requirements<'a> {
     /// All that match are counted: by entries alone where these come in order and no filter is left, else by reading them.
     pub(crate) counted: bool,
     pub(crate) via: Option<RelationPath>,
-    /// Entries to gather before another way is taken: what is known before reading is a guess.
-    pub(crate) gather_max: usize,
+}
+
+impl<'a> Requirements<'a> {
+    /// All matching records, in any order.
+    pub(super) fn unordered(filter: Option<&'a Filter>, via: Option<RelationPath>) -> Requirements<'a> {
+        static BY_ID: Order = Order { keys: Vec::new(), ids: Direction::Ascending, hash: 0 };
+        Requirements { filter, order: &BY_ID, enough: None, passed: 0, counted: false, via }
+    }
 }
 
 impl AccessPath {
     /// The cheapest way to what is wanted.
-    pub(crate) fn of(planning: &Planning<'_>, collection: &Collection, requirements: &Requirements<'_>) -> AccessPath {
-        let mut chooser = PathEnumerator::of(planning, collection, requirements);
+    pub(crate) fn of(planner: &Planner<'_>, collection: &Collection, requirements: &Requirements<'_>) -> AccessPath {
+        let mut chooser = PathEnumerator::of(planner, collection, requirements);
         let mut candidates = chooser.singles();
         let filters = |at: usize| candidates[at].covered.len() < chooser.conjuncts.len();
         if requirements.via.is_none() && cheapest(&candidates, |_| true).is_some_and(filters) {
@@ -51,7 +51,7 @@ impl AccessPath {
             Access::Ids(_) | Access::Links { .. } | Access::Documents { .. } => false,
         };
         let mut access_path = chooser.access_path(chosen);
-        access_path.count(planning);
+        access_path.count(planner);
         // What comes in order is read no further than it is needed.
         if let Some(enough) = requirements
             .enough
@@ -62,7 +62,7 @@ impl AccessPath {
         if requirements.enough.is_some() && requirements.via.is_none() && gathers && !access_path.ordered {
             // To count what matches, all of it has to be gathered: then an index only tells its order.
             let (most, tells): (_, fn(&Candidate) -> bool) = match requirements.counted {
-                false => (requirements.gather_max, Candidate::streams),
+                false => (planner.gather_max, Candidate::streams),
                 true if access_path.residual.is_none() => (usize::MAX, Candidate::is_ordered_index),
                 true => return access_path,
             };
@@ -74,9 +74,9 @@ impl AccessPath {
     }
 
     /// Replaces the guess of how much a scan reads. What is chosen was chosen as for a collection that has grown.
-    fn count(&mut self, planning: &Planning<'_>) {
+    fn count(&mut self, planner: &Planner<'_>) {
         if self.scans
-            && let Some(EntryCount::Exactly(records)) = planning.statistics.records(planning.database, self.collection)
+            && let Some(EntryCount::Exactly(records)) = planner.statistics.records(planner.database, self.collection)
         {
             let records = records as f64;
             self.cost *= records / self.rows.max(1.0);
@@ -87,12 +87,12 @@ impl AccessPath {
     /// The cheapest index whose entries tell the values of `fields` of all that is wanted, and of nothing else. No
     /// document is read then.
     pub(crate) fn covering(
-        planning: &Planning<'_>,
+        planner: &Planner<'_>,
         collection: &Collection,
         requirements: &Requirements<'_>,
         fields: &[FieldId],
     ) -> Option<AccessPath> {
-        let mut chooser = PathEnumerator::of(planning, collection, requirements);
+        let mut chooser = PathEnumerator::of(planner, collection, requirements);
         let mut candidates = match requirements.via {
             Some(RelationPath::Links { .. }) if fields.is_empty() && requirements.filter.is_none() => chooser.singles(),
             Some(RelationPath::Links { .. }) => return None,
@@ -113,18 +113,7 @@ pub(super) fn cheapest(candidates: &[Candidate], requirements: impl Fn(&Candidat
 }
 
 /// The cheapest way to all records that match a filter, in any order.
-pub(crate) fn select(planning: &Planning<'_>, collection: CollectionId, filter: &Filter) -> AccessPath {
-    let collection = planning.catalog.collection(collection).expect("a catalog resolves its own relations");
-    let order = Order { keys: Vec::new(), ids: Direction::Ascending, hash: 0 };
-    let filter = Some(filter);
-    let requirements = Requirements {
-        filter,
-        order: &order,
-        enough: None,
-        passed: 0,
-        counted: false,
-        via: None,
-        gather_max: usize::MAX,
-    };
-    AccessPath::of(planning, collection, &requirements)
+pub(crate) fn plan_subquery(planner: &Planner<'_>, collection: CollectionId, filter: &Filter) -> AccessPath {
+    let collection = planner.catalog.collection(collection).expect("a catalog resolves its own relations");
+    AccessPath::of(planner, collection, &Requirements::unordered(Some(filter), None))
 }

@@ -12,9 +12,9 @@ const HEADER_BYTES: usize = 17;
 /// Characters of a cursor: sort keys are values of fields, which may be long.
 const CURSOR_CHARS_MAX: usize = 128 << 10;
 
-/// A cursor as a client sent it.
+/// A position in an order.
 #[derive(Clone, Debug)]
-pub(crate) struct Cursor {
+pub struct Cursor {
     /// The snapshot that its page was read at, where the next page keeps to it; else 0.
     pub(crate) version: Version,
     /// The sort key of the record that it stands at.

@@ -1,8 +1,8 @@
 //! The best records of a list that nothing brings into order, picked while all are read.
 
-use super::connection::Page;
+use super::selection::Page;
 use super::sort::SortKeys;
-use crate::plan::bind::BoundList;
+use crate::query::planner::SelectPlan;
 use crate::view::Record;
 
 /// Records that are kept beside the best before these are selected.
@@ -12,7 +12,7 @@ const WHOLE_MAX: usize = 10_000;
 
 /// The best records of many, by their sort keys, and how many there were around them.
 pub(super) struct TopK<'a> {
-    list: &'a BoundList,
+    list: &'a SelectPlan,
     kept: Vec<(Vec<u8>, Record)>,
     /// Of what is kept.
     bytes: usize,
@@ -25,12 +25,12 @@ pub(super) struct TopK<'a> {
 }
 
 impl<'a> TopK<'a> {
-    pub(super) fn new(list: &'a BoundList) -> TopK<'a> {
+    pub(super) fn new(list: &'a SelectPlan) -> TopK<'a> {
         TopK { list, kept: Vec::new(), bytes: 0, bar: None, within: 0, earlier: 0, later: 0 }
     }
 
     pub(super) fn wanted(&self) -> usize {
-        self.list.paging.offset + self.list.paging.count
+        self.list.window.offset + self.list.window.count
     }
 
     /// Records that are kept at most.
@@ -48,18 +48,18 @@ impl<'a> TopK<'a> {
 
     /// Counts a record, and keeps it if it may be on the page.
     pub(super) fn offer(&mut self, key: Vec<u8>, record: impl FnOnce() -> Record) {
-        let paging = &self.list.paging;
-        if paging.after.as_ref().is_some_and(|after| key <= after.position) {
+        let window = &self.list.window;
+        if window.after.as_ref().is_some_and(|after| key <= after.position) {
             self.earlier += 1;
             return;
         }
-        if paging.before.as_ref().is_some_and(|before| key >= before.position) {
+        if window.before.as_ref().is_some_and(|before| key >= before.position) {
             self.later += 1;
             return;
         }
         self.within += 1;
         let wanted = self.wanted();
-        let beyond = |bar: &Vec<u8>| if paging.backward { key <= *bar } else { key >= *bar };
+        let beyond = |bar: &Vec<u8>| if window.backward { key <= *bar } else { key >= *bar };
         if wanted == 0 || self.bar.as_ref().is_some_and(beyond) {
             return;
         }
@@ -80,7 +80,7 @@ impl<'a> TopK<'a> {
         if self.kept.len() <= wanted || wanted == 0 {
             return;
         }
-        let backward = self.list.paging.backward;
+        let backward = self.list.window.backward;
         let compare = |(one, _): &(Vec<u8>, Record), (other, _): &(Vec<u8>, Record)| {
             if backward { other.cmp(one) } else { one.cmp(other) }
         };
@@ -91,17 +91,17 @@ impl<'a> TopK<'a> {
     }
 
     pub(super) fn page(mut self) -> (Vec<Record>, Page) {
-        let paging = &self.list.paging;
+        let window = &self.list.window;
         self.select(self.wanted());
         self.kept.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-        let passed = paging.offset.min(self.kept.len());
-        if paging.backward {
+        let passed = window.offset.min(self.kept.len());
+        if window.backward {
             self.kept.truncate(self.kept.len() - passed);
         } else {
             self.kept.drain(..passed);
         }
         let left = self.within - passed - self.kept.len();
-        let (before, behind) = if paging.backward { (left, passed) } else { (passed, left) };
+        let (before, behind) = if window.backward { (left, passed) } else { (passed, left) };
         let page = Page {
             start: 0,
             count: self.kept.len(),

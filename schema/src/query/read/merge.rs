@@ -1,9 +1,13 @@
 //! Sorted parts of one list, merged by the bytes that all of them sort by: of a family's members, of several values
 //! of an index, of several indexes.
 
-use super::connection::{Page, Pages};
-use crate::plan::paging::Paging;
-use crate::plan::tree::Needs;
+use super::Reader;
+use super::page::Pages;
+use super::selection::Page;
+use crate::Abort;
+use crate::query::planner::SelectPlan;
+use crate::query::select::Outputs;
+use crate::query::window::Window;
 use crate::view::Record;
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -12,27 +16,40 @@ use vivarium_storage::runtime::{mutant, sometimes};
 const ID_BYTES: usize = size_of::<DocumentId>();
 
 /// A page of merged parts.
-pub(super) struct Merged {
+pub(crate) struct Merged {
     /// The page's records: the sort key of each, and which part it is of.
-    pub(super) rows: Vec<(Vec<u8>, usize, Record)>,
-    pub(super) page: Page,
+    pub(crate) rows: Vec<(Vec<u8>, usize, Record)>,
+    pub(crate) page: Page,
+}
+
+impl Reader<'_> {
+    /// One window of selects over different collections whose sort keys are comparable, like an ordered `UNION ALL`. Each plan's own window
+    /// must be the [`input_window`] of `window`.
+    pub(crate) async fn read_merged(&mut self, plans: &[SelectPlan], window: &Window) -> Result<Merged, Abort> {
+        let mut parts = Vec::with_capacity(plans.len());
+        for plan in plans {
+            parts.push(self.root_page(plan, input_outputs(plan.outputs)).await?);
+        }
+        Ok(merge(parts, false, window))
+    }
 }
 
 /// What each part has to give, for a page of all.
-pub(super) fn part_of(paging: &Paging) -> Paging {
+pub(crate) fn input_window(window: &Window) -> Window {
     // Whether there is more behind the page is told by one record more.
-    Paging { count: paging.offset.saturating_add(paging.count).saturating_add(1), offset: 0, ..paging.clone() }
+    Window { count: window.offset.saturating_add(window.count).saturating_add(1), offset: 0, ..window.clone() }
 }
 
 /// What has to be known of each part.
-pub(super) fn needs_of(needs: Needs) -> Needs {
+pub(super) fn input_outputs(outputs: Outputs) -> Outputs {
     // All that is merged is needed with its key.
-    let reads = needs.records || needs.next || needs.previous;
-    Needs { records: reads, cursors: reads, ..needs }
+    let reads = outputs.records || outputs.next || outputs.previous;
+    Outputs { records: reads, cursors: reads, ..outputs }
 }
 
 /// Merges pages of all parts. `distinct`: they are parts of one collection, and a record of several counts once.
-pub(super) fn merge(parts: Vec<Pages>, distinct: bool, (backward, offset, count): (bool, usize, usize)) -> Merged {
+pub(super) fn merge(parts: Vec<Pages>, distinct: bool, window: &Window) -> Merged {
+    let Window { backward, offset, count, .. } = *window;
     let mut rows: Vec<(Vec<u8>, usize, Record)> = Vec::new();
     let mut page = Page::default();
     for (member, part) in parts.into_iter().enumerate() {

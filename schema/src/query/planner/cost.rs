@@ -2,7 +2,7 @@
 //!
 //! Only the order of costs matters. What is guessed here is replaced by what was looked up, where it was.
 
-use super::access::{Access, Bound};
+use super::access_path::{Access, ElementBound};
 use super::candidate::Candidate;
 use super::optimizer::Requirements;
 
@@ -97,14 +97,14 @@ pub(super) fn aggregating(rows: f64, elements: usize) -> f64 {
 }
 
 /// The part of records that a bound leaves.
-pub(super) fn part(bound: &Bound, first: bool) -> f64 {
+pub(super) fn part(bound: &ElementBound, first: bool) -> f64 {
     let equal = if first { FIRST_EQUAL } else { NEXT_EQUAL };
     let part = match bound {
-        Bound::Values(values) => values.len() as f64 * equal,
-        Bound::Parent => equal,
-        Bound::Selected(access_path) => access_path.rows * equal,
-        Bound::Range { lower, upper } => BOUND.powi(i32::from(lower.is_some()) + i32::from(upper.is_some())),
-        Bound::Prefix(_) => PREFIX,
+        ElementBound::Values(values) => values.len() as f64 * equal,
+        ElementBound::Parent => equal,
+        ElementBound::Selected(access_path) => access_path.rows * equal,
+        ElementBound::Range { lower, upper } => BOUND.powi(i32::from(lower.is_some()) + i32::from(upper.is_some())),
+        ElementBound::Prefix(_) => PREFIX,
     };
     part.min(1.0)
 }

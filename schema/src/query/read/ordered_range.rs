@@ -1,10 +1,9 @@
 //! The key range of an access path whose rows come in the requested order.
 
-use crate::plan::access::{Access, AccessPath, Bound, Element};
-use crate::plan::ranges::spans;
+use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
+use crate::query::planner::key_ranges::key_ranges;
 use crate::view::{ScanSource, relation_prefix};
-use vivarium_storage::key;
-use vivarium_storage::{DatabaseId, DocumentId, KeyRange, Value};
+use vivarium_storage::{DatabaseId, DocumentId, KeyRange, Value, key};
 
 /// The one range of an access whose rows come in order, and what all its keys begin with.
 pub(super) struct OrderedRange {
@@ -48,12 +47,13 @@ impl OrderedRange {
                 })
             }
             Access::Index { index, reverse, .. } => {
-                let bounded = |element: &Element| matches!(element.bound, Bound::Range { .. } | Bound::Prefix(_));
+                let bounded =
+                    |element: &Element| matches!(element.bound, ElementBound::Range { .. } | ElementBound::Prefix(_));
                 let fixed = elements.iter().position(bounded).unwrap_or(elements.len());
-                let prefix = spans(key::index(database, *index), &elements[..fixed], parent).pop()?.start.into_vec();
-                let range = spans(prefix.clone(), &elements[fixed..], parent).pop()?;
-                let is_null =
-                    |element: &Element| matches!(&element.bound, Bound::Values(all) if all.contains(&Value::Null));
+                let prefix =
+                    key_ranges(key::index(database, *index), &elements[..fixed], parent).pop()?.start.into_vec();
+                let range = key_ranges(prefix.clone(), &elements[fixed..], parent).pop()?;
+                let is_null = |element: &Element| matches!(&element.bound, ElementBound::Values(all) if all.contains(&Value::Null));
                 let null = elements[..fixed].iter().any(is_null);
                 Some(OrderedRange {
                     source: ScanSource::Index(access_path.index()),

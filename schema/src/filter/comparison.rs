@@ -15,29 +15,41 @@ pub(crate) struct Test {
     pub(crate) folded: bool,
 }
 
-/// One operator with its operand.
+/// One operator with its operand, which has the stored type of the field.
 #[derive(Clone, Debug)]
-pub(crate) enum Operator {
+pub enum Operator {
+    /// `=`
     Equal(Value),
+    /// `<>`
     NotEqual(Value),
-    /// Ascending, without repetitions.
+    /// `IN`. Within a filter the list is sorted and has no duplicates.
     In(Vec<Value>),
-    /// Ascending, without repetitions.
+    /// `NOT IN`, likewise sorted.
     NotIn(Vec<Value>),
+    /// `<`
     Less(Value),
+    /// `<=`
     LessOrEqual(Value),
+    /// `>`
     Greater(Value),
+    /// `>=`
     GreaterOrEqual(Value),
+    /// `IS NULL`, or `IS NOT NULL`.
     IsNull(bool),
+    /// A match on a string.
     Text(TextOperator),
 }
 
 /// An operator that strings alone have.
 #[derive(Clone, Debug)]
-pub(crate) enum TextOperator {
+pub enum TextOperator {
+    /// Has this substring.
     Contains(String),
+    /// Has this prefix.
     StartsWith(String),
+    /// Has this suffix.
     EndsWith(String),
+    /// Matches this regular expression.
     Matches(Regex),
 }
 

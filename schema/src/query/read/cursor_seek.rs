@@ -3,10 +3,10 @@
 //! Its record need not have a row there: the filter of this page may leave it out.
 
 use super::Reader;
-use super::stream::OrderedRange;
+use super::ordered_range::OrderedRange;
 use crate::Abort;
-use crate::plan::access::{Access, AccessPath, Bound, Element};
-use crate::plan::order::{Order, OrderKey};
+use crate::query::order::{Order, OrderKey};
+use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
 use std::cmp::Ordering;
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
@@ -41,7 +41,7 @@ impl Reader<'_> {
                 .zip(elements)
                 .find(|(element, _)| element.json.is_empty() && element.path == path)?;
             match &element.bound {
-                Bound::Values(values) => values.first().cloned(),
+                ElementBound::Values(values) => values.first().cloned(),
                 _ => None,
             }
         };

@@ -1,28 +1,23 @@
-//! Pages of records: the one at the root, or one for each parent.
+//! The page of a select: streamed from an ordered access path, or sorted from an unordered one.
 
-use super::Reader;
 use super::index_ids::CandidateIds;
-use super::merge::{merge, needs_of, part_of};
+use super::merge::{input_outputs, input_window, merge};
 use super::ordered_ids::OrderedIdScan;
-use super::reader::BATCH;
+use super::ordered_range::OrderedRange;
+use super::selection::Page;
 use super::sort::SortKeys;
-use super::stream::OrderedRange;
 use super::top_k::TopK;
+use super::{BATCH, Reader};
 use crate::Abort;
-use crate::plan::access::{Access, AccessPath, Bound, Element};
-use crate::plan::bind::BoundList;
-use crate::plan::order::Order;
-use crate::plan::paging::Paging;
-use crate::plan::ranges::spans;
-use crate::plan::tree::Needs;
+use crate::query::order::Order;
+use crate::query::planner::SelectPlan;
+use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
+use crate::query::select::Outputs;
+use crate::query::window::Window;
 use crate::view::{RangeScan, Record, ScanSource};
-use vivarium_storage::engine::Scan;
-use vivarium_storage::key::{self, Direction};
+use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, KeyRange};
-
-/// Entries under one parent that are read to count them, before the rest is counted without being kept.
-const TOTAL: usize = 1_000;
 
 /// The pages of one connection: one at the root, else one for each parent.
 #[derive(Debug, Default)]
@@ -33,16 +28,6 @@ pub(crate) struct Pages {
     pub(crate) keys: SortKeys,
     /// Which of the records each page has.
     pub(crate) pages: Vec<Page>,
-}
-
-/// One page.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Page {
-    pub(crate) start: usize,
-    pub(crate) count: usize,
-    pub(crate) next: bool,
-    pub(crate) previous: bool,
-    pub(crate) total: u64,
 }
 
 /// A part of a list, before it is known to be a page.
@@ -56,7 +41,7 @@ pub(super) struct Part {
 
 /// Which part of a list is wanted.
 #[derive(Clone, Copy)]
-pub(super) struct PageWindow {
+pub(super) struct Slice {
     pub(super) offset: usize,
     pub(super) count: usize,
     /// Whether there are further ones has to be known.
@@ -65,42 +50,42 @@ pub(super) struct PageWindow {
 
 /// What is asked of a list beside its filter.
 #[derive(Clone, Copy)]
-pub(super) struct Asked<'a> {
+pub(super) struct PageRequest<'a> {
     pub(super) order: &'a Order,
-    pub(super) paging: &'a Paging,
-    pub(super) needs: Needs,
+    pub(super) window: &'a Window,
+    pub(super) outputs: Outputs,
 }
 
 impl Reader<'_> {
     /// The page of a root connection.
-    pub(super) async fn root_page(&mut self, list: &BoundList, needs: Needs) -> Result<Pages, Abort> {
-        if needs == Needs::default() {
+    pub(crate) async fn root_page(&mut self, list: &SelectPlan, outputs: Outputs) -> Result<Pages, Abort> {
+        if outputs == Outputs::default() {
             return Ok(Pages { pages: vec![Page::default()], ..Pages::default() });
         }
-        let (access_path, began) = (&list.access_path, self.began());
-        let (mut records, mut page) = if access_path.streams() && !(needs.total && access_path.residual.is_some()) {
-            self.streamed_page(Asked { order: &list.order, paging: &list.paging, needs }, access_path).await?
+        let (access_path, began) = (&list.access_path, self.start_step());
+        let (mut records, mut page) = if access_path.streams() && !(outputs.total && access_path.residual.is_some()) {
+            self.streamed_page(PageRequest { order: &list.order, window: &list.window, outputs }, access_path).await?
         } else {
-            self.sorted_page(list, needs).await?
+            self.sorted_page(list, outputs).await?
         };
-        self.came_to(access_path, 0, began);
+        self.record_step(access_path, 0, began);
         page.count = records.len();
-        if !needs.records {
+        if !outputs.records {
             records.clear();
         }
-        let keys = if needs.cursors { self.sort_keys(&list.order, &records).await? } else { Vec::new() };
+        let keys = if outputs.cursors { self.sort_keys(&list.order, &records).await? } else { Vec::new() };
         Ok(Pages { records, keys, pages: vec![page] })
     }
 
     /// A page of rows that come in one sorted stream or in several.
     async fn streamed_page(
         &mut self,
-        asked: Asked<'_>,
+        request: PageRequest<'_>,
         access_path: &AccessPath,
     ) -> Result<(Vec<Record>, Page), Abort> {
-        let Asked { order, paging, needs } = asked;
-        let part = part_of(paging);
-        let wanted = Asked { order, paging: &part, needs: needs_of(needs) };
+        let PageRequest { order, window, outputs } = request;
+        let part = input_window(window);
+        let wanted = PageRequest { order, window: &part, outputs: input_outputs(outputs) };
         let mut parts = Vec::new();
         match &access_path.access {
             Access::Union { parts: access_paths, .. } => {
@@ -113,16 +98,16 @@ impl Reader<'_> {
                 let elements = self.resolved(elements).await?;
                 let streams = streams(elements);
                 if let [elements] = streams.as_slice() {
-                    return self.ordered_page(asked, access_path, elements, None).await;
+                    return self.ordered_page(request, access_path, elements, None).await;
                 }
                 for elements in streams {
                     let (records, page) = self.ordered_page(wanted, access_path, &elements, None).await?;
                     parts.push(self.sorted(order, records, page).await?);
                 }
             }
-            _ => return self.ordered_page(asked, access_path, &[], None).await,
+            _ => return self.ordered_page(request, access_path, &[], None).await,
         }
-        let merged = merge(parts, true, (paging.backward, paging.offset, paging.count));
+        let merged = merge(parts, true, window);
         Ok((merged.rows.into_iter().map(|(_, _, record)| record).collect(), merged.page))
     }
 
@@ -137,18 +122,18 @@ impl Reader<'_> {
     /// lets through but those records.
     pub(super) async fn ordered_page(
         &mut self,
-        asked: Asked<'_>,
+        request: PageRequest<'_>,
         access_path: &AccessPath,
         elements: &[Element],
         mut among: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<(Vec<Record>, Page), Abort> {
-        let Asked { order, paging, needs } = asked;
+        let PageRequest { order, window, outputs } = request;
         let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, None) else {
             return Ok((Vec::new(), Page::default()));
         };
         let fixed = self.fixed_keys(access_path, elements, order);
         let mut places = [None, None];
-        for (place, cursor) in places.iter_mut().zip([&paging.after, &paging.before]) {
+        for (place, cursor) in places.iter_mut().zip([&window.after, &window.before]) {
             if let Some(cursor) = cursor {
                 *place = Some(self.place(&ordered, access_path, &fixed, order, &cursor.position).await?);
             }
@@ -156,18 +141,18 @@ impl Reader<'_> {
         let [after, before] = places;
         // In the direction of the keys, whatever that of the list is.
         let (low, high) = if ordered.reverse { (&before, &after) } else { (&after, &before) };
-        let mut window = ordered.range.clone();
+        let mut range = ordered.range.clone();
         if let Some(low) = low {
-            window.start = low.behind.clone().max(window.start);
+            range.start = low.behind.clone().max(range.start);
         }
         if let Some(high) = high {
-            window.end = high.at.clone().min(window.end);
+            range.end = high.at.clone().min(range.end);
         }
-        let mut stream = self.view.scan(ordered.source, window, ordered.reverse != paging.backward);
-        let more = if paging.backward { needs.previous } else { needs.next };
-        let part = if needs.records || needs.next || needs.previous {
-            let want = PageWindow { offset: paging.offset, count: paging.count, more };
-            self.part(&mut stream, access_path, among.as_deref_mut(), want).await?
+        let mut stream = self.view.scan(ordered.source, range, ordered.reverse != window.backward);
+        let more = if window.backward { outputs.previous } else { outputs.next };
+        let part = if outputs.records || outputs.next || outputs.previous {
+            let slice = Slice { offset: window.offset, count: window.count, more };
+            self.part(&mut stream, access_path, among.as_deref_mut(), slice).await?
         } else {
             Part { records: Vec::new(), skipped: 0, more: false }
         };
@@ -182,15 +167,15 @@ impl Reader<'_> {
         let in_front = KeyRange { start: ordered.range.start.clone(), end: in_front.min(ordered.range.end.clone()) };
         let (earlier, later) = if ordered.reverse { (behind, in_front) } else { (in_front, behind) };
         let mut page = Page::default();
-        if needs.previous {
-            let known = if paging.backward { part.more } else { part.skipped > 0 };
+        if outputs.previous {
+            let known = if window.backward { part.more } else { part.skipped > 0 };
             page.previous = known || self.any(ordered.source, earlier, access_path, among.as_deref_mut()).await?;
         }
-        if needs.next {
-            let known = if paging.backward { part.skipped > 0 } else { part.more };
+        if outputs.next {
+            let known = if window.backward { part.skipped > 0 } else { part.more };
             page.next = known || self.any(ordered.source, later, access_path, among.as_deref_mut()).await?;
         }
-        if needs.total && among.is_none() {
+        if outputs.total && among.is_none() {
             page.total = match &access_path.access {
                 Access::Documents { .. } => self.view.count(access_path.collection).await?,
                 Access::Index { elements, .. } if elements.is_empty() => {
@@ -200,7 +185,7 @@ impl Reader<'_> {
             };
         }
         let mut records = part.records;
-        if paging.backward {
+        if window.backward {
             records.reverse();
         }
         Ok((records, page))
@@ -212,16 +197,16 @@ impl Reader<'_> {
         stream: &mut RangeScan,
         access_path: &AccessPath,
         among: Option<&mut OrderedIdScan<'_>>,
-        want: PageWindow,
+        slice: Slice,
     ) -> Result<Part, Abort> {
         if let Some(among) = among {
-            return self.part_among(stream, access_path.collection, among, want).await;
+            return self.part_among(stream, access_path.collection, among, slice).await;
         }
-        let PageWindow { offset, count, more: more_wanted } = want;
+        let Slice { offset, count, more: more_wanted } = slice;
         let Some(filter) = &access_path.residual else {
             let skipped = stream.skip(&mut self.view, offset).await?;
             let mut rows = stream.next(&mut self.view, count + usize::from(more_wanted)).await?;
-            self.came_to(access_path, rows.len(), None);
+            self.record_step(access_path, rows.len(), None);
             let more = rows.len() > count;
             rows.truncate(count);
             let records = rows.records(&mut self.view).await?;
@@ -239,7 +224,7 @@ impl Reader<'_> {
         }
         loop {
             let rows = stream.next(&mut self.view, batch).await?;
-            self.came_to(access_path, rows.len(), None);
+            self.record_step(access_path, rows.len(), None);
             if rows.is_empty() {
                 return Ok(Part { records, skipped, more: false });
             }
@@ -272,19 +257,19 @@ impl Reader<'_> {
         among: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<bool, Abort> {
         let mut stream = self.view.scan(source, range, false);
-        let want = PageWindow { offset: 0, count: 0, more: true };
-        Ok(self.part(&mut stream, access_path, among, want).await?.more)
+        let slice = Slice { offset: 0, count: 0, more: true };
+        Ok(self.part(&mut stream, access_path, among, slice).await?.more)
     }
 
     /// A page of records that have to be sorted: all are read, the best are kept.
-    async fn sorted_page(&mut self, list: &BoundList, needs: Needs) -> Result<(Vec<Record>, Page), Abort> {
+    async fn sorted_page(&mut self, list: &SelectPlan, outputs: Outputs) -> Result<(Vec<Record>, Page), Abort> {
         let access_path = &list.access_path;
         let mut best = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             loop {
                 let rows = stream.next(&mut self.view, BATCH).await?;
-                self.came_to(access_path, rows.len(), None);
+                self.record_step(access_path, rows.len(), None);
                 if rows.is_empty() {
                     break;
                 }
@@ -295,20 +280,20 @@ impl Reader<'_> {
                 self.memory.check(best.bytes())?;
             }
         } else {
-            let asked = Asked { order: &list.order, paging: &list.paging, needs };
+            let request = PageRequest { order: &list.order, window: &list.window, outputs };
             let most = access_path.fallback.as_ref().map_or(usize::MAX, |(most, _)| *most);
             let reached = match (self.reached(access_path, most).await?, &access_path.fallback) {
                 (Some(reached), _) => reached,
-                (None, Some((_, fallback))) => return self.streamed_page(asked, fallback).await,
+                (None, Some((_, fallback))) => return self.streamed_page(request, fallback).await,
                 (None, None) => unreachable!("nothing is more than the most"),
             };
             let CandidateIds { mut ids, followed } = reached;
             if let (Some((_, fallback)), None) = (&access_path.fallback, access_path.left(followed))
-                && let Some(found) = self.page_among(asked, fallback, &ids).await?
+                && let Some(found) = self.page_among(request, fallback, &ids).await?
             {
                 return Ok(found);
             }
-            let backward = (list.order.ids == Direction::Descending) != list.paging.backward;
+            let backward = (list.order.ids == Direction::Descending) != list.window.backward;
             if access_path.ordered && backward {
                 ids.reverse();
             }
@@ -323,7 +308,7 @@ impl Reader<'_> {
                 let keys = self.sort_keys(&list.order, &records).await?;
                 best.add(records, keys);
                 self.memory.check(best.bytes())?;
-                if access_path.ordered && !needs.total && best.within > best.wanted() {
+                if access_path.ordered && !outputs.total && best.within > best.wanted() {
                     break;
                 }
             }
@@ -333,171 +318,16 @@ impl Reader<'_> {
     }
 
     /// Records with their documents, where these were let go.
-    async fn with_documents(&mut self, collection: CollectionId, records: Vec<Record>) -> Result<Vec<Record>, Abort> {
+    pub(super) async fn with_documents(
+        &mut self,
+        collection: CollectionId,
+        records: Vec<Record>,
+    ) -> Result<Vec<Record>, Abort> {
         if records.iter().all(|record| !record.bytes().is_empty()) {
             return Ok(records);
         }
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
         whole(self.view.records(collection, &ids).await?)
-    }
-
-    /// The pages of a nested connection, one for each of `parents`, which may repeat.
-    pub(super) async fn child_pages(
-        &mut self,
-        list: &BoundList,
-        needs: Needs,
-        parents: &[DocumentId],
-    ) -> Result<Pages, Abort> {
-        if needs == Needs::default() {
-            return Ok(Pages { pages: vec![Page::default(); parents.len()], ..Pages::default() });
-        }
-        self.check_deadline()?;
-        let began = self.began();
-        let mut distinct = parents.to_vec();
-        distinct.sort_unstable();
-        distinct.dedup();
-        let elements = match &list.access_path.access {
-            Access::Index { elements, .. } => self.resolved(elements).await?,
-            _ => Vec::new(),
-        };
-        let paging = &list.paging;
-        let plain = list.access_path.residual.is_none() && paging.after.is_none() && paging.before.is_none();
-        let mut pages = if list.access_path.ordered && plain {
-            self.plain_pages(list, needs, &elements, &distinct).await?
-        } else {
-            self.picked_pages(list, &elements, &distinct).await?
-        };
-        self.came_to(&list.access_path, 0, began);
-        if needs.cursors {
-            pages.keys = self.sort_keys(&list.order, &pages.records).await?;
-        }
-        // A planted bug: pages are handed out in the order in which they were read.
-        if mutant("rel-03") && distinct.len() == parents.len() {
-            return Ok(pages);
-        }
-        let place = |parent: &DocumentId| pages.pages[distinct.binary_search(parent).expect("every parent is there")];
-        pages.pages = parents.iter().map(place).collect();
-        Ok(pages)
-    }
-
-    /// Pages that are the first or last entries under each parent.
-    async fn plain_pages(
-        &mut self,
-        list: &BoundList,
-        needs: Needs,
-        elements: &[Element],
-        parents: &[DocumentId],
-    ) -> Result<Pages, Abort> {
-        let (access_path, paging) = (&list.access_path, &list.paging);
-        // One more tells whether there is another page. A total is mostly small: then it is known at once.
-        let shown = paging.offset + paging.count + 1;
-        let limit = if needs.total { shown.max(TOTAL) } else { shown };
-        let nothing = KeyRange { start: Box::default(), end: Box::default() };
-        let scan =
-            |parent: &DocumentId| match OrderedRange::of(self.view.database(), access_path, elements, Some(*parent)) {
-                Some(ordered) => Scan { range: ordered.range, reverse: ordered.reverse != paging.backward, limit },
-                None => Scan { range: nothing.clone(), reverse: false, limit: 0 },
-            };
-        let scans: Vec<Scan> = parents.iter().map(scan).collect();
-        let rows = self.view.entries(access_path.index(), &scans).await?;
-        let mut ids = Vec::new();
-        let mut pages = Vec::with_capacity(parents.len());
-        for (rows, scan) in rows.iter().zip(&scans) {
-            let mut total = rows.len() as u64;
-            if let Some(last) = rows.last().filter(|_| needs.total && rows.len() == limit) {
-                total += self.view.scan_after(access_path.index(), scan, last).count(&mut self.view).await?;
-            }
-            let start = ids.len();
-            let passed = paging.offset.min(rows.len());
-            let shown = &rows[passed..rows.len().min(passed + paging.count)];
-            let (more, skipped) = (rows.len() > passed + paging.count, passed > 0);
-            self.came_to(access_path, rows.len(), None);
-            for entry in shown {
-                ids.push(entry.id()?);
-            }
-            if paging.backward {
-                ids[start..].reverse();
-            }
-            let (next, previous) = if paging.backward { (skipped, more) } else { (more, skipped) };
-            pages.push(Page { start, count: shown.len(), next, previous, total });
-        }
-        let records = if needs.records {
-            let found = self.view.records(access_path.collection, &ids).await?;
-            whole(found)?
-        } else {
-            Vec::new()
-        };
-        Ok(Pages { records, keys: Vec::new(), pages })
-    }
-
-    /// Pages that take filtering, sorting or a cursor: all under each parent is read.
-    async fn picked_pages(
-        &mut self,
-        list: &BoundList,
-        elements: &[Element],
-        parents: &[DocumentId],
-    ) -> Result<Pages, Abort> {
-        let access_path = &list.access_path;
-        let pairs = self.pairs_under(access_path, elements, parents).await?;
-        let mut best: Vec<TopK<'_>> = parents.iter().map(|_| TopK::new(list)).collect();
-        let most = best.first().map_or(0, TopK::most).saturating_mul(parents.len());
-        self.memory.check(pairs.len().min(most) * size_of::<(Vec<u8>, Record)>())?;
-        for pairs in pairs.chunks(BATCH) {
-            self.check_deadline()?;
-            let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
-            ids.dedup();
-            let found = self.records(access_path.collection, &ids).await?;
-            let matched = self.matching(access_path.residual.as_ref(), found).await?;
-            let keys = self.sort_keys(&list.order, &matched).await?;
-            for (id, parent) in pairs {
-                if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
-                    best[*parent].offer(keys[at].clone(), || matched[at].clone());
-                }
-            }
-        }
-        let mut pages = Pages::default();
-        for best in best {
-            let (records, mut page) = best.page();
-            page.start = pages.records.len();
-            page.count = records.len();
-            pages.records.extend(records);
-            pages.pages.push(page);
-        }
-        pages.records = self.with_documents(access_path.collection, pages.records).await?;
-        Ok(pages)
-    }
-
-    /// The records under each parent, by number, ascending and each pair once.
-    pub(super) async fn pairs_under(
-        &mut self,
-        access_path: &AccessPath,
-        elements: &[Element],
-        parents: &[DocumentId],
-    ) -> Result<Vec<(DocumentId, usize)>, Abort> {
-        let mut under = Vec::with_capacity(parents.len());
-        let mut all = Vec::with_capacity(parents.len());
-        for parent in parents {
-            let ranges = match &access_path.access {
-                Access::Index { index, .. } => spans(key::index(self.view.database(), *index), elements, Some(*parent)),
-                _ => OrderedRange::of(self.view.database(), access_path, elements, Some(*parent))
-                    .map(|it| it.range)
-                    .into_iter()
-                    .collect(),
-            };
-            under.push(ranges.len());
-            all.extend(ranges);
-        }
-        let mut found = self.view.ids_in_ranges(access_path.index(), all, usize::MAX).await?.into_iter();
-        // Which parents each record is under, by record.
-        let mut pairs: Vec<(DocumentId, usize)> = Vec::new();
-        for (parent, ranges) in under.into_iter().enumerate() {
-            pairs.extend(found.by_ref().take(ranges).flatten().map(|id| (id, parent)));
-        }
-        self.memory.check(size_of_val(pairs.as_slice()))?;
-        pairs.sort_unstable();
-        pairs.dedup();
-        self.came_to(access_path, pairs.len(), None);
-        Ok(pairs)
     }
 }
 
@@ -506,12 +336,12 @@ fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
     let mut streams = vec![Vec::with_capacity(elements.len())];
     for element in elements {
         let direction = element.direction;
-        let bounds: Vec<Bound> = match element.bound {
-            Bound::Values(values) => values.into_iter().map(|value| Bound::Values(vec![value])).collect(),
+        let bounds: Vec<ElementBound> = match element.bound {
+            ElementBound::Values(values) => values.into_iter().map(|value| ElementBound::Values(vec![value])).collect(),
             bound => vec![bound],
         };
         let with = |stream: &Vec<Element>| {
-            let one = |bound: &Bound| {
+            let one = |bound: &ElementBound| {
                 let mut stream = stream.clone();
                 stream.push(Element { direction, bound: bound.clone() });
                 stream

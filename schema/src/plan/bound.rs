@@ -1,0 +1,138 @@
+//! A plan's slots with the variables filled in: the selects and keys that one execution reads.
+
+use super::cardinality;
+use super::cardinality::Sizes;
+use super::tree::Plan;
+use crate::query::planner::aggregate::AggregatePlan;
+use crate::query::read::analysis::Analysis;
+use crate::query::{Order, SelectPlan, Window};
+use crate::record_key::RecordKey;
+use crate::{Code, Failure, GlobalId};
+use vivarium_storage::Version;
+
+/// A plan's slots, filled in.
+#[derive(Debug)]
+pub(crate) struct Bound {
+    pub(crate) slots: Vec<BoundSlot>,
+    /// Records that the answer may hold at most.
+    pub(crate) cost: u64,
+    /// Filters and orders that no index serves.
+    pub(crate) warnings: Vec<String>,
+    /// What is read is counted here, when that was asked for.
+    pub(crate) analysis: Option<Analysis>,
+    /// Cursors name the version of their page, and the next page keeps to it. Others are a place in the order and nothing
+    /// else: as long as its record does not move, a cursor stays the same text, by which clients cache pages.
+    pub(crate) keeps_version: bool,
+}
+
+/// A slot, filled in.
+#[derive(Debug)]
+pub(crate) enum BoundSlot {
+    List(Box<SelectPlan>),
+    /// One of the aggregates of the select in the slot `list`.
+    Aggregate {
+        list: usize,
+        position: usize,
+    },
+    AbstractType(Box<BoundAbstractType>),
+    Key(RecordKey),
+    /// `None` for what is no id of this database.
+    Ids(Vec<Option<GlobalId>>),
+    Path(Vec<String>),
+    Order(Order),
+    /// A variable is null where no null may be: the field cannot be answered, and the others are.
+    Null,
+}
+
+/// The arguments of a list of a family's records, compiled.
+#[derive(Debug)]
+pub(crate) struct BoundAbstractType {
+    /// For each member: its part of the page and of what is skipped, and one record more.
+    pub(crate) lists: Vec<SelectPlan>,
+    pub(crate) window: Window,
+}
+
+impl Bound {
+    /// Corrects its cost: pages may have room for more than there is.
+    pub(crate) fn count(&mut self, plan: &Plan, sizes: &Sizes) {
+        self.cost = self.cost.min(cardinality::of(plan, &self.slots, Some(sizes)));
+    }
+
+    /// # Errors
+    /// `QUERY_TOO_COMPLEX` when it costs more than `limit`.
+    pub(crate) fn check_cost(&self, limit: u64) -> Result<(), Failure> {
+        let cost = self.cost;
+        if cost <= limit {
+            return Ok(());
+        }
+        let message = format!(
+            "The operation may answer {cost} records, more than {limit} (limits.cost_max): ask for smaller pages."
+        );
+        Err(Failure::new(Code::QueryTooComplex, message).with("cost", cost).with("limit", limit))
+    }
+
+    /// The snapshots that the pages were read at which the operation goes on from.
+    pub(crate) fn cursors(&self) -> impl Iterator<Item = Version> {
+        let lists = self.slots.iter().flat_map(BoundSlot::selects);
+        let cursors = lists.flat_map(|list| [&list.window.after, &list.window.before]).flatten();
+        cursors.map(|cursor| cursor.version).filter(|version| version.0 != 0)
+    }
+
+    /// True where null was given for an argument that is never null.
+    pub(crate) fn is_null(&self, slot: usize) -> bool {
+        matches!(self.slots[slot], BoundSlot::Null)
+    }
+    pub(crate) fn list(&self, slot: usize) -> &SelectPlan {
+        match &self.slots[slot] {
+            BoundSlot::List(list) => list,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn aggregate(&self, slot: usize) -> &AggregatePlan {
+        match &self.slots[slot] {
+            BoundSlot::Aggregate { list, position } => &self.list(*list).aggregates[*position],
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn abstract_type(&self, slot: usize) -> &BoundAbstractType {
+        match &self.slots[slot] {
+            BoundSlot::AbstractType(abstract_type) => abstract_type,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn key(&self, slot: usize) -> &RecordKey {
+        match &self.slots[slot] {
+            BoundSlot::Key(key) => key,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn ids(&self, slot: usize) -> &[Option<GlobalId>] {
+        match &self.slots[slot] {
+            BoundSlot::Ids(ids) => ids,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn order(&self, slot: usize) -> &Order {
+        match &self.slots[slot] {
+            BoundSlot::Order(order) => order,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn path(&self, slot: usize) -> &[String] {
+        match &self.slots[slot] {
+            BoundSlot::Path(path) => path,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+}
+
+impl BoundSlot {
+    /// The selects that it reads.
+    pub(super) fn selects(&self) -> &[SelectPlan] {
+        match self {
+            BoundSlot::List(list) => std::slice::from_ref(list),
+            BoundSlot::AbstractType(members) => &members.lists,
+            _ => &[],
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Warnings about full scans, which become errors with `limits.refuse_scans`.
+
+use super::bind::Binder;
+use crate::query::Order;
+use crate::query::planner::access_path::AccessPath;
+use crate::query::planner::index_advice::suggestion;
+use crate::{Code, Failure};
+
+impl Binder<'_> {
+    /// Tells, or refuses, when every record of a collection is read because no index serves what was asked.
+    pub(super) fn warn_of_scans(
+        &self,
+        access_path: &AccessPath,
+        order: Option<&Order>,
+        name: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), Failure> {
+        if access_path.scans {
+            let what = if access_path.residual.is_some() { "filter" } else { "order" };
+            let what = format!("The {what} of \"{name}\"");
+            self.tell_of_scan(&what, access_path, order, warnings)?;
+        }
+        self.warn_of_parts(access_path, name, warnings)
+    }
+
+    /// The same for the records of other collections that are selected on the way.
+    pub(super) fn warn_of_parts(
+        &self,
+        access_path: &AccessPath,
+        name: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), Failure> {
+        for part in access_path.parts() {
+            if part.scans {
+                let what = format!("A relation's filter within \"{name}\"");
+                self.tell_of_scan(&what, part, None, warnings)?;
+            }
+            self.warn_of_parts(part, name, warnings)?;
+        }
+        let Some((_, fallback)) = &access_path.fallback else { return Ok(()) };
+        self.warn_of_parts(fallback, name, warnings)
+    }
+
+    pub(super) fn tell_of_scan(
+        &self,
+        what: &str,
+        access_path: &AccessPath,
+        order: Option<&Order>,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), Failure> {
+        let collection = self.collection(access_path.collection);
+        let mut message = format!("{what} reads all {}.", collection.plural);
+        let suggested = suggestion(self.catalog, collection, access_path, order);
+        if let Some(index) = &suggested {
+            message.push_str(&format!(" An index avoids that: {index}."));
+        }
+        if self.limits.refuse_scans {
+            if suggested.is_none() {
+                message.push_str(" Declare an index with @index, or filter by a field that has one.");
+            }
+            return Err(Failure::new(Code::QueryTooComplex, message));
+        }
+        if !warnings.contains(&message) {
+            warnings.push(message);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,143 @@
+//! The aggregates of a select: what is computed of which fields, over all matching records or by group.
+
+use super::having::Having;
+use crate::catalog::{Aggregation, Field, FieldKind, Scalar};
+use crate::scalar::Bucket;
+use vivarium_storage::FieldId;
+use vivarium_storage::key::Direction;
+
+/// One aggregation over the records of a select. The default only counts them.
+#[derive(Debug, Default)]
+pub struct Aggregate {
+    pub(crate) aggregations: Vec<FieldAggregate>,
+    /// `GROUP BY`; empty if the result is a single row.
+    pub(crate) keys: Vec<GroupKey>,
+    pub(crate) groups: Option<Grouping>,
+}
+
+/// What is computed of a field's values in addition to their count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RequiredStatistics {
+    /// The number of distinct values.
+    pub distinct: bool,
+    /// Sum and average.
+    pub sum: bool,
+    /// Minimum and maximum.
+    pub extremes: bool,
+}
+
+impl Aggregate {
+    /// A row for each of the first `limit` groups, in the order of their keys. `None` if a field cannot be grouped by.
+    pub fn grouped_by(fields: &[&Field], limit: usize) -> Option<Aggregate> {
+        let keys =
+            fields.iter().map(|field| field.key_form().map(|_| GroupKey::of(field, None))).collect::<Option<_>>()?;
+        let groups = Some(Grouping { having: None, order: Vec::new(), first: limit, offset: 0 });
+        Some(Aggregate { aggregations: Vec::new(), keys, groups })
+    }
+
+    /// Adds statistics of a field and returns their position in each row. `None` if the field's type does not have them.
+    pub fn add(&mut self, field: &Field, wants: RequiredStatistics) -> Option<usize> {
+        let added = FieldAggregate { wants, ..FieldAggregate::of(field)? };
+        let is_supported =
+            (!wants.sum || added.aggregation.sum().is_some()) && (!wants.extremes || added.scalar().is_some());
+        is_supported.then(|| add_field_aggregate(&mut self.aggregations, added))
+    }
+}
+
+/// What the values of one field are folded to.
+#[derive(Clone, Debug)]
+pub(crate) struct FieldAggregate {
+    /// `None` for `id`, which every record has one of.
+    pub(crate) field: Option<FieldId>,
+    pub(crate) aggregation: Aggregation,
+    /// Digits behind the point that the field is declared with.
+    pub(crate) scale: Option<u32>,
+    /// No record has null.
+    pub(crate) required: bool,
+    pub(crate) wants: RequiredStatistics,
+}
+
+impl FieldAggregate {
+    /// What a field is folded to.
+    pub(crate) fn of(field: &Field) -> Option<FieldAggregate> {
+        Some(FieldAggregate {
+            field: Some(field.id),
+            aggregation: field.aggregation()?,
+            scale: field.precision.map(|precision| precision.scale),
+            required: field.required,
+            wants: RequiredStatistics::default(),
+        })
+    }
+
+    /// The field's own scalar, of what has more than a count.
+    pub(crate) fn scalar(&self) -> Option<Scalar> {
+        self.aggregation.extreme()
+    }
+
+    pub(crate) fn ids() -> FieldAggregate {
+        let (aggregation, wants) = (Aggregation::Count, RequiredStatistics::default());
+        FieldAggregate { field: None, aggregation, scale: None, required: true, wants }
+    }
+
+    /// The field whose values have to be looked at: none where the number of records tells all.
+    pub(crate) fn field_to_read(&self) -> Option<FieldId> {
+        self.field.filter(|_| !self.required || self.wants != RequiredStatistics::default())
+    }
+}
+
+/// The place of a field's measure among others, and room for it.
+pub(crate) fn add_field_aggregate(aggregations: &mut Vec<FieldAggregate>, wanted: FieldAggregate) -> usize {
+    if let Some(at) = aggregations.iter().position(|aggregation| aggregation.field == wanted.field) {
+        let wants = &mut aggregations[at].wants;
+        wants.distinct |= wanted.wants.distinct;
+        wants.sum |= wanted.wants.sum;
+        wants.extremes |= wanted.wants.extremes;
+        return at;
+    }
+    aggregations.push(wanted);
+    aggregations.len() - 1
+}
+
+/// One key of groups.
+#[derive(Clone, Debug)]
+pub(crate) struct GroupKey {
+    pub(crate) field: FieldId,
+    pub(crate) bucket: Option<Bucket>,
+    /// What the key's value is, where that is a scalar.
+    pub(crate) scalar: Option<Scalar>,
+    pub(crate) scale: Option<u32>,
+}
+
+/// Which groups are answered, and how.
+#[derive(Debug)]
+pub(crate) struct Grouping {
+    pub(crate) having: Option<Having>,
+    pub(crate) order: Vec<GroupOrder>,
+    pub(crate) first: usize,
+    pub(crate) offset: usize,
+}
+
+/// A key that groups are ordered by. Groups that are equal follow each other by their keys.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GroupOrder {
+    pub(crate) by: GroupSortKey,
+    pub(crate) direction: Direction,
+    pub(crate) nulls_first: bool,
+}
+
+/// What groups are ordered by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GroupSortKey {
+    Count,
+    /// A number in [`Aggregate::keys`].
+    Key(usize),
+    /// A number in [`Aggregate::aggregations`].
+    Sum(usize),
+}
+
+impl GroupKey {
+    pub(crate) fn of(field: &Field, bucket: Option<Bucket>) -> GroupKey {
+        let scalar = if let FieldKind::Scalar(scalar) = field.kind { Some(scalar) } else { None };
+        GroupKey { field: field.id, bucket, scalar, scale: field.precision.map(|precision| precision.scale) }
+    }
+}

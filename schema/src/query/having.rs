@@ -1,0 +1,52 @@
+//! `HAVING`: a predicate over the aggregates of a group.
+//!
+//! As in filters, a comparison with null is unknown, and only groups for which the predicate is true are returned.
+
+use crate::filter::{Test, Truth};
+use vivarium_storage::ValueRef;
+
+/// A compiled `having`.
+#[derive(Debug)]
+pub(crate) enum Having {
+    All(Vec<Having>),
+    Any(Vec<Having>),
+    Not(Box<Having>),
+    /// The number of records.
+    Count(Test),
+    /// A number in the measures of the fold, and what it was folded to.
+    Aggregation {
+        aggregation: usize,
+        part: Statistic,
+        test: Test,
+    },
+}
+
+/// What of a measure is compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Statistic {
+    Sum,
+    Average,
+    Least,
+    Greatest,
+}
+
+/// A group, as `having` sees it.
+pub(crate) trait GroupValues {
+    /// Its records.
+    fn count(&self) -> i64;
+    /// What a measure was folded to.
+    fn part(&self, aggregation: usize, part: Statistic) -> ValueRef<'_>;
+}
+
+impl Having {
+    /// What it says of a group.
+    pub(crate) fn truth(&self, group: &impl GroupValues) -> Truth {
+        match self {
+            Having::All(parts) => parts.iter().fold(Truth::True, |truth, part| truth.and(part.truth(group))),
+            Having::Any(parts) => parts.iter().fold(Truth::False, |truth, part| truth.or(part.truth(group))),
+            Having::Not(part) => part.truth(group).not(),
+            Having::Count(test) => test.truth(ValueRef::Int(group.count())),
+            Having::Aggregation { aggregation, part, test } => test.truth(group.part(*aggregation, *part)),
+        }
+    }
+}

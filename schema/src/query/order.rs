@@ -1,0 +1,174 @@
+//! orderBy: the keys that records are sorted by, compiled, and the bytes that sort like them.
+//!
+//! A record's sort key is the encoding of all its values and then its id, so that no two are equal.
+
+use crate::catalog::Collection;
+use crate::view::IndexRef;
+use sha2::{Digest, Sha256};
+use vivarium_storage::key::{self, Direction};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value, ValueRef};
+
+/// A compiled order.
+#[derive(Clone, Debug)]
+pub struct Order {
+    pub(crate) keys: Vec<OrderKey>,
+    /// Equal records follow each other by id: in the direction of the first key, if nothing is said.
+    pub(crate) ids: Direction,
+    /// Of all that decides the order: what a cursor is held against.
+    pub(crate) hash: u64,
+}
+
+/// One key.
+#[derive(Clone, Debug)]
+pub(crate) struct OrderKey {
+    /// From the record to where the leaf is.
+    pub(crate) steps: Vec<Step>,
+    pub(crate) leaf: OrderLeaf,
+    pub(crate) direction: Direction,
+    /// Nulls stand where the encoding puts them: before all when ascending, after all when descending.
+    pub(crate) natural_nulls: bool,
+}
+
+/// A step towards the value that is sorted by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    Embedded(FieldId),
+    Reference { field: FieldId, target: CollectionId },
+    OneToOne { index: IndexId, target: CollectionId },
+}
+
+/// What is sorted by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OrderLeaf {
+    Field(FieldId),
+    Id,
+    /// The number of entries under the record's id.
+    Count(IndexRef),
+}
+
+impl Order {
+    /// An order by scalar or enum fields of the collection itself. Null sorts before every value.
+    pub fn by_fields(collection: &Collection, fields: &[(FieldId, Direction)]) -> Order {
+        let key = |&(field, direction)| OrderKey {
+            steps: Vec::new(),
+            leaf: OrderLeaf::Field(field),
+            direction,
+            natural_nulls: true,
+        };
+        Order::new(collection, fields.iter().map(key).collect())
+    }
+
+    pub(crate) fn new(collection: &Collection, mut keys: Vec<OrderKey>) -> Order {
+        let mut ids = keys.first().map_or(Direction::Ascending, |key| key.direction);
+        // Ids are unique, so keys after the id decide nothing.
+        if let Some(at) = keys.iter().position(|key| key.leaf == OrderLeaf::Id && key.steps.is_empty()) {
+            ids = keys[at].direction;
+            keys.truncate(at);
+        }
+        Order { hash: hash(collection, &keys, ids), keys, ids }
+    }
+
+    /// Ascending by id: the default order.
+    pub fn by_ids(collection: &Collection) -> Order {
+        Order::new(collection, Vec::new())
+    }
+
+    /// What a cursor of a merged list is held against: the orders of all its parts.
+    pub(crate) fn merged_hash<'o>(orders: impl Iterator<Item = &'o Order>) -> u64 {
+        let mut hasher = Sha256::new();
+        orders.for_each(|order| hasher.update(order.hash.to_be_bytes()));
+        u64::from_be_bytes(*hasher.finalize().first_chunk().expect("a digest has 32 bytes"))
+    }
+
+    /// True when records are sorted by their id and nothing else.
+    pub(crate) fn by_id(&self) -> bool {
+        self.keys.is_empty()
+    }
+
+    /// The end of a sort key.
+    pub(crate) fn push_id(&self, id: DocumentId, out: &mut Vec<u8>) {
+        match self.ids {
+            Direction::Ascending => out.extend_from_slice(&id.0),
+            Direction::Descending => out.extend(id.0.map(|byte| !byte)),
+        }
+    }
+
+    /// The values of a sort key and its id, if the bytes are one.
+    pub(crate) fn split(&self, mut bytes: &[u8]) -> Option<(Vec<Value>, DocumentId)> {
+        let mut values = Vec::with_capacity(self.keys.len());
+        for key in &self.keys {
+            values.push(key.decode(&mut bytes)?);
+        }
+        let id: [u8; 16] = bytes.try_into().ok()?;
+        let id = if self.ids == Direction::Descending { id.map(|byte| !byte) } else { id };
+        Some((values, DocumentId(id)))
+    }
+}
+
+impl OrderKey {
+    /// The field that is sorted by, when it lies in the record's own document.
+    pub(crate) fn own_path(&self) -> Option<Vec<FieldId>> {
+        let OrderLeaf::Field(leaf) = self.leaf else { return None };
+        let embedded = |step: &Step| match step {
+            Step::Embedded(field) => Some(*field),
+            _ => None,
+        };
+        let mut path = self.steps.iter().map(embedded).collect::<Option<Vec<FieldId>>>()?;
+        path.push(leaf);
+        Some(path)
+    }
+
+    /// Appends a value so that bytes sort as this key wants.
+    pub(crate) fn encode(&self, value: ValueRef<'_>, out: &mut Vec<u8>) {
+        if !self.natural_nulls {
+            let last = self.direction == Direction::Ascending;
+            out.push(u8::from(value.is_null() == last));
+            if value.is_null() {
+                return;
+            }
+        }
+        key::encode(value, self.direction, out);
+    }
+
+    fn decode(&self, bytes: &mut &[u8]) -> Option<Value> {
+        if !self.natural_nulls {
+            let last = self.direction == Direction::Ascending;
+            let (marker, rest) = bytes.split_first()?;
+            *bytes = rest;
+            if (*marker == 1) == last {
+                return Some(Value::Null);
+            }
+        }
+        key::decode(bytes, self.direction).ok()
+    }
+}
+
+/// The same on every node and after every restart: cursors outlive both.
+fn hash(collection: &Collection, keys: &[OrderKey], ids: Direction) -> u64 {
+    let mut hasher = Sha256::new();
+    hasher.update(collection.id.0.to_be_bytes());
+    hasher.update([u8::from(ids == Direction::Descending)]);
+    for key in keys {
+        for step in &key.steps {
+            match step {
+                Step::Embedded(field) => hasher.update([1, (field.0 >> 8) as u8, field.0 as u8]),
+                Step::Reference { field, .. } => hasher.update([2, (field.0 >> 8) as u8, field.0 as u8]),
+                Step::OneToOne { index, .. } => {
+                    hasher.update([3]);
+                    hasher.update(index.0.to_be_bytes());
+                }
+            }
+        }
+        match key.leaf {
+            OrderLeaf::Field(field) => hasher.update([4, (field.0 >> 8) as u8, field.0 as u8]),
+            OrderLeaf::Id => hasher.update([5]),
+            OrderLeaf::Count(index) => {
+                hasher.update([6]);
+                hasher.update(index.id.0.to_be_bytes());
+            }
+        }
+        hasher.update([u8::from(key.direction == Direction::Descending), u8::from(key.natural_nulls)]);
+    }
+    let digest = hasher.finalize();
+    u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"))
+}

@@ -1,0 +1,83 @@
+//! Planning an aggregate: from a covering index if that is cheaper, else from the records.
+
+use super::Planner;
+use super::access_path::{Access, AccessPath, Element};
+use super::optimizer::Requirements;
+use crate::catalog::Collection;
+use crate::query::aggregate::{Aggregate, FieldAggregate, GroupKey, Grouping};
+use vivarium_storage::FieldId;
+use vivarium_storage::key::Direction;
+
+/// A fold, ready to be executed.
+#[derive(Debug)]
+pub(crate) struct AggregatePlan {
+    pub(crate) access_path: AccessPath,
+    /// The entries of the chosen index tell all: for each of its elements what it is good for, no longer than needed.
+    pub(crate) columns: Option<Vec<Column>>,
+    pub(crate) aggregations: Vec<FieldAggregate>,
+    /// What groups have in common; empty where there is one row.
+    pub(crate) keys: Vec<GroupKey>,
+    pub(crate) groups: Option<Grouping>,
+}
+
+/// What an element of a covering index is good for.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Column {
+    pub(crate) descending: bool,
+    pub(crate) key: Option<usize>,
+    pub(crate) aggregation: Option<usize>,
+    /// Values come in order within each group: the same ones stand together.
+    pub(crate) sorted: bool,
+}
+
+impl AggregatePlan {
+    pub(super) fn new(
+        planner: &Planner<'_>,
+        collection: &Collection,
+        requirements: &Requirements<'_>,
+        aggregate: Aggregate,
+    ) -> AggregatePlan {
+        let Aggregate { aggregations, keys, groups } = aggregate;
+        let covering = AccessPath::covering(planner, collection, requirements, &fields_to_read(&keys, &aggregations));
+        let fetching = AccessPath::of(planner, collection, requirements);
+        let covering = covering.filter(|covering| covering.cost <= fetching.cost);
+        let columns = covering.as_ref().map(|covering| columns(collection, covering, &keys, &aggregations));
+        AggregatePlan { access_path: covering.unwrap_or(fetching), columns, aggregations, keys, groups }
+    }
+}
+
+/// The fields whose values a fold looks at.
+fn fields_to_read(keys: &[GroupKey], aggregations: &[FieldAggregate]) -> Vec<FieldId> {
+    keys.iter().map(|key| key.field).chain(aggregations.iter().filter_map(FieldAggregate::field_to_read)).collect()
+}
+
+/// What the elements of the chosen index are good for, when its entries tell all that a fold looks at.
+fn columns(
+    collection: &Collection,
+    access_path: &AccessPath,
+    keys: &[GroupKey],
+    aggregations: &[FieldAggregate],
+) -> Vec<Column> {
+    let Access::Index { index, elements: bound, .. } = &access_path.access else { return Vec::new() };
+    let index = collection.index(*index).expect("a choice is used with its own catalog");
+    let mut columns = Vec::with_capacity(index.elements.len());
+    // As long as everything in front is one value, or what groups differ by.
+    let mut sorted = true;
+    for (at, element) in index.elements.iter().enumerate() {
+        let key = keys.iter().position(|key| element.json.is_empty() && element.path == [key.field]);
+        let fields_to_read = |aggregation: &FieldAggregate| {
+            aggregation.field_to_read().is_some_and(|field| element.json.is_empty() && element.path == [field])
+        };
+        let aggregation = aggregations.iter().position(fields_to_read);
+        // An index may have one field twice: it counts once.
+        let aggregation =
+            aggregation.filter(|_| !columns.iter().any(|column: &Column| column.aggregation == aggregation));
+        let descending = element.direction == Direction::Descending;
+        columns.push(Column { descending, key, aggregation, sorted });
+        let one = bound.get(at).is_some_and(Element::is_single);
+        sorted &= one || key.is_some_and(|key| keys[key].bucket.is_none());
+    }
+    let needed = columns.iter().rposition(|column| column.key.is_some() || column.aggregation.is_some());
+    columns.truncate(needed.map_or(0, |last| last + 1));
+    columns
+}

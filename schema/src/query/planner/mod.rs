@@ -1,0 +1,115 @@
+//! The planner: chooses the cheapest access path for a select.
+//!
+//! `filter_to_index_range` finds the bounds that a filter puts on indexed fields, `candidate` and `combine` enumerate access paths,
+//! `cost` prices them, `optimizer` picks one, and `key_ranges` encodes its bounds as ranges of keys.
+
+pub(crate) mod access_path;
+pub(crate) mod aggregate;
+mod candidate;
+mod combine;
+mod cost;
+mod filter_to_index_range;
+pub(crate) mod index_advice;
+pub(super) mod key_ranges;
+mod optimizer;
+
+use super::order::Order;
+use super::select::{Outputs, RelationPath, Select};
+use super::window::Window;
+use crate::catalog::Catalog;
+use crate::view::Statistics;
+use access_path::{Access, AccessPath, SemiJoinRelation};
+use aggregate::AggregatePlan;
+use optimizer::Requirements;
+use vivarium_storage::{DatabaseId, IndexId};
+
+/// Plans selects of one database.
+pub struct Planner<'a> {
+    /// The catalog that the selects were built for, and that their plans must be read with.
+    pub catalog: &'a Catalog,
+    /// The database that will be read.
+    pub database: DatabaseId,
+    /// Sizes of collections and index ranges.
+    pub statistics: &'a Statistics<'a>,
+    /// Index entries that an unordered access path may collect before the reader falls back to an ordered one.
+    pub gather_max: usize,
+}
+
+/// A select with its access paths chosen.
+#[derive(Debug)]
+pub struct SelectPlan {
+    pub(crate) access_path: AccessPath,
+    pub(crate) via: Option<RelationPath>,
+    pub(crate) order: Order,
+    pub(crate) window: Window,
+    pub(crate) outputs: Outputs,
+    pub(crate) aggregates: Vec<AggregatePlan>,
+}
+
+impl Planner<'_> {
+    /// Chooses how to read the select's window and each of its aggregates.
+    pub fn plan(&self, select: Select) -> SelectPlan {
+        let Select { collection, via, predicate, order, window, outputs, aggregates } = select;
+        let filter = predicate.as_ref();
+        assert!(
+            filter.is_none_or(|filter| filter.collection == collection),
+            "a predicate is over its select's collection"
+        );
+        let collection = self.catalog.collection(collection).expect("a select is planned with its own catalog");
+        // One extra record shows whether there is a next page.
+        let enough = Some(window.offset + window.count + 1);
+        let page = Requirements { filter, order: &order, enough, passed: window.offset, counted: outputs.total, via };
+        let access_path = AccessPath::of(self, collection, &page);
+        let all = Requirements::unordered(filter, via);
+        let aggregates =
+            aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();
+        SelectPlan { access_path, via, order, window, outputs, aggregates }
+    }
+}
+
+impl SelectPlan {
+    /// True if the access path yields records in the select's order, so that nothing is sorted.
+    pub fn is_ordered(&self) -> bool {
+        self.access_path.ordered
+    }
+
+    /// The indexes that its access paths read, possibly repeated.
+    pub fn indexes(&self) -> Vec<IndexId> {
+        let mut found = Vec::new();
+        if self.reads_window() {
+            add_indexes(&self.access_path, &mut found);
+        }
+        self.aggregates.iter().for_each(|aggregate| add_indexes(&aggregate.access_path, &mut found));
+        found
+    }
+
+    /// False for a select that only aggregates.
+    pub(crate) fn reads_window(&self) -> bool {
+        self.outputs != Outputs::default()
+    }
+
+    /// The same access path for the first `count` records, without aggregates.
+    pub(crate) fn with_limit(&self, count: usize) -> SelectPlan {
+        let (access_path, order) = (self.access_path.clone(), self.order.clone());
+        SelectPlan {
+            access_path,
+            order,
+            window: Window { count, ..self.window.clone() },
+            aggregates: Vec::new(),
+            ..*self
+        }
+    }
+}
+
+fn add_indexes(access_path: &AccessPath, found: &mut Vec<IndexId>) {
+    match &access_path.access {
+        Access::Index { index, .. } | Access::Links { index, .. } => found.push(*index),
+        Access::SemiJoin { relation: SemiJoinRelation::Links(index), .. } => found.push(*index),
+        Access::SemiJoin { .. } | Access::Ids(_) | Access::Documents { .. } => {}
+        Access::Intersection(_) | Access::Union { .. } => {}
+    }
+    access_path.parts().into_iter().for_each(|part| add_indexes(part, found));
+    if let Some((_, fallback)) = &access_path.fallback {
+        add_indexes(fallback, found);
+    }
+}

@@ -1,0 +1,214 @@
+//! Folding the records of a connection, for each parent: from the entries of an index that tells all, else from
+//! the records themselves.
+
+use super::accumulator::AggregateBudget;
+use super::groups::Aggregator;
+use super::index_ids::CandidateIds;
+use super::ordered_range::OrderedRange;
+use super::selection::AggregateRows;
+use super::{BATCH, Reader};
+use crate::Abort;
+use crate::query::planner::access_path::{Access, AccessPath, Element};
+use crate::query::planner::aggregate::AggregatePlan;
+use crate::query::planner::key_ranges::key_ranges;
+use crate::view::ScanSource;
+use vivarium_storage::engine::Scan;
+use vivarium_storage::key::{self, successor};
+use vivarium_storage::runtime::sometimes;
+use vivarium_storage::{Document, DocumentId, KeyRange};
+
+/// Entries that are folded between two looks at the clock: about two milliseconds of work.
+const ENTRIES: usize = 5_000;
+/// Entries of all parents that are read at once.
+const ENTRIES_AT_ONCE: usize = 1_000_000;
+
+impl Reader<'_> {
+    /// Computes aggregates over the same records: once, or for each of `parents`, which may repeat.
+    pub(super) async fn aggregates(
+        &mut self,
+        plans: &[AggregatePlan],
+        parents: Option<&[DocumentId]>,
+    ) -> Result<Vec<AggregateRows>, Abort> {
+        if plans.is_empty() {
+            return Ok(Vec::new());
+        }
+        let distinct = parents.map(|parents| {
+            let mut distinct = parents.to_vec();
+            distinct.sort_unstable();
+            distinct.dedup();
+            distinct
+        });
+        let width = distinct.as_ref().map_or(1, Vec::len);
+        let mut aggregators: Vec<Vec<Aggregator<'_>>> =
+            plans.iter().map(|plan| (0..width).map(|_| Aggregator::new(plan)).collect()).collect();
+        let mut room = AggregateBudget::new();
+        for (plan, aggregators) in plans.iter().zip(&mut aggregators) {
+            if plan.columns.is_some() {
+                let began = self.start_step();
+                self.aggregate_entries(&plan.access_path, distinct.as_deref(), aggregators, &mut room).await?;
+                self.record_step(&plan.access_path, 0, began);
+            }
+        }
+        // All aggregates without a covering index share one pass over the records.
+        if let Some(first) = plans.iter().find(|plan| plan.columns.is_none()) {
+            sometimes("records are read to be added up");
+            let began = self.start_step();
+            self.aggregate_records(&first.access_path, distinct.as_deref(), &mut aggregators, &mut room).await?;
+            self.record_step(&first.access_path, 0, began);
+        }
+        let of: Vec<usize> = match parents.zip(distinct) {
+            Some((parents, distinct)) => {
+                parents.iter().map(|parent| distinct.binary_search(parent).expect("every parent is there")).collect()
+            }
+            None => vec![0],
+        };
+        let finish = |aggregators: Vec<Aggregator<'_>>| {
+            let aggregated = aggregators.into_iter().map(Aggregator::finish).collect::<Result<_, Abort>>()?;
+            Ok(AggregateRows { of: of.clone(), aggregated })
+        };
+        aggregators.into_iter().map(finish).collect()
+    }
+
+    /// Folds the entries of an index that tells all.
+    async fn aggregate_entries(
+        &mut self,
+        access_path: &AccessPath,
+        parents: Option<&[DocumentId]>,
+        aggregates: &mut [Aggregator<'_>],
+        room: &mut AggregateBudget,
+    ) -> Result<(), Abort> {
+        let elements = match &access_path.access {
+            Access::Index { elements, .. } => self.resolved(elements).await?,
+            _ => Vec::new(),
+        };
+        sometimes("an index tells what records add up to");
+        let Some(parents) = parents else {
+            for range in self.aggregate_ranges(access_path, &elements, None) {
+                self.aggregate_range(access_path, range, &mut aggregates[0], room).await?;
+            }
+            return Ok(());
+        };
+        // Some of each parent at once: mostly that is all there is. Then what is left of the others.
+        let mut scans = Vec::with_capacity(parents.len());
+        let mut of = Vec::with_capacity(parents.len());
+        let at_once = (ENTRIES_AT_ONCE / parents.len().max(1)).clamp(100, ENTRIES);
+        for (at, parent) in parents.iter().enumerate() {
+            for range in self.aggregate_ranges(access_path, &elements, Some(*parent)) {
+                scans.push(Scan { range, reverse: false, limit: at_once });
+                of.push(at);
+            }
+        }
+        let found = self.view.entries(access_path.index(), &scans).await?;
+        for ((rows, scan), at) in found.iter().zip(&scans).zip(of) {
+            self.record_step(access_path, rows.len(), None);
+            rows.iter().try_for_each(|entry| aggregates[at].entry(entry.key(), room))?;
+            if let Some(last) = rows.last().filter(|_| rows.len() == scan.limit) {
+                let rest = KeyRange { start: successor(last.key()), end: scan.range.end.clone() };
+                self.aggregate_range(access_path, rest, &mut aggregates[at], room).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn aggregate_ranges(
+        &self,
+        access_path: &AccessPath,
+        elements: &[Element],
+        parent: Option<DocumentId>,
+    ) -> Vec<KeyRange> {
+        match &access_path.access {
+            Access::Index { index, .. } => key_ranges(key::index(self.view.database(), *index), elements, parent),
+            _ => OrderedRange::of(self.view.database(), access_path, elements, parent)
+                .map(|it| it.range)
+                .into_iter()
+                .collect(),
+        }
+    }
+
+    async fn aggregate_range(
+        &mut self,
+        access_path: &AccessPath,
+        range: KeyRange,
+        aggregate: &mut Aggregator<'_>,
+        room: &mut AggregateBudget,
+    ) -> Result<(), Abort> {
+        let mut scan = self.view.scan(ScanSource::Index(access_path.index()), range, false);
+        while !scan.has_ended() {
+            self.check_deadline()?;
+            let (mut aggregated, mut rows) = (Ok(()), 0);
+            let mut visit = |key: &[u8]| {
+                rows += 1;
+                if aggregated.is_ok() {
+                    aggregated = aggregate.entry(key, room);
+                }
+            };
+            scan.visit_keys(&mut self.view, ENTRIES, &mut visit).await?;
+            aggregated?;
+            self.record_step(access_path, rows, None);
+        }
+        Ok(())
+    }
+
+    /// Folds records, all folds that no index covers at once.
+    async fn aggregate_records(
+        &mut self,
+        access_path: &AccessPath,
+        parents: Option<&[DocumentId]>,
+        aggregates: &mut [Vec<Aggregator<'_>>],
+        room: &mut AggregateBudget,
+    ) -> Result<(), Abort> {
+        fn add(
+            aggregates: &mut [Vec<Aggregator<'_>>],
+            at: usize,
+            document: Document<'_>,
+            room: &mut AggregateBudget,
+        ) -> Result<(), Abort> {
+            let mut aggregates =
+                aggregates.iter_mut().map(|aggregates| &mut aggregates[at]).filter(|aggregate| !aggregate.is_covered());
+            aggregates.try_for_each(|aggregate| aggregate.document(document, room))
+        }
+        if let Some(parents) = parents {
+            let elements = match &access_path.access {
+                Access::Index { elements, .. } => self.resolved(elements).await?,
+                _ => Vec::new(),
+            };
+            let pairs = self.pairs_under(access_path, &elements, parents).await?;
+            for pairs in pairs.chunks(BATCH) {
+                self.check_deadline()?;
+                let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
+                ids.dedup();
+                let found = self.records(access_path.collection, &ids).await?;
+                let matched = self.matching(access_path.residual.as_ref(), found).await?;
+                for (id, parent) in pairs {
+                    if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
+                        add(aggregates, *parent, matched[at].document(), room)?;
+                    }
+                }
+            }
+            return Ok(());
+        }
+        if let Access::Documents { .. } = access_path.access {
+            let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
+            loop {
+                let rows = stream.next(&mut self.view, BATCH).await?;
+                self.record_step(access_path, rows.len(), None);
+                if rows.is_empty() {
+                    return Ok(());
+                }
+                let found = rows.records(&mut self.view).await?;
+                for record in self.matching(access_path.residual.as_ref(), found).await? {
+                    add(aggregates, 0, record.document(), room)?;
+                }
+            }
+        }
+        let CandidateIds { ids, followed } = self.all_reached(access_path).await?;
+        for ids in ids.chunks(BATCH) {
+            self.check_deadline()?;
+            let found = self.records(access_path.collection, ids).await?;
+            for record in self.matching(access_path.left(followed), found).await? {
+                add(aggregates, 0, record.document(), room)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,111 @@
+//! The reader: executes a [`SelectPlan`] through a view, in batches, within a deadline and a memory budget.
+
+pub(crate) mod accumulator;
+mod aggregate;
+pub(crate) mod analysis;
+mod cursor_seek;
+mod exact_sum;
+pub(crate) mod groups;
+mod index_ids;
+pub(crate) mod memory;
+pub(crate) mod merge;
+mod ordered_ids;
+mod ordered_range;
+pub(crate) mod page;
+mod related_pages;
+pub(crate) mod selection;
+pub(crate) mod sort;
+mod top_k;
+
+use super::planner::SelectPlan;
+use crate::Abort;
+use crate::filter::Filter;
+use crate::view::{Record, View};
+use analysis::{Analysis, StepStart};
+use memory::Memory;
+use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::{CollectionId, DocumentId};
+
+pub use groups::{AggregateRow, AggregationResult};
+pub use selection::{Page, Selection};
+
+/// Documents that are read and filtered at once.
+pub(crate) const BATCH: usize = 1_000;
+
+/// Reads for one operation.
+pub struct Reader<'a> {
+    pub(crate) view: View<'a>,
+    /// Collects rows and times for `EXPLAIN ANALYZE`.
+    pub(crate) analysis: Option<&'a Analysis>,
+    pub(crate) deadline: Instant,
+    pub(crate) memory: Memory,
+}
+
+impl<'a> Reader<'a> {
+    /// A reader whose results together may take `memory_bytes_max`.
+    pub fn new(view: View<'a>, deadline: Instant, memory_bytes_max: usize) -> Reader<'a> {
+        Reader { view, analysis: None, deadline, memory: Memory::new(memory_bytes_max) }
+    }
+
+    /// Reads a select without `via`. The selection has one page.
+    ///
+    /// # Errors
+    /// `QUERY_TOO_COMPLEX` beyond the memory budget; the deadline; those of the transaction.
+    pub async fn read(&mut self, plan: &SelectPlan) -> Result<Selection, Abort> {
+        assert!(plan.via.is_none(), "a select over a relation is read for its parents");
+        let pages = self.root_page(plan, plan.outputs).await?;
+        self.memory.keep(&pages.records, &pages.keys)?;
+        Ok(Selection { pages, aggregates: self.aggregates(&plan.aggregates, None).await? })
+    }
+
+    /// Reads a select with `via` for all `parents` at once. The selection has a page for each of them; they may repeat.
+    ///
+    /// # Errors
+    /// As [`Reader::read`].
+    pub async fn read_related(&mut self, plan: &SelectPlan, parents: &[DocumentId]) -> Result<Selection, Abort> {
+        assert!(plan.via.is_some(), "only a select over a relation has parents");
+        let pages = self.child_pages(plan, plan.outputs, parents).await?;
+        self.memory.keep(&pages.records, &pages.keys)?;
+        Ok(Selection { pages, aggregates: self.aggregates(&plan.aggregates, Some(parents)).await? })
+    }
+
+    /// Ends the operation when its time is up. Asked between batches.
+    pub(crate) fn check_deadline(&self) -> Result<(), Abort> {
+        if runtime::now() > self.deadline {
+            return Err(vivarium_consensus::Error::DeadlineExceeded.into());
+        }
+        Ok(())
+    }
+
+    /// When the reading of a part of the plan begins, if that is measured.
+    pub(crate) fn start_step(&self) -> Option<StepStart> {
+        let now = |_| StepStart { at: runtime::now(), batches: self.view.batches() };
+        self.analysis.map(now)
+    }
+
+    /// What a part of the plan came to, if that is measured.
+    pub(crate) fn record_step<T>(&self, part: &T, rows: usize, began: Option<StepStart>) {
+        if let Some(analysis) = self.analysis {
+            analysis.add(part, rows, began, self.view.batches());
+        }
+    }
+
+    /// The records with these ids that are there, in their order.
+    pub(crate) async fn records(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
+        let found = self.view.records(collection, ids).await?;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    /// Those of the records that a filter lets through.
+    pub(crate) async fn matching(
+        &mut self,
+        filter: Option<&Filter>,
+        mut records: Vec<Record>,
+    ) -> Result<Vec<Record>, Abort> {
+        let Some(filter) = filter else { return Ok(records) };
+        let matches = filter.matches(&mut self.view, &records).await?;
+        let mut matches = matches.into_iter();
+        records.retain(|_| matches.next().unwrap_or(false));
+        Ok(records)
+    }
+}

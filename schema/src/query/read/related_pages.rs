@@ -1,0 +1,182 @@
+//! The pages of a select over a relation: one for each parent, all read in the same batches.
+
+use super::ordered_range::OrderedRange;
+use super::page::{Pages, whole};
+use super::selection::Page;
+use super::top_k::TopK;
+use super::{BATCH, Reader};
+use crate::Abort;
+use crate::query::planner::SelectPlan;
+use crate::query::planner::access_path::{Access, AccessPath, Element};
+use crate::query::planner::key_ranges::key_ranges;
+use crate::query::select::Outputs;
+use crate::view::Record;
+use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{DocumentId, KeyRange, key};
+
+/// Entries under one parent that are read to count them, before the rest is counted without being kept.
+const TOTAL: usize = 1_000;
+
+impl Reader<'_> {
+    /// The pages of a nested connection, one for each of `parents`, which may repeat.
+    pub(super) async fn child_pages(
+        &mut self,
+        list: &SelectPlan,
+        outputs: Outputs,
+        parents: &[DocumentId],
+    ) -> Result<Pages, Abort> {
+        if outputs == Outputs::default() {
+            return Ok(Pages { pages: vec![Page::default(); parents.len()], ..Pages::default() });
+        }
+        self.check_deadline()?;
+        let began = self.start_step();
+        let mut distinct = parents.to_vec();
+        distinct.sort_unstable();
+        distinct.dedup();
+        let elements = match &list.access_path.access {
+            Access::Index { elements, .. } => self.resolved(elements).await?,
+            _ => Vec::new(),
+        };
+        let window = &list.window;
+        let plain = list.access_path.residual.is_none() && window.after.is_none() && window.before.is_none();
+        let mut pages = if list.access_path.ordered && plain {
+            self.plain_pages(list, outputs, &elements, &distinct).await?
+        } else {
+            self.picked_pages(list, &elements, &distinct).await?
+        };
+        self.record_step(&list.access_path, 0, began);
+        if outputs.cursors {
+            pages.keys = self.sort_keys(&list.order, &pages.records).await?;
+        }
+        // A planted bug: pages are handed out in the order in which they were read.
+        if mutant("rel-03") && distinct.len() == parents.len() {
+            return Ok(pages);
+        }
+        let place = |parent: &DocumentId| pages.pages[distinct.binary_search(parent).expect("every parent is there")];
+        pages.pages = parents.iter().map(place).collect();
+        Ok(pages)
+    }
+
+    /// Pages that are the first or last entries under each parent.
+    async fn plain_pages(
+        &mut self,
+        list: &SelectPlan,
+        outputs: Outputs,
+        elements: &[Element],
+        parents: &[DocumentId],
+    ) -> Result<Pages, Abort> {
+        let (access_path, window) = (&list.access_path, &list.window);
+        // One more tells whether there is another page. A total is mostly small: then it is known at once.
+        let shown = window.offset + window.count + 1;
+        let limit = if outputs.total { shown.max(TOTAL) } else { shown };
+        let nothing = KeyRange { start: Box::default(), end: Box::default() };
+        let scan =
+            |parent: &DocumentId| match OrderedRange::of(self.view.database(), access_path, elements, Some(*parent)) {
+                Some(ordered) => Scan { range: ordered.range, reverse: ordered.reverse != window.backward, limit },
+                None => Scan { range: nothing.clone(), reverse: false, limit: 0 },
+            };
+        let scans: Vec<Scan> = parents.iter().map(scan).collect();
+        let rows = self.view.entries(access_path.index(), &scans).await?;
+        let mut ids = Vec::new();
+        let mut pages = Vec::with_capacity(parents.len());
+        for (rows, scan) in rows.iter().zip(&scans) {
+            let mut total = rows.len() as u64;
+            if let Some(last) = rows.last().filter(|_| outputs.total && rows.len() == limit) {
+                total += self.view.scan_after(access_path.index(), scan, last).count(&mut self.view).await?;
+            }
+            let start = ids.len();
+            let passed = window.offset.min(rows.len());
+            let shown = &rows[passed..rows.len().min(passed + window.count)];
+            let (more, skipped) = (rows.len() > passed + window.count, passed > 0);
+            self.record_step(access_path, rows.len(), None);
+            for entry in shown {
+                ids.push(entry.id()?);
+            }
+            if window.backward {
+                ids[start..].reverse();
+            }
+            let (next, previous) = if window.backward { (skipped, more) } else { (more, skipped) };
+            pages.push(Page { start, count: shown.len(), next, previous, total });
+        }
+        let records = if outputs.records {
+            let found = self.view.records(access_path.collection, &ids).await?;
+            whole(found)?
+        } else {
+            Vec::new()
+        };
+        Ok(Pages { records, keys: Vec::new(), pages })
+    }
+
+    /// Pages that take filtering, sorting or a cursor: all under each parent is read.
+    async fn picked_pages(
+        &mut self,
+        list: &SelectPlan,
+        elements: &[Element],
+        parents: &[DocumentId],
+    ) -> Result<Pages, Abort> {
+        let access_path = &list.access_path;
+        let pairs = self.pairs_under(access_path, elements, parents).await?;
+        let mut best: Vec<TopK<'_>> = parents.iter().map(|_| TopK::new(list)).collect();
+        let most = best.first().map_or(0, TopK::most).saturating_mul(parents.len());
+        self.memory.check(pairs.len().min(most) * size_of::<(Vec<u8>, Record)>())?;
+        for pairs in pairs.chunks(BATCH) {
+            self.check_deadline()?;
+            let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
+            ids.dedup();
+            let found = self.records(access_path.collection, &ids).await?;
+            let matched = self.matching(access_path.residual.as_ref(), found).await?;
+            let keys = self.sort_keys(&list.order, &matched).await?;
+            for (id, parent) in pairs {
+                if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
+                    best[*parent].offer(keys[at].clone(), || matched[at].clone());
+                }
+            }
+        }
+        let mut pages = Pages::default();
+        for best in best {
+            let (records, mut page) = best.page();
+            page.start = pages.records.len();
+            page.count = records.len();
+            pages.records.extend(records);
+            pages.pages.push(page);
+        }
+        pages.records = self.with_documents(access_path.collection, pages.records).await?;
+        Ok(pages)
+    }
+
+    /// The records under each parent, by number, ascending and each pair once.
+    pub(super) async fn pairs_under(
+        &mut self,
+        access_path: &AccessPath,
+        elements: &[Element],
+        parents: &[DocumentId],
+    ) -> Result<Vec<(DocumentId, usize)>, Abort> {
+        let mut under = Vec::with_capacity(parents.len());
+        let mut all = Vec::with_capacity(parents.len());
+        for parent in parents {
+            let ranges = match &access_path.access {
+                Access::Index { index, .. } => {
+                    key_ranges(key::index(self.view.database(), *index), elements, Some(*parent))
+                }
+                _ => OrderedRange::of(self.view.database(), access_path, elements, Some(*parent))
+                    .map(|it| it.range)
+                    .into_iter()
+                    .collect(),
+            };
+            under.push(ranges.len());
+            all.extend(ranges);
+        }
+        let mut found = self.view.ids_in_ranges(access_path.index(), all, usize::MAX).await?.into_iter();
+        // Which parents each record is under, by record.
+        let mut pairs: Vec<(DocumentId, usize)> = Vec::new();
+        for (parent, ranges) in under.into_iter().enumerate() {
+            pairs.extend(found.by_ref().take(ranges).flatten().map(|id| (id, parent)));
+        }
+        self.memory.check(size_of_val(pairs.as_slice()))?;
+        pairs.sort_unstable();
+        pairs.dedup();
+        self.record_step(access_path, pairs.len(), None);
+        Ok(pairs)
+    }
+}

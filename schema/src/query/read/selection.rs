@@ -1,0 +1,60 @@
+//! The result of a select.
+
+use super::groups::AggregateRow;
+use super::page::Pages;
+use crate::query::cursor::Cursor;
+use crate::view::Record;
+use vivarium_storage::Version;
+
+/// A page and aggregates for each parent, addressed by the parent's position. A select without parents has position 0 only.
+#[derive(Debug)]
+pub struct Selection {
+    pub(crate) pages: Pages,
+    pub(crate) aggregates: Vec<AggregateRows>,
+}
+
+/// What surrounds a window. A field is only meaningful if the select's outputs asked for it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Page {
+    pub(crate) start: usize,
+    pub(crate) count: usize,
+    /// Records follow the window.
+    pub next: bool,
+    /// Records precede the window.
+    pub previous: bool,
+    /// How many records match the predicate.
+    pub total: u64,
+}
+
+/// The rows of one aggregate.
+#[derive(Debug)]
+pub(crate) struct AggregateRows {
+    /// For each parent, its position in `aggregated`.
+    pub(crate) of: Vec<usize>,
+    /// The rows of each distinct parent.
+    pub(crate) aggregated: Vec<Vec<AggregateRow>>,
+}
+
+impl Selection {
+    /// What surrounds a parent's window.
+    pub fn page(&self, parent: usize) -> Page {
+        self.pages.pages[parent]
+    }
+
+    /// The records in a parent's window.
+    pub fn records(&self, parent: usize) -> &[Record] {
+        let Page { start, count, .. } = self.page(parent);
+        self.pages.records.get(start..start + count).unwrap_or_default()
+    }
+
+    /// The cursor of each of those records.
+    pub fn cursors(&self, parent: usize) -> impl Iterator<Item = Cursor> {
+        let Page { start, count, .. } = self.page(parent);
+        self.pages.keys.iter().skip(start).take(count).map(|key| Cursor { version: Version(0), position: key.clone() })
+    }
+
+    /// The rows of each of the select's aggregates, for one parent.
+    pub fn aggregates(&self, parent: usize) -> impl Iterator<Item = &[AggregateRow]> {
+        self.aggregates.iter().map(move |rows| rows.aggregated[rows.of[parent]].as_slice())
+    }
+}
