@@ -1,6 +1,8 @@
 //! Input values after variables are bound: what arguments hold before they are given a stored type.
 
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use vivarium_storage::Value;
 
 /// A GraphQL input value. An absent field is one that an object does not list; null is [`Input::Null`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -21,9 +23,27 @@ pub enum Input {
     List(Vec<Input>),
     /// An input object, its fields in the order given.
     Object(Vec<(String, Input)>),
+    /// A custom scalar in a variable, which was parsed when the variable was validated. Never part of a catalog.
+    #[serde(skip)]
+    Coerced(Arc<CoercedScalar>),
+}
+
+/// A scalar with the result of its coercion.
+#[derive(Debug, PartialEq)]
+pub struct CoercedScalar {
+    /// The name of the type that it was coerced to.
+    pub(crate) scalar: &'static str,
+    pub(crate) value: Value,
+    /// What the client sent, for messages and for uses as another type.
+    pub(crate) source: Input,
 }
 
 impl Input {
+    /// The input as the client sent it.
+    pub(crate) fn source(&self) -> &Input {
+        if let Input::Coerced(coerced) = self { &coerced.source } else { self }
+    }
+
     /// A field of an object: `None` when it is absent or this is no object.
     pub fn field(&self, name: &str) -> Option<&Input> {
         match self {

@@ -29,4 +29,4 @@ pub use catalog::Catalog;
 pub use database::{Database, Explain, Request, Response, Session, Timing};
 pub use error::{Abort, Code, Failure, PathItem};
 pub use global_id::GlobalId;
-pub use input::Input;
+pub use input::{CoercedScalar, Input};

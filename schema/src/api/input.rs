@@ -325,6 +325,7 @@ fn write_literal(value: &Input, out: &mut String) {
         Input::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
         Input::Int(number) => out.push_str(&number.to_string()),
         Input::Number(number) => out.push_str(number),
+        Input::Coerced(_) => unreachable!("defaults have no variables"),
         Input::String(text) => write_text(text, out),
         Input::Enum(name) => out.push_str(name),
         Input::List(elements) => {

@@ -5,24 +5,21 @@ use super::operation::{PreparedOperation, new_writing, too_large};
 use super::request::{Request, Response};
 use super::response::{self, Extensions};
 use super::{Database, schema_change};
-use crate::catalog::{Catalog, Collection};
 use crate::error::bad_input;
-use crate::execute::mutation::{Attempt, BoundWrite};
+use crate::execute::mutation::Attempt;
 use crate::execute::{Answer, Patch};
-use crate::filter::Filter;
 use crate::plan::bind::Binder;
-use crate::plan::index_usage;
-use crate::plan::template::Template;
-use crate::plan::tree::{Action, Root, WritePlan};
-use crate::plan::variables::Variables;
+use crate::plan::bind_write::BoundWrite;
+use crate::plan::tree::Root;
+use crate::plan::{bind_write, index_usage};
 use crate::view::{Statistics, View};
-use crate::write::{Conflict, Deferred, Edit, Overwrite};
-use crate::{Abort, Code, Failure, Input, PathItem, scalar};
+use crate::write::Deferred;
+use crate::{Abort, Code, Failure, Input};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Outcome, ReadLimit, Transaction, Turn};
+use vivarium_storage::IndexId;
 use vivarium_storage::runtime::{self, Instant, mutant};
-use vivarium_storage::{IndexId, Version};
 
 /// Attempts that follow each other at once: whoever conflicts has waited for its turn already.
 const ATTEMPTS_AT_ONCE: u32 = 4;
@@ -79,7 +76,7 @@ pub(super) enum MutationResult {
 pub(super) async fn run(
     database: &Database,
     request: &Request,
-    ready: PreparedOperation,
+    ready: &PreparedOperation,
     transaction: Transaction,
     deadline: Instant,
 ) -> MutationResult {
@@ -104,8 +101,8 @@ pub(super) async fn run(
 struct Mutation<'a> {
     database: &'a Database,
     request: &'a Request,
-    ready: PreparedOperation,
-    writes: Vec<Option<BoundWrite>>,
+    ready: &'a PreparedOperation,
+    writes: Vec<Option<BoundWrite<'a>>>,
     key: Option<IdempotencyKey>,
     deadline: Instant,
 }
@@ -114,17 +111,25 @@ impl<'a> Mutation<'a> {
     fn new(
         database: &'a Database,
         request: &'a Request,
-        ready: PreparedOperation,
+        ready: &'a PreparedOperation,
         deadline: Instant,
     ) -> Result<Mutation<'a>, Vec<Failure>> {
         let mut writes = Vec::with_capacity(ready.plan.roots.len());
         let mut failures = Vec::new();
+        let (catalog, statistics) = (&ready.compiled_schema.catalog, &Statistics::of(database.node()));
+        let binder = Binder {
+            catalog,
+            database: database.id(),
+            limits: &database.inner.limits,
+            variables: &ready.variables,
+            statistics,
+        };
         for root in &ready.plan.roots {
             let Root::Write(plan) = &root.kind else {
                 writes.push(None);
                 continue;
             };
-            match bind(database, &ready, plan) {
+            match bind_write::bind(&binder, plan, &ready.variables) {
                 Ok(bound) => writes.push(Some(bound)),
                 Err(mut failure) => {
                     failure.locations = vec![root.location];
@@ -135,7 +140,7 @@ impl<'a> Mutation<'a> {
         if !failures.is_empty() {
             return Err(failures);
         }
-        let key = key(database, request, &ready).map_err(|failure| vec![failure])?;
+        let key = key(database, request, ready).map_err(|failure| vec![failure])?;
         Ok(Mutation { database, request, ready, writes, key, deadline })
     }
 
@@ -208,7 +213,7 @@ impl<'a> Mutation<'a> {
     }
 
     async fn attempt(&self, mut transaction: Transaction, turn: &mut Turn) -> Result<Response, Abort> {
-        let (database, ready) = (self.database, &self.ready);
+        let (database, ready) = (self.database, self.ready);
         if let Some(analysis) = &ready.bound.analysis {
             analysis.clear();
         }
@@ -312,13 +317,13 @@ fn unreadable(error: &postcard::Error) -> Abort {
 /// The operation's idempotency key, scoped to its database.
 fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, Failure> {
     let directive = ready.plan.idempotency.as_ref().and_then(|template| template.bind(&ready.variables));
-    let text = match (directive, &request.idempotency_key) {
+    let text = match (directive.as_deref(), &request.idempotency_key) {
         (Some(Input::String(text)), _) => text,
         (Some(_), _) => return Err(bad_input("An idempotency key is a string.", &[])),
-        (None, Some(text)) => text.clone(),
+        (None, Some(text)) => text,
         (None, None) => return Ok(None),
     };
-    scoped(database, &text).map(Some)
+    scoped(database, text).map(Some)
 }
 
 fn scoped(database: &Database, text: &str) -> Result<IdempotencyKey, Failure> {
@@ -327,158 +332,4 @@ fn scoped(database: &Database, text: &str) -> Result<IdempotencyKey, Failure> {
     }
     let scope = database.id().0.to_be_bytes();
     Ok(IdempotencyKey(hash([scope.as_slice(), text.as_bytes()].into_iter()).to_vec()))
-}
-
-/// The arguments of a root field, as far as they can be checked before anything is read.
-fn bind(database: &Database, ready: &PreparedOperation, plan: &WritePlan) -> Result<BoundWrite, Failure> {
-    let catalog = &ready.compiled_schema.catalog;
-    let collection = catalog.collection(plan.collection).expect("a plan is used with its own catalog");
-    let variables = &ready.variables;
-    let limits = &database.inner.limits;
-    let statistics = &Statistics::of(database.node());
-    let binder = Binder { catalog, database: database.id(), limits, variables, statistics };
-    let value = |template: &Option<Template>| template.as_ref().and_then(|template| template.bind(variables));
-    let data = match (plan.action, value(&plan.data)) {
-        (Action::CreateMany, Some(Input::List(list))) => {
-            if list.len() > limits.page_max {
-                let message = format!("At most {} records are created at once.", limits.page_max);
-                return Err(Failure::new(Code::PageTooLarge, message).with("limit", limits.page_max));
-            }
-            list
-        }
-        (Action::Create | Action::CreateMany | Action::Upsert, Some(one)) => vec![one],
-        _ => Vec::new(),
-    };
-    let edits = &plan.edits;
-    let given = |template: &Option<Template>| value(template).filter(|input| *input != Input::Null);
-    let argument = |name: &str| [PathItem::Name(name.to_owned())];
-    let supplied = |name: &str, template: &Option<Template>| {
-        template.as_ref().map_or_else(Vec::new, |template| template.supplied(variables, &argument(name)))
-    };
-    let edit = match plan.action {
-        Action::Update | Action::UpdateMany => Edit {
-            data: given(&plan.data),
-            increment: given(&edits.increment),
-            push: given(&edits.push),
-            pull: given(&edits.pull),
-            merge: given(&edits.merge),
-            supplied: supplied("data", &plan.data),
-            ..Edit::default()
-        },
-        Action::Upsert => Edit {
-            argument: "update",
-            data: given(&edits.update),
-            increment: given(&edits.increment),
-            supplied: supplied("update", &edits.update),
-            ..Edit::default()
-        },
-        _ => Edit::default(),
-    };
-    for (name, template) in [("data", &plan.data), ("update", &edits.update)] {
-        // A condition that is left out by mistake would delete too much.
-        if let Some(below) = template.as_ref().and_then(|template| template.missing_within("deleteMany", variables)) {
-            let path: Vec<PathItem> = argument(name).into_iter().chain(below).collect();
-            let message = "A variable of deleteMany has no value: give it one, or leave the condition out.";
-            return Err(bad_input(message, &path));
-        }
-    }
-    let conflict = match &plan.conflict {
-        Some(template) => conflict(catalog, collection, template, variables)?,
-        None => None,
-    };
-    let by = value(&plan.by);
-    let key = by.as_ref().map_or(serde_json::Value::Null, json);
-    let by = by.map(|by| binder.record_key(collection, &by, &argument("by"))).transpose()?;
-    let condition = binder.filter(collection, plan.condition.as_ref(), "if")?;
-    if condition.is_none() && plan.condition.is_some() {
-        let message =
-            "The condition has no value, and the write would be made without it: give it one, or leave `if` out.";
-        return Err(bad_input(message, &argument("if")));
-    }
-    let version = version(value(&plan.version), "ifVersion")?;
-    let since = self::version(value(&plan.since), "ifUnchangedSince")?;
-    Ok(BoundWrite { data, edit, conflict, by, key, condition, version, since })
-}
-
-/// What a create of several does with records that are there; `None` when it is refused.
-fn conflict(
-    catalog: &Catalog,
-    collection: &Collection,
-    template: &Template,
-    variables: &Variables,
-) -> Result<Option<Conflict>, Failure> {
-    let path = |name: &str| [PathItem::Name("onConflict".to_owned()), PathItem::Name(name.to_owned())];
-    let input = match template.bind(variables) {
-        None | Some(Input::Null) => return Ok(None),
-        Some(input) => input,
-    };
-    let named = |input: &Input| match input {
-        Input::Enum(name) | Input::String(name) => Some(name.clone()),
-        _ => None,
-    };
-    let key = input.field("key").and_then(named);
-    let keys = collection.key_values(catalog);
-    let Some((_, key)) = keys.into_iter().find(|(name, _)| key.as_ref() == Some(name)) else {
-        return Err(bad_input(&format!("key is a value of {}.", collection.unique_key_type()), &path("key")));
-    };
-    let supplied = template.supplied(variables, &path("where")[..1]);
-    let filter = match (input.field("where"), template.field("where")) {
-        (None | Some(Input::Null), _) => None,
-        (Some(filter), template) => {
-            if let Some(missing) = template.and_then(|template| template.missing(variables)) {
-                let path: Vec<PathItem> = path("where").into_iter().chain(missing).collect();
-                let message = "A variable of the filter has no value: give it one, or leave the condition out.";
-                return Err(bad_input(message, &path));
-            }
-            Some(Filter::compile(catalog, collection, filter, &path("where"), &supplied)?)
-        }
-    };
-    let fields = match input.field("update") {
-        None | Some(Input::Null) => None,
-        Some(Input::List(names)) => {
-            let values = collection.field_values();
-            let field = |input: &Input| {
-                let name = named(input);
-                values.iter().find(|(value, _)| name.as_ref() == Some(value)).map(|(_, field)| *field).ok_or_else(
-                    || bad_input(&format!("update takes values of {}.", collection.field_type()), &path("update")),
-                )
-            };
-            Some(names.iter().map(field).collect::<Result<_, _>>()?)
-        }
-        Some(_) => return Err(bad_input("update is a list of fields.", &path("update"))),
-    };
-    match input.field("action").and_then(named).as_deref() {
-        None | Some("ERROR") => Ok(None),
-        Some("IGNORE") => Ok(Some(Conflict { key, overwrite: None })),
-        Some("UPDATE") if !collection.operations.update => {
-            let message = format!("{} has no updates: use ERROR or IGNORE.", collection.name);
-            Err(bad_input(&message, &path("action")))
-        }
-        Some("UPDATE") => Ok(Some(Conflict { key, overwrite: Some(Overwrite { fields, filter }) })),
-        Some(_) => Err(bad_input("action is ERROR, IGNORE or UPDATE.", &path("action"))),
-    }
-}
-
-fn version(input: Option<Input>, argument: &str) -> Result<Option<Version>, Failure> {
-    let refuse = |message: &str| bad_input(message, &[PathItem::Name(argument.to_owned())]);
-    let text = match input {
-        None | Some(Input::Null) => return Ok(None),
-        Some(Input::String(text)) => text,
-        Some(Input::Int(number)) => format!("{number:016}"),
-        Some(_) => return Err(refuse("A version is a string of digits.")),
-    };
-    scalar::parse_version(&text).map(Some).ok_or_else(|| refuse("This is no version that this server gave."))
-}
-
-fn json(input: &Input) -> serde_json::Value {
-    match input {
-        Input::Null => serde_json::Value::Null,
-        Input::Bool(value) => (*value).into(),
-        Input::Int(value) => (*value).into(),
-        Input::Number(text) | Input::String(text) | Input::Enum(text) => text.as_str().into(),
-        Input::List(list) => list.iter().map(json).collect(),
-        Input::Object(fields) => {
-            serde_json::Value::Object(fields.iter().map(|(name, value)| (name.clone(), json(value))).collect())
-        }
-    }
 }

@@ -184,7 +184,7 @@ async fn run(database: &Database, request: &Request) -> Response {
                 Err(abort) => return response::refused(request, false, vec![response::failure(abort)]),
             }
         }
-        match Box::pin(mutate::run(database, request, ready, transaction, deadline)).await {
+        match Box::pin(mutate::run(database, request, &ready, transaction, deadline)).await {
             MutationResult::Answered(response) => return timed(response),
             MutationResult::CatalogChanged => {}
         }
@@ -227,10 +227,8 @@ enum Freshness {
 impl Freshness {
     fn of(plan: &Plan, bound: &Bound, variables: &Variables) -> Result<Freshness, Failure> {
         let Some(asked) = &plan.consistency else { return Ok(Freshness::Newest) };
-        let level = match asked.level.bind(variables) {
-            Some(Input::Enum(level)) => level,
-            _ => String::new(),
-        };
+        let level = asked.level.bind(variables);
+        let level = if let Some(Input::Enum(level)) = level.as_deref() { level.as_str() } else { "" };
         if level == "SNAPSHOT" {
             let mut cursors = bound.cursors();
             let first = cursors.next();
@@ -243,9 +241,9 @@ impl Freshness {
         if level != "STALE" {
             return Ok(Freshness::Newest);
         }
-        let age_max = match asked.age_max.as_ref().and_then(|template| template.bind(variables)) {
+        let age_max = match asked.age_max.as_ref().and_then(|template| template.bind(variables)).as_deref() {
             None | Some(Input::Null) => None,
-            Some(input) => match scalar::coerce(Scalar::Duration, None, &input) {
+            Some(input) => match scalar::coerce(Scalar::Duration, None, input) {
                 Ok(Value::Duration(micros)) if micros >= 0 => Some(Duration::from_micros(micros.unsigned_abs())),
                 Ok(_) => return Err(Failure::new(Code::BadUserInput, "maxStaleness cannot be negative.")),
                 Err(reason) => return Err(Failure::new(Code::BadUserInput, reason)),
@@ -321,6 +319,11 @@ async fn begin_at(
     consistency: Consistency,
     deadline: Instant,
 ) -> Result<StartedOperation, Abort> {
+    // `Consistency::At` would make the leader settle a version that this node has not applied, and a client can put any version into a cursor.
+    let consistency = match ready.as_ref().map(|ready| ready.freshness) {
+        Ok(Freshness::Snapshot(version)) if has_applied(database, version) => Consistency::At(version),
+        _ => consistency,
+    };
     let mut transaction = database.node().begin(consistency, deadline).await?;
     let compiled_schema = database.compiled_schema(&mut transaction).await?;
     let ready = if compiled_schema.version == drafted_version {
@@ -338,9 +341,15 @@ async fn begin_at(
                 leave out the level SNAPSHOT.";
             return Ok(Err((false, vec![Failure::new(Code::InvalidCursor, message)])));
         }
-        transaction = database.node().begin(Consistency::At(version), deadline).await?;
+        if transaction.version() != version {
+            transaction = database.node().begin(Consistency::At(version), deadline).await?;
+        }
     }
     Ok(Ok((ready, transaction)))
+}
+
+fn has_applied(database: &Database, version: Version) -> bool {
+    database.node().store().is_ok_and(|store| version <= store.position().version)
 }
 
 /// A guess, for the metrics of requests that were never understood.

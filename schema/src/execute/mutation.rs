@@ -4,36 +4,20 @@ use super::level::{Child, Level, Resolver};
 use super::roots::{RootLevel, read_roots};
 use super::write::{Null, Writing};
 use crate::catalog::Collection;
-use crate::filter::Filter;
 use crate::plan::bind::AFFECTED_MAX;
+use crate::plan::bind_write::BoundWrite;
 use crate::plan::bound::Bound;
 use crate::plan::tree::*;
 use crate::query::Reader;
 use crate::query::read::sort::SortKeys;
 use crate::record_key::RecordKey;
 use crate::view::{Record, UNCOMMITTED, View};
-use crate::write::{Conflict, Deferred, Edit, Origin, Sequences, Writer};
+use crate::write::{Deferred, Origin, Sequences, Writer};
 use crate::{Abort, Code, Failure, GlobalId, Input, PathItem, scalar};
 use serde_json::Value;
+use std::borrow::Cow;
 use vivarium_storage::runtime::{Instant, Runtime};
 use vivarium_storage::{DocumentId, Version};
-
-/// A root field of a mutation with its arguments bound: what each attempt begins with.
-#[derive(Debug)]
-pub(crate) struct BoundWrite {
-    /// Of a create of several, one for each; of a create, one.
-    pub(crate) data: Vec<Input>,
-    pub(crate) edit: Edit,
-    /// What a create of several does with records that are there.
-    pub(crate) conflict: Option<Conflict>,
-    pub(crate) by: Option<RecordKey>,
-    /// `by` as it was given, for messages.
-    pub(crate) key: Value,
-    pub(crate) condition: Option<Filter>,
-    pub(crate) version: Option<Version>,
-    /// The version that the client has read the record and its relations at.
-    pub(crate) since: Option<Version>,
-}
 
 /// What writing needs beyond reading.
 pub(crate) struct Attempt<'a> {
@@ -70,7 +54,7 @@ impl Attempt<'_> {
     pub(crate) async fn run(
         &mut self,
         roots: &[Selected<Root>],
-        writes: &[Option<BoundWrite>],
+        writes: &[Option<BoundWrite<'_>>],
         writing: &mut Writing<'_>,
     ) -> Result<(), Abort> {
         writing.answer.data.push(b'{');
@@ -115,7 +99,7 @@ impl Attempt<'_> {
     async fn field(
         &mut self,
         plan: &WritePlan,
-        bound: &BoundWrite,
+        bound: &BoundWrite<'_>,
         writing: &mut Writing<'_>,
     ) -> Result<Result<(), Null>, Abort> {
         let collection = self.view.collection(plan.collection);
@@ -171,7 +155,7 @@ impl Attempt<'_> {
     }
 
     /// The record that a write's key names, if there is one.
-    async fn found(&mut self, collection: &Collection, bound: &BoundWrite) -> Result<Option<Record>, Abort> {
+    async fn found(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Option<Record>, Abort> {
         let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
         let Some(id) = self.view.resolve(collection.id, key).await? else { return Ok(None) };
         let found = self.view.records(collection.id, &[id]).await?;
@@ -179,10 +163,11 @@ impl Attempt<'_> {
     }
 
     /// Creates the record of an upsert, which has to be the one that its key names.
-    async fn create_at(&mut self, collection: &Collection, bound: &BoundWrite) -> Result<DocumentId, Abort> {
-        let mut data = bound.data.first().expect("an upsert has what it creates").clone();
-        if let (Some(RecordKey::Id(id)), Input::Object(fields)) = (&bound.by, &mut data)
-            && fields.iter().all(|(name, _)| name != "id")
+    async fn create_at(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<DocumentId, Abort> {
+        let mut data = Cow::Borrowed(bound.data.first().expect("an upsert has what it creates"));
+        if let Some(RecordKey::Id(id)) = &bound.by
+            && data.field("id").is_none()
+            && let Input::Object(fields) = data.to_mut()
         {
             let id = GlobalId { collection: collection.id, document: *id }.to_string();
             fields.push(("id".to_owned(), Input::String(id)));
@@ -215,7 +200,7 @@ impl Attempt<'_> {
     }
 
     /// The record that a write is about, if it may be written.
-    async fn target(&mut self, collection: &Collection, bound: &BoundWrite) -> Result<Record, Abort> {
+    async fn target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Record, Abort> {
         let not_found = || {
             let message = format!("There is no {} with this key.", collection.name);
             let failure = Failure::new(Code::NotFound, message).with("type", collection.name.as_str());

@@ -2,8 +2,9 @@
 //!
 //! Invariant: nothing is written to find out, so that a record to which many refer is no place where they wait for each other.
 
-use super::mutation::{Attempt, BoundWrite};
+use super::mutation::Attempt;
 use crate::catalog::{Collection, FieldKind};
+use crate::plan::bind_write::BoundWrite;
 use crate::view::{IndexRef, Record};
 use crate::write::SET_MAX;
 use crate::{Abort, Input};
@@ -15,7 +16,7 @@ impl Attempt<'_> {
         &mut self,
         collection: &Collection,
         record: &Record,
-        bound: &BoundWrite,
+        bound: &BoundWrite<'_>,
     ) -> Result<Option<String>, Abort> {
         let Some(since) = bound.since else { return Ok(None) };
         if record.version() > since || since > self.view.version() {

@@ -246,7 +246,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn text(&mut self, name: &str, value: &Input, fold: bool) -> Compiled<TextOperator> {
-        let Input::String(text) = value else {
+        let Input::String(text) = value.source() else {
             return Err(self.failure(format!("Expected a String, found {}.", kind(value))));
         };
         self.refuse_all(name, value)?;
@@ -350,7 +350,7 @@ impl<'a> Compiler<'a> {
                 "eq" => JsonTest::Equal(compiler.operand(&operand, value)?),
                 "ne" => JsonTest::NotEqual(compiler.operand(&operand, value)?),
                 "contains" => {
-                    if !matches!(value, Input::String(_)) {
+                    if !matches!(value.source(), Input::String(_)) {
                         compiler.refuse_all(name, value)?;
                     }
                     JsonTest::Contains(compiler.operand(&operand, value)?)
@@ -449,7 +449,7 @@ impl<'a> Compiler<'a> {
     /// Refuses an empty operand that lets every value through, where the filter says what is changed and the operand came in a
     /// variable: an empty text box does not mean all records. One that stands in the document was written as it is meant.
     fn refuse_all(&self, name: &str, operand: &Input) -> Compiled<()> {
-        let (is_empty, shown) = match operand {
+        let (is_empty, shown) = match operand.source() {
             Input::String(text) => (text.is_empty(), "\"\""),
             Input::List(list) => (list.is_empty(), "[]"),
             Input::Object(fields) => (fields.is_empty(), "{}"),
@@ -665,6 +665,7 @@ fn all(parts: Vec<Option<Predicate>>) -> Option<Predicate> {
 
 fn kind(input: &Input) -> &'static str {
     match input {
+        Input::Coerced(coerced) => kind(&coerced.source),
         Input::Null => "null",
         Input::Bool(_) => "a Boolean",
         Input::Int(_) | Input::Number(_) => "a number",

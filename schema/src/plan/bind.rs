@@ -2,12 +2,11 @@
 
 use super::aggregate::AggregateSlot;
 use super::bound::{Bound, BoundAbstractType, BoundSlot};
-use super::cardinality;
 use super::groups::GroupBinder;
 use super::template::Template;
 use super::tree::{BulkWriteSlot, ListSlot, Plan, Slot};
 use super::variables::Variables;
-use super::{Limits, order_by, paging};
+use super::{Limits, cardinality, order_by, paging};
 use crate::catalog::{Catalog, Collection};
 use crate::error::bad_input;
 use crate::filter::Filter;
@@ -18,6 +17,7 @@ use crate::query::{Aggregate, Order, Planner, Select, SelectPlan, Window};
 use crate::record_key::RecordKey;
 use crate::view::Statistics;
 use crate::{Code, Failure, GlobalId, Input, PathItem};
+use std::borrow::Cow;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId};
 
 /// Records that one `nodes(ids:)` may ask for at most, or a plan's page limit if that is less.
@@ -50,7 +50,7 @@ impl Binder<'_> {
             cost: 0,
             warnings: self.variables.warnings.clone(),
             analysis: None,
-            keeps_version: matches!(level, Some(Input::Enum(level)) if matches!(level.as_str(), "SNAPSHOT" | "STALE")),
+            keeps_version: matches!(level.as_deref(), Some(Input::Enum(level)) if matches!(level.as_str(), "SNAPSHOT" | "STALE")),
         };
         let mut failures = Vec::new();
         for slot in &plan.slots {
@@ -93,16 +93,16 @@ impl Binder<'_> {
             Slot::Ids(template) => BoundSlot::Ids(self.ids(template)?),
             Slot::Order { collection, order, location } => {
                 let order = order.as_ref().and_then(|order| order.bind(self.variables));
-                let order = order_by::compile(self.catalog, self.collection(*collection), order.as_ref());
+                let order = order_by::compile(self.catalog, self.collection(*collection), order.as_deref());
                 BoundSlot::Order(order.map_err(at(*location))?)
             }
             Slot::Path(template) => {
-                let text = |input| match input {
-                    Input::String(text) => Some(text),
+                let text = |input: &Input| match input {
+                    Input::String(text) => Some(text.clone()),
                     _ => None,
                 };
-                match template.as_ref().and_then(|template| template.bind(self.variables)) {
-                    Some(Input::List(steps)) => BoundSlot::Path(steps.into_iter().filter_map(text).collect()),
+                match template.as_ref().and_then(|template| template.bind(self.variables)).as_deref() {
+                    Some(Input::List(steps)) => BoundSlot::Path(steps.iter().filter_map(text).collect()),
                     _ => BoundSlot::Path(Vec::new()),
                 }
             }
@@ -140,7 +140,7 @@ impl Binder<'_> {
 
     fn order(&self, slot: &ListSlot) -> Result<Order, Failure> {
         let order = slot.order.as_ref().and_then(|order| order.bind(self.variables));
-        order_by::compile(self.catalog, self.collection(slot.collection), order.as_ref())
+        order_by::compile(self.catalog, self.collection(slot.collection), order.as_deref())
     }
 
     /// The lists of all members, with cursors that fit each of them.
@@ -198,8 +198,8 @@ impl Binder<'_> {
             return Err(bad_input("A write of several records says which: give it a where.", &[name("where")]));
         };
         let at_most = |message: String| bad_input(&message, &[name("maxAffected")]);
-        let count = match slot.at_most.as_ref().and_then(|at_most| at_most.bind(self.variables)) {
-            Some(Input::Int(count)) => {
+        let count = match slot.at_most.as_ref().and_then(|at_most| at_most.bind(self.variables)).as_deref() {
+            Some(&Input::Int(count)) => {
                 usize::try_from(count).map_err(|_| at_most("maxAffected cannot be negative.".into()))?
             }
             _ => return Err(at_most("maxAffected is a whole number.".into())),
@@ -215,9 +215,9 @@ impl Binder<'_> {
 
     /// The `where` of a list, compiled: a part whose variable has no value is as if it was not written.
     fn condition(&self, collection: &Collection, template: Option<&Template>) -> Result<Option<Filter>, Failure> {
-        match template.and_then(|template| template.bind_condition(self.variables)) {
+        match template.and_then(|template| template.bind_condition(self.variables)).as_deref() {
             None | Some(Input::Null) => Ok(None),
-            Some(input) => Filter::of_query(self.catalog, collection, &input, &[name("where")]),
+            Some(input) => Filter::of_query(self.catalog, collection, input, &[name("where")]),
         }
     }
 
@@ -234,12 +234,12 @@ impl Binder<'_> {
             let message = "A variable of the filter has no value: give it one, or leave the condition out.";
             return Err(bad_input(message, &path));
         }
-        match template.bind(self.variables) {
+        match template.bind(self.variables).as_deref() {
             None | Some(Input::Null) => Ok(None),
             Some(input) => {
                 let path = [name(argument)];
                 let supplied = template.supplied(self.variables, &path);
-                Filter::compile(self.catalog, collection, &input, &path, &supplied).map(Some)
+                Filter::compile(self.catalog, collection, input, &path, &supplied).map(Some)
             }
         }
     }
@@ -255,14 +255,14 @@ impl Binder<'_> {
             let place = place.name(key_name);
             return RecordKey::of(self.catalog, self.database, (collection, index), (key_name, &value), &place);
         }
-        let input = by.bind(self.variables).unwrap_or(Input::Null);
+        let input = by.bind(self.variables).unwrap_or(Cow::Owned(Input::Null));
         self.record_key(collection, &input, &[name("by")])
     }
 
     fn is_null(&self, given: &Template) -> bool {
-        match given.bind(self.variables) {
+        match given.bind(self.variables).as_deref() {
             Some(Input::List(elements)) => elements.contains(&Input::Null),
-            given => given == Some(Input::Null),
+            given => given == Some(&Input::Null),
         }
     }
 
@@ -273,13 +273,13 @@ impl Binder<'_> {
             _ => None,
         };
         let limit = IDS_MAX.min(self.limits.page_max);
-        match template.bind(self.variables) {
+        match template.bind(self.variables).as_deref() {
             Some(Input::List(list)) if list.len() > limit => {
                 let message = format!("At most {limit} records can be asked for by id at once.");
                 Err(Failure::new(Code::PageTooLarge, message).with("limit", limit))
             }
             Some(Input::List(list)) => Ok(list.iter().map(id).collect()),
-            Some(one) => Ok(vec![id(&one)]),
+            Some(one) => Ok(vec![id(one)]),
             None => Ok(Vec::new()),
         }
     }

@@ -10,6 +10,7 @@ use crate::query::RequiredStatistics;
 use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
 use crate::scalar::Bucket;
 use crate::{Code, Failure, Input, PathItem};
+use std::borrow::Cow;
 use vivarium_storage::key::Direction;
 
 /// Keys of one `groups`: more make groups of one.
@@ -35,9 +36,9 @@ impl GroupBinder<'_> {
         aggregations: &mut Vec<FieldAggregate>,
     ) -> Result<(Vec<GroupKey>, Grouping), Failure> {
         let keys = self.keys(&templates.by)?;
-        let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)) {
+        let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)).as_deref() {
             None | Some(Input::Null) => None,
-            Some(input) => having::compile(self.catalog, self.collection, &input, aggregations)?,
+            Some(input) => having::compile(self.catalog, self.collection, input, aggregations)?,
         };
         let order = match self.given("orderBy", templates.order.as_ref())? {
             None => Vec::new(),
@@ -63,26 +64,30 @@ impl GroupBinder<'_> {
     }
 
     /// An argument whose variables all have values; `None` when nothing or null is given.
-    fn given(&self, argument: &'static str, template: Option<&Template>) -> Result<Option<Input>, Failure> {
+    fn given<'t>(
+        &'t self,
+        argument: &'static str,
+        template: Option<&'t Template>,
+    ) -> Result<Option<Cow<'t, Input>>, Failure> {
         let Some(template) = template else { return Ok(None) };
         if let Some(missing) = template.missing(self.variables) {
             let path: Vec<PathItem> = std::iter::once(name(argument)).chain(missing).collect();
             let message = format!("A variable of {argument} has no value: give it one, or leave that part out.");
             return Err(bad_input(&message, &path));
         }
-        Ok(template.bind(self.variables).filter(|input| *input != Input::Null))
+        Ok(template.bind(self.variables).filter(|input| **input != Input::Null))
     }
 
     fn number(&self, argument: &'static str, template: Option<&Template>) -> Result<Option<i64>, Failure> {
-        match template.and_then(|template| template.bind(self.variables)) {
+        match template.and_then(|template| template.bind(self.variables)).as_deref() {
             None | Some(Input::Null) => Ok(None),
-            Some(Input::Int(number)) if number >= 0 => Ok(Some(number)),
+            Some(&Input::Int(number)) if number >= 0 => Ok(Some(number)),
             Some(_) => Err(bad_input(&format!("{argument} is a whole number, and not negative."), &[name(argument)])),
         }
     }
 
     fn keys(&self, by: &Template) -> Result<Vec<GroupKey>, Failure> {
-        let input = self.given("by", Some(by))?.unwrap_or(Input::Null);
+        let input = self.given("by", Some(by))?.unwrap_or(Cow::Owned(Input::Null));
         let elements = one_or_many(&input);
         if elements.is_empty() {
             let message = "Say what to group by, or ask for the aggregate of all records.";

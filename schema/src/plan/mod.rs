@@ -5,6 +5,7 @@
 mod abstract_type;
 pub(crate) mod aggregate;
 pub(crate) mod bind;
+pub(crate) mod bind_write;
 pub(crate) mod bound;
 mod build;
 mod cardinality;

@@ -48,10 +48,10 @@ pub(super) fn window(
 }
 
 fn number(name: &'static str, template: Option<&Template>, variables: &Variables) -> Result<Option<i64>, Failure> {
-    match template.and_then(|template| template.bind(variables)) {
+    match template.and_then(|template| template.bind(variables)).as_deref() {
         None | Some(Input::Null) => Ok(None),
-        Some(Input::Int(number)) if number < 0 => Err(failure(name, format!("{name} cannot be negative."))),
-        Some(Input::Int(number)) => Ok(Some(number)),
+        Some(&Input::Int(number)) if number < 0 => Err(failure(name, format!("{name} cannot be negative."))),
+        Some(&Input::Int(number)) => Ok(Some(number)),
         Some(_) => Err(failure(name, format!("{name} is a whole number."))),
     }
 }
@@ -62,12 +62,12 @@ fn cursor(
     order: &Order,
     variables: &Variables,
 ) -> Result<Option<Cursor>, Failure> {
-    match template.and_then(|template| template.bind(variables)) {
+    match template.and_then(|template| template.bind(variables)).as_deref() {
         None | Some(Input::Null) => Ok(None),
         // Clients that merge pages (Apollo's relayStylePagination) keep "" as the cursor of a list that has no records yet.
         Some(Input::String(text)) if text.is_empty() => Ok(None),
         Some(Input::String(text)) => {
-            Cursor::parse(order, &text).map(Some).map_err(|failure| failure.with("inputPath", vec![name]))
+            Cursor::parse(order, text).map(Some).map_err(|failure| failure.with("inputPath", vec![name]))
         }
         Some(_) => Err(failure(name, format!("{name} is a cursor that a page gave."))),
     }

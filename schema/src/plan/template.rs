@@ -3,11 +3,11 @@
 use super::variables::Variables;
 use crate::catalog::is_made_whole;
 use crate::{Input, PathItem};
-use apollo_compiler::Schema;
 use apollo_compiler::ast::{Type, Value};
 use apollo_compiler::executable::VariableDefinition;
 use apollo_compiler::schema::ExtendedType;
-use apollo_compiler::{Name, Node};
+use apollo_compiler::{Name, Node, Schema};
+use std::borrow::Cow;
 
 /// An input value in which variables may stand.
 #[derive(Clone, Debug)]
@@ -29,38 +29,41 @@ pub(super) struct Templates<'a> {
 
 impl Template {
     /// The value with variables filled in; `None` when it is a variable that has none. An object leaves out
-    /// fields whose variable has no value; a list has null in that place.
-    pub(crate) fn bind(&self, variables: &Variables) -> Option<Input> {
+    /// fields whose variable has no value; a list has null in that place. A constant or a whole variable is borrowed.
+    pub(crate) fn bind<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         match self {
-            Template::Constant(input) => Some(input.clone()),
-            Template::Variable(at) => variables.get(*at).cloned(),
-            Template::Defaulted(at, default) => Some(variables.get(*at).unwrap_or(default).clone()),
+            Template::Constant(input) => Some(Cow::Borrowed(input)),
+            Template::Variable(at) => variables.get(*at).map(Cow::Borrowed),
+            Template::Defaulted(at, default) => Some(Cow::Borrowed(variables.get(*at).unwrap_or(default))),
             Template::List(elements) => {
-                let bound = elements.iter().map(|element| element.bind(variables).unwrap_or(Input::Null));
-                Some(Input::List(bound.collect()))
+                let bound = elements.iter().map(|element| element.bind(variables).map_or(Input::Null, Cow::into_owned));
+                Some(Cow::Owned(Input::List(bound.collect())))
             }
             Template::Object(fields) => {
-                let bind = |(name, field): &(String, Template)| Some((name.clone(), field.bind(variables)?));
-                Some(Input::Object(fields.iter().filter_map(bind).collect()))
+                let bind =
+                    |(name, field): &(String, Template)| Some((name.clone(), field.bind(variables)?.into_owned()));
+                Some(Cow::Owned(Input::Object(fields.iter().filter_map(bind).collect())))
             }
         }
     }
 
     /// As [`Template::bind`] for a condition: what holds nothing but variables without a value is not there either.
-    pub(crate) fn bind_condition(&self, variables: &Variables) -> Option<Input> {
+    pub(crate) fn bind_condition<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         match self {
             Template::List(elements) => {
                 let bind = |element: &Template| match element {
-                    Template::Variable(_) => Some(element.bind(variables).unwrap_or(Input::Null)),
-                    element => element.bind_condition(variables),
+                    Template::Variable(_) => Some(element.bind(variables).map_or(Input::Null, Cow::into_owned)),
+                    element => element.bind_condition(variables).map(Cow::into_owned),
                 };
                 let bound: Vec<Input> = elements.iter().filter_map(bind).collect();
-                (!bound.is_empty()).then_some(Input::List(bound))
+                (!bound.is_empty()).then_some(Cow::Owned(Input::List(bound)))
             }
             Template::Object(fields) => {
-                let bind = |(name, field): &(String, Template)| Some((name.clone(), field.bind_condition(variables)?));
+                let bind = |(name, field): &(String, Template)| {
+                    Some((name.clone(), field.bind_condition(variables)?.into_owned()))
+                };
                 let bound: Vec<(String, Input)> = fields.iter().filter_map(bind).collect();
-                (!bound.is_empty()).then_some(Input::Object(bound))
+                (!bound.is_empty()).then_some(Cow::Owned(Input::Object(bound)))
             }
             other => other.bind(variables),
         }

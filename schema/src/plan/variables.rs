@@ -43,7 +43,7 @@ impl Variables {
         if definitions.is_empty() && json.is_none() {
             return Ok(Variables::default());
         }
-        let given = parse(json).map_err(|failure| {
+        let mut given = parse(json).map_err(|failure| {
             let cut = json.and_then(surrogate::find).and_then(|path| Some((path.first().and_then(named)?, path)));
             let Some((variable, path)) = cut else { return vec![failure] };
             let failure = Coercion { schema, definitions, path }.failure(surrogate::HALF);
@@ -52,17 +52,17 @@ impl Variables {
             vec![placed(failure, argument.as_deref())]
         })?;
         let is_unknown = |name: &&str| !definitions.iter().any(|definition| definition.name == **name);
-        let unknown: Vec<&str> = given.keys().map(String::as_str).filter(is_unknown).collect();
+        let unknown: Vec<String> = given.keys().map(String::as_str).filter(is_unknown).map(str::to_owned).collect();
         let mut coercion = Coercion { schema, definitions, path: Vec::new() };
         let mut values = Vec::with_capacity(definitions.len());
         let (mut failures, mut warnings) = (Vec::new(), Vec::new());
         for definition in definitions {
             let name = definition.name.as_str();
-            let value = given.get(name);
+            let value = given.get_mut(name);
             // What no operation asks for is ignored, so that a slip would leave a condition out in silence.
             let may_slip = value.is_none() && !unknown.is_empty();
             let slip = may_slip
-                .then(|| nearest(name, unknown.iter().copied()))
+                .then(|| nearest(name, unknown.iter().map(String::as_str)))
                 .flatten()
                 .map(|slip| format!("The variables have \"{slip}\", which is not declared. Did you mean {name}?"));
             match coercion.variable(definition, value) {
@@ -167,7 +167,7 @@ impl Coercion<'_> {
     fn variable(
         &mut self,
         definition: &Node<VariableDefinition>,
-        given: Option<&Value>,
+        given: Option<&mut Value>,
     ) -> Result<Option<Input>, Failure> {
         self.path.clear();
         self.path.push(PathItem::Name(definition.name.to_string()));
@@ -182,7 +182,7 @@ impl Coercion<'_> {
         }
     }
 
-    fn value(&mut self, ty: &Type, value: &Value) -> Result<Input, Failure> {
+    fn value(&mut self, ty: &Type, value: &mut Value) -> Result<Input, Failure> {
         if value.is_null() {
             return if ty.is_non_null() {
                 Err(self.failure(format!("is null, but its type is {ty}")))
@@ -194,7 +194,7 @@ impl Coercion<'_> {
             Type::List(inner) | Type::NonNullList(inner) => match value {
                 Value::Array(elements) => {
                     let (mut list, mut wrong) = (Vec::with_capacity(elements.len()), FailureCollector::default());
-                    for (at, element) in elements.iter().enumerate() {
+                    for (at, element) in elements.iter_mut().enumerate() {
                         self.path.push(PathItem::Index(at));
                         list.extend(wrong.take(self.value(inner, element)));
                         self.path.pop();
@@ -207,12 +207,12 @@ impl Coercion<'_> {
         }
     }
 
-    fn named(&mut self, name: &Name, value: &Value) -> Result<Input, Failure> {
+    fn named(&mut self, name: &Name, value: &mut Value) -> Result<Input, Failure> {
         match self.schema.types.get(name) {
             Some(ExtendedType::InputObject(definition)) => self.object(definition, value),
             Some(ExtendedType::Enum(definition)) => match value {
                 Value::String(text) if definition.values.keys().any(|known| known == text.as_str()) => {
-                    Ok(Input::Enum(text.clone()))
+                    Ok(Input::Enum(std::mem::take(text)))
                 }
                 other => {
                     let values: Vec<&str> = definition.values.keys().map(Name::as_str).collect();
@@ -225,8 +225,8 @@ impl Coercion<'_> {
         }
     }
 
-    fn scalar(&self, name: &Name, value: &Value) -> Result<Input, Failure> {
-        let input = match (name.as_str(), value) {
+    fn scalar(&self, name: &Name, value: &mut Value) -> Result<Input, Failure> {
+        let input = match (name.as_str(), &*value) {
             // GraphQL takes a whole number however it is written: 1.0 is an Int.
             ("Int", Value::Number(number)) if number.as_i64().is_none() => {
                 whole(number).map_or_else(|| plain(value), Input::Int)
@@ -236,20 +236,17 @@ impl Coercion<'_> {
         };
         // What the API does not know is checked where it is used.
         let Some(kind) = Scalar::named(name.as_str()) else { return Ok(input) };
-        match scalar::coerce(kind, None, &input) {
-            Ok(_) => Ok(input),
-            Err(message) => Err(self.failure(format!("does not fit. {message}"))),
-        }
+        scalar::coerce_variable(kind, input).map_err(|message| self.failure(format!("does not fit. {message}")))
     }
 
-    fn object(&mut self, definition: &InputObjectType, value: &Value) -> Result<Input, Failure> {
+    fn object(&mut self, definition: &InputObjectType, value: &mut Value) -> Result<Input, Failure> {
         let name = &definition.name;
         let Value::Object(given) = value else {
             let form = object_form(definition, value.as_str().unwrap_or_default());
             return Err(self.failure(format!("is {}, but {name} is an object.{form}", shown(value))));
         };
         let (mut fields, mut wrong) = (Vec::with_capacity(given.len()), FailureCollector::default());
-        for (field, value) in given {
+        for (field, value) in given.iter_mut() {
             self.path.push(PathItem::Name(field.clone()));
             let read = match definition.fields.get(field.as_str()) {
                 Some(known) => self.value(&known.ty, value),
@@ -318,16 +315,16 @@ impl Coercion<'_> {
     }
 }
 
-/// JSON as an input of no particular type.
-fn plain(value: &Value) -> Input {
+/// JSON as an untyped input. Its strings are moved out.
+fn plain(value: &mut Value) -> Input {
     match value {
         Value::Null => Input::Null,
         Value::Bool(value) => Input::Bool(*value),
         Value::Number(number) => number.as_i64().map_or_else(|| Input::Number(number.to_string()), Input::Int),
-        Value::String(text) => Input::String(text.clone()),
-        Value::Array(elements) => Input::List(elements.iter().map(plain).collect()),
+        Value::String(text) => Input::String(std::mem::take(text)),
+        Value::Array(elements) => Input::List(elements.iter_mut().map(plain).collect()),
         Value::Object(fields) => {
-            Input::Object(fields.iter().map(|(name, value)| (name.clone(), plain(value))).collect())
+            Input::Object(fields.iter_mut().map(|(name, value)| (name.clone(), plain(value))).collect())
         }
     }
 }

@@ -21,7 +21,8 @@ pub(super) fn coerce_json(input: &Input) -> Result<Value, String> {
 fn coerce_at(input: &Input, depth_left: usize, left: &mut usize) -> Result<Value, String> {
     *left = left.checked_sub(1).ok_or_else(|| format!("JSON takes at most {JSON_VALUES_MAX} values in one field."))?;
     let deeper = || depth_left.checked_sub(1).ok_or_else(|| format!("JSON nests at most {JSON_DEPTH_MAX} deep."));
-    match input {
+    match input.source() {
+        Input::Coerced(_) => unreachable!("a source is not coerced"),
         Input::Null => Ok(Value::Null),
         Input::Bool(value) => Ok(Value::Bool(*value)),
         Input::Int(value) => Ok(Value::Int(*value)),

@@ -10,6 +10,8 @@ mod text;
 mod time;
 
 use crate::Input;
+use crate::input::CoercedScalar;
+use std::sync::Arc;
 use vivarium_storage::{Value, ValueRef, Version};
 
 pub(crate) use bucket::Bucket;
@@ -24,10 +26,30 @@ pub use table::{Representation, Scalar};
 /// # Errors
 /// A sentence that says what was expected and what was found.
 pub fn coerce(scalar: Scalar, precision: Option<Precision>, input: &Input) -> Result<Value, String> {
-    match ((scalar.info().coerce)(input)?, precision) {
+    let value = match input {
+        Input::Coerced(coerced) if coerced.scalar == scalar.name() => coerced.value.clone(),
+        input => (scalar.info().coerce)(input.source())?,
+    };
+    match (value, precision) {
         (Value::Decimal(value), Some(precision)) => number::fit(value, precision, input).map(Value::Decimal),
         (value, _) => Ok(value),
     }
+}
+
+/// Validates a variable's value and returns it in a form that [`coerce`] need not parse again.
+///
+/// # Errors
+/// As [`coerce`].
+pub(crate) fn coerce_variable(scalar: Scalar, input: Input) -> Result<Input, String> {
+    if matches!((scalar, &input), (Scalar::String | Scalar::Id, Input::String(_))) {
+        return Ok(input);
+    }
+    let value = coerce(scalar, None, &input)?;
+    // Arguments such as `first` read GraphQL's own scalars directly, and those are cheaper to check again than to allocate.
+    if matches!(scalar.info().definition, table::Definition::BuiltIn) {
+        return Ok(input);
+    }
+    Ok(Input::Coerced(Arc::new(CoercedScalar { scalar: scalar.name(), value, source: input })))
 }
 
 fn coerce_boolean(input: &Input) -> Result<Value, String> {
@@ -120,6 +142,7 @@ const FOUND_CHARS_MAX: usize = 60;
 /// An input as an error message names it.
 pub(crate) fn found(input: &Input) -> String {
     match input {
+        Input::Coerced(coerced) => found(&coerced.source),
         Input::Null => "null".to_owned(),
         Input::Bool(value) => value.to_string(),
         Input::Int(value) => value.to_string(),

@@ -7,31 +7,32 @@ use crate::catalog::{Collection, Embedded, Field, FieldKind, Scalar};
 use crate::error::FailureCollector;
 use crate::input_path::InputPath;
 use crate::{Code, Failure, Input, PathItem, scalar};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value};
 
 /// An update, as its arguments say it.
 #[derive(Clone, Debug)]
-pub struct Edit {
+pub struct Edit<'a> {
     /// The argument that `data` comes from, for `inputPath`.
     pub argument: &'static str,
     /// An input of the collection's Update type: absent = unchanged, null = clear; relations take `connect`,
     /// `disconnect` and `set`.
-    pub data: Option<Input>,
+    pub data: Option<Cow<'a, Input>>,
     /// Of its Increment type: what is added to numbers.
-    pub increment: Option<Input>,
+    pub increment: Option<Cow<'a, Input>>,
     /// Of its ListChange type: elements that are put behind those that are there.
-    pub push: Option<Input>,
+    pub push: Option<Cow<'a, Input>>,
     /// Of its ListChange type: elements that are taken out wherever they are.
-    pub pull: Option<Input>,
+    pub pull: Option<Cow<'a, Input>>,
     /// Of its Merge type: JSON merge patches (RFC 7396), and members of embedded values.
-    pub merge: Option<Input>,
+    pub merge: Option<Cow<'a, Input>>,
     /// Places, from the argument down, whose values came in variables.
     pub supplied: Vec<Vec<PathItem>>,
 }
 
-impl Default for Edit {
-    fn default() -> Edit {
+impl Default for Edit<'_> {
+    fn default() -> Self {
         Edit {
             argument: "data",
             data: None,
@@ -44,10 +45,10 @@ impl Default for Edit {
     }
 }
 
-impl Edit {
+impl Edit<'_> {
     /// An update that only sets fields.
-    pub fn of(data: Input) -> Edit {
-        Edit { data: Some(data), ..Edit::default() }
+    pub fn of(data: Input) -> Self {
+        Edit { data: Some(Cow::Owned(data)), ..Edit::default() }
     }
 }
 
@@ -86,7 +87,11 @@ impl Changes {
     ///
     /// # Errors
     /// `BAD_USER_INPUT` with `inputPath`.
-    pub(super) fn read(coercer: Coercer<'_>, collection: &Collection, edit: &Edit) -> Result<Option<Changes>, Failure> {
+    pub(super) fn read(
+        coercer: Coercer<'_>,
+        collection: &Collection,
+        edit: &Edit<'_>,
+    ) -> Result<Option<Changes>, Failure> {
         let given = [
             (edit.argument, &edit.data),
             ("increment", &edit.increment),

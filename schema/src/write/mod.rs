@@ -117,7 +117,7 @@ impl Writer<'_> {
     /// # Errors
     /// As [`Writer::create`], with `inputPath` below the names of [`Edit`]'s parts; `NOT_FOUND` when there is no such
     /// record.
-    pub async fn update(&mut self, collection: &Collection, ids: &[DocumentId], edit: &Edit) -> Result<(), Abort> {
+    pub async fn update(&mut self, collection: &Collection, ids: &[DocumentId], edit: &Edit<'_>) -> Result<(), Abort> {
         update::update(&mut self.working_set(), collection, ids, edit).await
     }
     /// As [`Writer::update`], of records that this transaction has read.
@@ -125,7 +125,7 @@ impl Writer<'_> {
         &mut self,
         collection: &Collection,
         records: Vec<Record>,
-        edit: &Edit,
+        edit: &Edit<'_>,
     ) -> Result<(), Abort> {
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
         let mut working_set = self.working_set();

@@ -20,7 +20,7 @@ pub(super) async fn update(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
-    edit: &Edit,
+    edit: &Edit<'_>,
 ) -> Result<(), Abort> {
     let Some(changes) = Changes::read(working_set.coercer(), collection, edit)? else { return Ok(()) };
     working_set.load_documents(collection.id, ids.iter().copied()).await?;

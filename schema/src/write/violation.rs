@@ -229,6 +229,7 @@ pub(super) fn self_deleted(collection: &Collection, id: DocumentId) -> Failure {
 /// An input as JSON, for messages and extensions.
 pub(super) fn input_json(input: &Input) -> Json {
     match input {
+        Input::Coerced(coerced) => input_json(&coerced.source),
         Input::Null => Json::Null,
         Input::Bool(value) => Json::Bool(*value),
         Input::Int(value) => Json::from(*value),

@@ -232,7 +232,7 @@ fn text(input: &Input) -> Option<String> {
         Input::String(text) | Input::Enum(text) | Input::Number(text) => Some(text.clone()),
         Input::Int(number) => Some(number.to_string()),
         Input::Bool(value) => Some(value.to_string()),
-        Input::Null | Input::List(_) | Input::Object(_) => None,
+        Input::Null | Input::List(_) | Input::Object(_) | Input::Coerced(_) => None,
     }
 }
 

@@ -1,0 +1,28 @@
+//! Custom scalars in variables are coerced once, and still behave like the literals that they stand for.
+
+use crate::fixtures::server::{Server, run};
+use serde_json::json;
+
+const SCHEMA: &str = "type Item @collection { id: ID! price: Decimal @precision(digits: 6, scale: 2) extra: JSON }";
+const CREATE: &str = "mutation($price: Decimal) { createItem(data: { price: $price, extra: { sent: $price } }) { item { price extra } } }";
+
+#[test]
+fn a_variable_takes_the_precision_and_the_type_of_each_place_it_is_used_in() {
+    run(async {
+        let server = Server::open(SCHEMA).await;
+        let data = server.data(CREATE, json!({ "price": "1.5" })).await;
+        assert_eq!(data["createItem"]["item"], json!({ "price": "1.50", "extra": { "sent": "1.5" } }));
+        let error = server.error(CREATE, json!({ "price": "1.505" })).await;
+        assert!(error["message"].as_str().unwrap().contains("\"1.505\" has 3"), "{error}");
+    });
+}
+
+#[test]
+fn an_empty_json_variable_cannot_select_all_records_for_a_write() {
+    run(async {
+        let server = Server::open(SCHEMA).await;
+        let delete = "mutation($part: JSON) { deleteItems(where: { extra: { contains: $part } }, maxAffected: 9) { affectedCount } }";
+        let error = server.error(delete, json!({ "part": {} })).await;
+        assert!(error["message"].as_str().unwrap().contains("lets every record through"), "{error}");
+    });
+}
