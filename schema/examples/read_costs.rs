@@ -23,7 +23,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const ROUNDS: usize = 5;
 /// CPU time of a round: the kernel's account of it is some milliseconds coarse.
 const ROUND_NANOS: u64 = 400_000_000;
-/// Requests that are made between two looks at the account.
+/// Requests between two readings of the CPU time.
 const REQUESTS: usize = 300;
 
 /// Nanoseconds of CPU that this thread has had.

@@ -1,15 +1,15 @@
-//! Where in an operation's arguments a value stands: what failures call `inputPath`.
+//! The position of a value in an operation's arguments, reported as `inputPath`.
 //!
-//! A place is a chain on the stack, so that inputs without errors cost no allocation.
+//! A path is a linked list on the stack, so valid inputs cost no allocation.
 
 use crate::{Code, Failure, PathItem};
 
-/// A place in the arguments.
+/// A position in the arguments.
 #[derive(Clone, Copy)]
 pub(crate) enum InputPath<'a> {
-    /// Where the caller said that the input stands.
+    /// The path of the input, as given by the caller.
     Root(&'a [PathItem]),
-    /// As `Root`, but what is written there is not part of the input: all below it counts as here.
+    /// As `Root`, but all failures below it are reported at the root itself.
     Whole(&'a [PathItem]),
     /// A field of an input object.
     Name(&'a InputPath<'a>, &'a str),
@@ -49,7 +49,7 @@ impl<'a> InputPath<'a> {
         self.blame(Failure::new(code, message))
     }
 
-    /// The same failure, said to be here.
+    /// Adds this path to a failure.
     pub(crate) fn blame(&self, failure: Failure) -> Failure {
         let path = serde_json::to_value(self.path()).expect("names and numbers are JSON");
         failure.with("inputPath", path)

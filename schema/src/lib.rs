@@ -1,6 +1,7 @@
 //! What a request means: SDL to catalog, catalog to API, operation to plan, plan to answer, input to writes.
 //!
-//! A request goes one way: `database` -> `plan` -> `execute` (reads) and `write` (mutations) -> a transaction.
+//! A request goes one way: `database` -> `plan` -> `execute` -> `query` (reads) and `write` (mutations) -> `view` -> a
+//! transaction.
 
 pub mod api;
 pub mod catalog;

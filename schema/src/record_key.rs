@@ -12,7 +12,7 @@ use vivarium_storage::{Cell, DatabaseId, DocumentId, IndexId, Key, Space, Value}
 /// What names one record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RecordKey {
-    /// Its document is there, or it is not.
+    /// An id, whose record may not exist.
     Id(DocumentId),
     /// The key of a unique entry, whose value is the id.
     Unique(Key),
@@ -21,7 +21,7 @@ pub(crate) enum RecordKey {
 }
 
 impl RecordKey {
-    /// The cell that answers.
+    /// The cell to look up.
     pub(crate) fn cell(&self, database: DatabaseId, collection: &Collection) -> Option<(Space, Key)> {
         match self {
             RecordKey::Id(id) => Some((Space::Document, key::document(database, collection.id, *id))),
@@ -38,7 +38,7 @@ impl RecordKey {
         }
     }
 
-    /// The record, from the cell that answers.
+    /// The record's id, given that cell.
     pub(crate) fn found(&self, cell: Option<&Cell>) -> vivarium_storage::Result<Option<DocumentId>> {
         match (self, cell) {
             (RecordKey::Id(id), Some(_)) => Ok(Some(*id)),
@@ -73,7 +73,7 @@ impl RecordKey {
         };
         let place = place.name(name);
         if name == "id" {
-            // Ids come from anywhere, caches among them: one that is foreign names nothing.
+            // Clients may send stale or foreign ids, which simply match nothing.
             return Ok(parse(collection, value).map_or(RecordKey::NoMatch, RecordKey::Id));
         }
         let Some(index) = collection.key_named(catalog, name) else {

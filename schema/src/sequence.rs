@@ -108,7 +108,7 @@ impl Sequences {
         let deadline = runtime::now() + RESERVE_TIMEOUT;
         loop {
             match self.try_reserve(collection, field, start, size, deadline).await {
-                // Nothing was taken, or a block was that nobody will use: a gap.
+                // At worst a block was reserved and stays unused, which leaves a gap.
                 Err(Error::Conflict | Error::UnknownOutcome) if runtime::now() < deadline => {}
                 other => return other,
             }

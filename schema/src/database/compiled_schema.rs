@@ -1,7 +1,7 @@
 //! What a catalog version serves: its API, compiled, and the documents that were prepared against it.
 
 use crate::plan::Limits;
-use crate::plan::document::Prepared;
+use crate::plan::document::PreparedDocument;
 use crate::{Catalog, Failure, api};
 use apollo_compiler::collections::HashMap;
 use apollo_compiler::schema::Implementers;
@@ -13,7 +13,7 @@ use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use vivarium_storage::Version;
 
-/// Parts of the cache that lock on their own. A number of its own: that of cores would differ between runs.
+/// Cache shards. Fixed, because the default depends on the number of cores and would not be deterministic.
 const SHARDS: usize = 8;
 /// Bytes of a document that count as one prepared plan.
 const DOCUMENT_BYTES: usize = 4 << 10;
@@ -27,7 +27,7 @@ pub(super) struct CompiledSchema {
     pub(super) api: Arc<str>,
     pub(super) schema: Valid<Schema>,
     pub(super) implementers: HashMap<Name, Implementers>,
-    prepared: Cache<DocumentKey, Arc<Prepared>, BySize, Hashing>,
+    prepared: Cache<DocumentKey, Arc<PreparedDocument>, BySize, Hashing>,
 }
 
 /// Hashes alike in every process. A hit compares the whole text, so a collision costs time and nothing else.
@@ -41,12 +41,12 @@ struct DocumentKey {
 
 /// A [`DocumentKey`] that is borrowed from a request.
 #[derive(Hash)]
-struct Asked<'a> {
+struct DocumentKeyRef<'a> {
     query: &'a str,
     operation: Option<&'a str>,
 }
 
-impl Equivalent<DocumentKey> for Asked<'_> {
+impl Equivalent<DocumentKey> for DocumentKeyRef<'_> {
     fn equivalent(&self, key: &DocumentKey) -> bool {
         *self.query == *key.query && self.operation == key.operation.as_deref()
     }
@@ -55,8 +55,8 @@ impl Equivalent<DocumentKey> for Asked<'_> {
 #[derive(Clone)]
 struct BySize;
 
-impl Weighter<DocumentKey, Arc<Prepared>> for BySize {
-    fn weight(&self, key: &DocumentKey, _: &Arc<Prepared>) -> u64 {
+impl Weighter<DocumentKey, Arc<PreparedDocument>> for BySize {
+    fn weight(&self, key: &DocumentKey, _: &Arc<PreparedDocument>) -> u64 {
         1 + (key.query.len() / DOCUMENT_BYTES) as u64
     }
 }
@@ -77,20 +77,20 @@ impl CompiledSchema {
         CompiledSchema { version, catalog: Arc::new(catalog), api: api.into(), schema, implementers, prepared }
     }
 
-    /// The document, parsed and validated: once, however often it is asked. True when it was met before.
+    /// The parsed and validated document, and whether it came from the cache.
     ///
     /// # Errors
-    /// Those of [`Prepared::new`]; they are not remembered.
+    /// Those of [`PreparedDocument::new`]; they are not remembered.
     pub(super) fn prepare(
         &self,
         limits: &Limits,
         query: &str,
         operation: Option<&str>,
-    ) -> Result<(Arc<Prepared>, bool), Vec<Failure>> {
-        if let Some(prepared) = self.prepared.get(&Asked { query, operation }) {
+    ) -> Result<(Arc<PreparedDocument>, bool), Vec<Failure>> {
+        if let Some(prepared) = self.prepared.get(&DocumentKeyRef { query, operation }) {
             return Ok((prepared, true));
         }
-        let prepared = Arc::new(Prepared::new(&self.schema, limits, query, operation)?);
+        let prepared = Arc::new(PreparedDocument::new(&self.schema, limits, query, operation)?);
         let key = DocumentKey { query: query.into(), operation: operation.map(Into::into) };
         self.prepared.insert(key, prepared.clone());
         Ok((prepared, false))

@@ -1,4 +1,4 @@
-//! What tells one mutation from another that is sent under the same idempotency key.
+//! Request fingerprints, which detect an idempotency key that is reused for another mutation.
 //!
 //! Invariant: variables with equal values have one fingerprint, however they are written. An outbox in a JSON column gives them
 //! back with their keys in another order.
@@ -21,8 +21,8 @@ pub(super) fn of(request: &Request) -> Fingerprint {
     with_variables(request, canonical.as_deref().unwrap_or(given))
 }
 
-/// True when an answer was remembered for this request. Releases up to 0.1 took the variables byte for byte, and their answers
-/// are asked for until they are forgotten.
+/// Whether a stored fingerprint is that of this request. Releases up to 0.1 hashed the variables verbatim, and their
+/// responses stay valid until they expire.
 pub(super) fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
     let as_sent = || with_variables(request, request.variables.as_deref().unwrap_or_default());
     *fingerprint == of(request) || *fingerprint == as_sent()

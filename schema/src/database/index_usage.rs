@@ -1,11 +1,11 @@
-//! How often operations read each index: for whoever wonders what an index is good for. Of this node since it started.
+//! Index usage statistics of this node since it started.
 
 use super::Database;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use vivarium_storage::IndexId;
 
-/// Minutes that are told apart.
+/// The length of the history, in minutes.
 const MINUTES: usize = 60;
 const MINUTE_MICROS: u64 = 60_000_000;
 /// Indexes that are remembered, those that were dropped since among them: some 3 MB.
@@ -53,7 +53,7 @@ impl Database {
 
 impl IndexUsage {
     fn note(&self, read: &[IndexId], now_micros: u64) {
-        // A panic while counting leaves counts that are counts all the same.
+        // The counters stay valid after a panic.
         let mut indexes = self.indexes.lock().unwrap_or_else(PoisonError::into_inner);
         for index in read {
             if indexes.len() >= INDEXES_MAX && !indexes.contains_key(index) {

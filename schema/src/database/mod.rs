@@ -51,7 +51,7 @@ struct Inner {
     uses: IndexUsage,
 }
 
-/// What the control plane's calls answer when they cannot do what was asked.
+/// The errors of control-plane calls.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The SDL has errors.
@@ -63,7 +63,7 @@ pub enum Error {
     /// The data does not fit the change. Nothing was applied.
     #[error("{0}")]
     Refused(String),
-    /// Somebody else changed the schema in between.
+    /// Another client changed the schema in between.
     #[error("the schema is at version {found}, not {expected}: look at the difference again")]
     VersionMismatch {
         /// The version that the caller had seen.
@@ -167,7 +167,7 @@ impl Database {
             return Ok(current);
         }
         if version < current.version {
-            // Somebody has met a newer catalog since this snapshot was taken: take a newer one.
+            // Another request has loaded a catalog that is newer than this snapshot: retry with a new one.
             return Err(vivarium_consensus::Error::Conflict);
         }
         let cells = transaction.get_many(Space::Meta, &[catalog_key(self.id())]).await?;

@@ -1,13 +1,13 @@
 //! Mutations: one transaction for the whole operation, run again when it conflicts, remembered under its key.
 
 use super::fingerprint::{self, Fingerprint, hash};
-use super::operation::{PreparedOperation, new_writing, too_large};
+use super::operation::{PreparedOperation, new_json_writer, too_large};
 use super::request::{Request, Response};
 use super::response::{self, Extensions};
 use super::{Database, schema_change};
 use crate::error::bad_input;
 use crate::execute::mutation::Attempt;
-use crate::execute::{Answer, Patch};
+use crate::execute::{Placeholder, ResponseData};
 use crate::plan::bind::Binder;
 use crate::plan::bind_write::BoundWrite;
 use crate::plan::tree::Root;
@@ -21,7 +21,7 @@ use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Outc
 use vivarium_storage::IndexId;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
-/// Attempts that follow each other at once: whoever conflicts has waited for its turn already.
+/// Attempts without backoff: a conflicting mutation has already waited in the leader's queue.
 const ATTEMPTS_AT_ONCE: u32 = 4;
 /// The longest wait before the first attempt after those; a random part of it is taken. Each further one waits twice as long.
 const BACKOFF_MICROS: u64 = 500;
@@ -33,7 +33,7 @@ const KEY_CHARS_MAX: usize = 255;
 /// The answer that was given to an earlier request under the key in the request's header, if there is one.
 ///
 /// # Errors
-/// When that cannot be read now: then nobody knows whether it was done, and no refusal of it may be final.
+/// If the outcome cannot be read. The mutation may then have committed, so the caller must not report a final refusal.
 pub(super) async fn remembered(
     database: &Database,
     request: &Request,
@@ -53,7 +53,7 @@ pub(super) async fn remembered(
     }
 }
 
-/// An answer as it is remembered, without what the commit decides.
+/// A response as it is stored under an idempotency key, with placeholders for the commit's version and time.
 #[derive(Serialize, Deserialize)]
 struct StoredResponse {
     /// Of the request: another one under the same key is a mistake.
@@ -68,7 +68,7 @@ struct StoredResponse {
 /// How a mutation ends.
 pub(super) enum MutationResult {
     Answered(Response),
-    /// Another catalog than it was planned with: plan it again.
+    /// The catalog changed after planning: plan it again.
     CatalogChanged,
 }
 
@@ -90,7 +90,7 @@ pub(super) async fn run(
         Err(abort) => {
             let failure = response::failure(abort);
             match failure.code {
-                // Nothing of it was decided by the data: HTTP has statuses for these.
+                // These do not depend on the data, and map to HTTP statuses.
                 Code::DeadlineExceeded | Code::Unavailable => response::refused(request, true, failure.all()),
                 _ => response::rolled_back(request, failure.all()),
             }
@@ -179,7 +179,7 @@ impl<'a> Mutation<'a> {
                 Err(Abort::Failed(_)) if !newest && !runtime::mutant("txn-12") => {
                     runtime::sometimes("a mutation is refused at a snapshot that may be old, and tried again");
                 }
-                // What stands in the way may be what the same request, sent twice, has written meanwhile.
+                // The violation may come from a duplicate of this request that has committed meanwhile.
                 Err(Abort::Failed(failure)) => match self.earlier().await? {
                     Some(earlier) => return self.replayed(&earlier).map(Some),
                     None => return Err(Abort::Failed(failure)),
@@ -220,8 +220,8 @@ impl<'a> Mutation<'a> {
         let introspection = Vec::new();
         let limits = &database.inner.limits;
         transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline: self.deadline });
-        let mut writing = new_writing(&ready.bound, transaction.version(), &introspection, limits);
-        writing.shown = Transaction::OWN;
+        let mut out = new_json_writer(&ready.bound, transaction.version(), &introspection, limits);
+        out.shown = Transaction::OWN;
         let runtime = database.node().runtime();
         let mut attempt = Attempt {
             view: View::new(database.node(), database.id(), &ready.compiled_schema.catalog, &mut transaction),
@@ -233,8 +233,8 @@ impl<'a> Mutation<'a> {
             memory_bytes_max: limits.memory_bytes_max,
             deferred: Deferred::default(),
         };
-        let ran = attempt.run(&ready.plan.roots, &self.writes, &mut writing).await;
-        if writing.too_large {
+        let ran = attempt.run(&ready.plan.roots, &self.writes, &mut out).await;
+        if out.too_large {
             return Err(too_large(limits).into());
         }
         if let Err(abort) = ran {
@@ -248,12 +248,12 @@ impl<'a> Mutation<'a> {
         let options = CommitOptions {
             idempotency: self.key.clone(),
             answer: match &self.key {
-                Some(_) => self.remembered(&writing.answer, &extensions)?,
+                Some(_) => self.remembered(&out.answer, &extensions)?,
                 None => Vec::new(),
             },
         };
         if !transaction.is_newest() && transaction.is_read_only() && self.key.is_none() {
-            // It decided to write nothing on what may be old, and no commit would tell.
+            // It wrote nothing, based on a snapshot that may be stale, and an empty commit validates nothing.
             return Err(Error::Conflict.into());
         }
         let outcome = transaction.commit_in_turn(options, turn, self.deadline).await?;
@@ -262,7 +262,7 @@ impl<'a> Mutation<'a> {
             // An earlier commit under the same key may have won: its answer is the answer.
             return self.replayed(&outcome);
         }
-        Ok(response::executed(self.request, writing.answer, &extensions, outcome.version, true))
+        Ok(response::executed(self.request, out.answer, &extensions, outcome.version, true))
     }
 
     /// The indexes that led it to records.
@@ -272,16 +272,17 @@ impl<'a> Mutation<'a> {
         found
     }
 
-    fn remembered(&self, answer: &Answer, extensions: &Extensions) -> Result<Vec<u8>, Abort> {
-        let places = |wanted: Patch| {
-            let place = |(at, patch): &(usize, Patch)| (*patch == wanted).then(|| u32::try_from(*at).ok()).flatten();
+    fn remembered(&self, answer: &ResponseData, extensions: &Extensions) -> Result<Vec<u8>, Abort> {
+        let places = |wanted: Placeholder| {
+            let place =
+                |(at, patch): &(usize, Placeholder)| (*patch == wanted).then(|| u32::try_from(*at).ok()).flatten();
             answer.patches.iter().filter_map(place).collect()
         };
         let remembered = StoredResponse {
             fingerprint: fingerprint::of(self.request),
             data: answer.data.clone(),
-            versions: places(Patch::Version),
-            times: places(Patch::Time),
+            versions: places(Placeholder::Version),
+            times: places(Placeholder::Time),
             cost: extensions.cost.unwrap_or(0),
             warnings: extensions.warnings.clone(),
         };
@@ -301,11 +302,12 @@ fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Abort> {
         let message = "The idempotency key was used with another operation: choose a new key for each.";
         return Err(Failure::new(Code::BadUserInput, message).into());
     }
-    let place = |patch: Patch| move |at: u32| (at as usize, patch);
-    let mut patches: Vec<(usize, Patch)> = remembered.versions.into_iter().map(place(Patch::Version)).collect();
-    patches.extend(remembered.times.into_iter().map(place(Patch::Time)));
+    let place = |patch: Placeholder| move |at: u32| (at as usize, patch);
+    let mut patches: Vec<(usize, Placeholder)> =
+        remembered.versions.into_iter().map(place(Placeholder::Version)).collect();
+    patches.extend(remembered.times.into_iter().map(place(Placeholder::Time)));
     patches.sort_unstable_by_key(|(at, _)| *at);
-    let answer = Answer { data: remembered.data, patches, failures: Vec::new() };
+    let answer = ResponseData { data: remembered.data, patches, failures: Vec::new() };
     let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, plan: None };
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }

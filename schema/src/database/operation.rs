@@ -6,11 +6,11 @@ use super::request::{Explain, Request, Response, Timing};
 use super::response::{self, DATA, Extensions};
 use super::{Database, size};
 use crate::catalog::Scalar;
-use crate::execute::{Answer, Resolver, Writing, read_roots};
+use crate::execute::{JsonWriter, Resolver, ResponseData, read_roots};
 use crate::plan::bind::Binder;
 use crate::plan::bound::Bound;
-use crate::plan::document::Prepared;
-use crate::plan::explain::Explained;
+use crate::plan::document::PreparedDocument;
+use crate::plan::explain::Explainer;
 use crate::plan::variables::Variables;
 use crate::plan::{Limits, Plan, index_usage};
 use crate::query::Reader;
@@ -29,7 +29,7 @@ use vivarium_consensus::{Consistency, Error, ReadLimit, Transaction};
 use vivarium_storage::runtime::{self, Instant, mutant};
 use vivarium_storage::{Value, Version};
 
-/// How often a catalog may change, or the node be opened again, under one request before it is told to come again.
+/// Retries of one request after a catalog change or a reopened node.
 const CHANGES_MAX: usize = 5;
 
 /// Parsing, validating and planning a byte of a document, or reading one of variables.
@@ -37,7 +37,7 @@ const PREPARING_A_BYTE: Duration = Duration::from_nanos(50);
 /// Answering a question about a schema, which may be large.
 const INTROSPECTING: Duration = Duration::from_millis(10);
 
-/// How long a request is thought to take before it reads anything.
+/// The estimated CPU time of a request before its first read.
 pub(super) fn preparing(request: &Request) -> Duration {
     let bytes = request.query.len() + request.variables.as_ref().map_or(0, String::len);
     let introspecting = if request.query.contains("__schema") { INTROSPECTING } else { Duration::ZERO };
@@ -47,7 +47,7 @@ pub(super) fn preparing(request: &Request) -> Duration {
 /// An operation that is ready to run.
 pub(super) struct PreparedOperation {
     pub(super) compiled_schema: Arc<CompiledSchema>,
-    pub(super) prepared: Arc<Prepared>,
+    pub(super) prepared: Arc<PreparedDocument>,
     pub(super) plan: Arc<Plan>,
     pub(super) variables: Variables,
     pub(super) bound: Bound,
@@ -57,7 +57,7 @@ pub(super) struct PreparedOperation {
 }
 
 impl PreparedOperation {
-    /// Everything that can be refused before anything is read.
+    /// Parses, validates, plans and binds a request.
     async fn new(
         database: &Database,
         compiled_schema: Arc<CompiledSchema>,
@@ -99,8 +99,8 @@ impl PreparedOperation {
         Extensions { cost: Some(self.bound.cost), warnings: self.bound.warnings.clone(), plan }
     }
 
-    fn explained(&self) -> Explained<'_> {
-        Explained { plan: &self.plan, bound: &self.bound, catalog: &self.compiled_schema.catalog }
+    fn explained(&self) -> Explainer<'_> {
+        Explainer { plan: &self.plan, bound: &self.bound, catalog: &self.compiled_schema.catalog }
     }
 
     /// What `__schema` and `__type` answer, by response key.
@@ -130,9 +130,9 @@ fn bind(
     Binder { catalog: &compiled_schema.catalog, database: database.id(), limits, variables, statistics }.bind(plan)
 }
 
-/// Answers a request. A panic on the way is caught and told as an error.
+/// Answers a request. A panic is caught and reported as an error.
 pub(super) async fn execute(database: &Database, request: &Request) -> Response {
-    match caught(run(database, request)).await {
+    match catch_panic(run(database, request)).await {
         Ok(response) => response,
         Err(reason) => {
             let failure = Failure::new(Code::InternalServerError, format!("a panic: {reason}"));
@@ -155,7 +155,7 @@ async fn run(database: &Database, request: &Request) -> Response {
         let (ready, transaction) = match begin(database, request, deadline).await {
             Ok(begun) => begun,
             Err(refused) if mutant("txn-13") => return refused,
-            // What the schema does not allow any more may have been done when it did.
+            // A mutation that is invalid now may have committed under an earlier schema.
             Err(refused) => {
                 return match mutate::remembered(database, request, deadline).await {
                     Ok(earlier) => earlier.unwrap_or(refused),
@@ -218,7 +218,7 @@ async fn begin(
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Freshness {
     Newest,
-    /// As of the pages that it goes on from.
+    /// The version in its cursors.
     Snapshot(Version),
     /// At most so old.
     Stale(Option<Duration>),
@@ -259,9 +259,9 @@ impl Freshness {
             Freshness::Snapshot(version) => return Consistency::AtLeast(version),
             Freshness::Stale(age_max) => age_max,
         };
-        // Who turns a page has seen its version, and does not go back.
+        // The next page must not be older than the cursor's.
         match (request.at_least.max(bound.cursors().max()), age_max) {
-            // Whoever names a version wants just that; with a bound beside it, the stricter of both is a strong read.
+            // A minimum version and a maximum age together are met by a strong read.
             (Some(version), None) => Consistency::AtLeast(version),
             (Some(_), Some(_)) => Consistency::Strong,
             (None, Some(age)) => Consistency::Within(age),
@@ -278,8 +278,8 @@ type DraftPlan = (Result<PreparedOperation, Vec<Failure>>, Version);
 async fn try_begin(database: &Database, request: &Request, deadline: Instant) -> Result<StartedOperation, Abort> {
     let mut drafted = draft(database, request).await;
     if matches!(&drafted, (Ok(ready), _) if ready.plan.mutation) {
-        // A mutation need not ask the others for the newest snapshot: the leader checks what it read when it
-        // commits. What it is refused for on the way counts only at the newest.
+        // A mutation can start on a stale snapshot, because the leader validates its reads at commit. Only a refusal
+        // must be confirmed at the newest.
         let begun = begin_at(database, request, drafted, Consistency::Stale, deadline).await?;
         if begun.is_ok() {
             return Ok(begun);
@@ -291,20 +291,20 @@ async fn try_begin(database: &Database, request: &Request, deadline: Instant) ->
         (Err(_), _) => Consistency::Strong,
     };
     if let Consistency::AtLeast(version) = consistency
-        && leads_on(database, &drafted, version)
+        && cursor_is_ahead(database, &drafted, version)
     {
         runtime::sometimes("a cursor leads a read to a newer state");
     }
     begin_at(database, request, drafted, consistency, deadline).await
 }
 
-/// True when a read goes on from a page of a version that this node does not have yet.
-fn leads_on(database: &Database, (ready, _): &DraftPlan, version: Version) -> bool {
+/// True if a cursor has a version that this node has not applied yet.
+fn cursor_is_ahead(database: &Database, (ready, _): &DraftPlan, version: Version) -> bool {
     let goes_on = ready.as_ref().is_ok_and(|ready| ready.bound.cursors().max() == Some(version));
     goes_on && database.node().store().is_ok_and(|store| store.position().version < version)
 }
 
-/// Most requests meet a catalog that is known: their plan says how fresh they want to read.
+/// Prepares against the cached catalog, which is usually current. The plan determines the consistency to begin with.
 async fn draft(database: &Database, request: &Request) -> DraftPlan {
     let current = database.inner.compiled_schema.load_full();
     let version = current.version;
@@ -373,29 +373,29 @@ async fn read(
     let mut resolver = Resolver::new(Reader::new(view, deadline, limits.memory_bytes_max), bound);
     let levels = read_roots(&mut resolver, &plan.roots).await?;
     let version = transaction.version();
-    let mut writing = new_writing(bound, version, &introspection, limits);
-    if writing.whole_query(&plan.roots, &levels).await.is_err() {
-        if writing.too_large {
+    let mut out = new_json_writer(bound, version, &introspection, limits);
+    if out.whole_query(&plan.roots, &levels).await.is_err() {
+        if out.too_large {
             return Err(too_large(limits).into());
         }
-        writing.answer.data.truncate(DATA.len());
-        writing.answer.data.extend_from_slice(b"null");
+        out.answer.data.truncate(DATA.len());
+        out.answer.data.extend_from_slice(b"null");
     }
     database.note_use(&index_usage::indexes(plan, bound));
-    Ok(response::executed(request, writing.answer, &ready.extensions(request), version, false))
+    Ok(response::executed(request, out.answer, &ready.extensions(request), version, false))
 }
 
 /// An empty answer of the size that most have.
-pub(super) fn new_writing<'a>(
+pub(super) fn new_json_writer<'a>(
     bound: &'a Bound,
     version: Version,
     introspection: &'a [(String, Vec<u8>)],
     limits: &Limits,
-) -> Writing<'a> {
+) -> JsonWriter<'a> {
     let mut data = Vec::with_capacity(1024);
     data.extend_from_slice(DATA);
-    let answer = Answer { data, ..Answer::default() };
-    Writing {
+    let answer = ResponseData { data, ..ResponseData::default() };
+    JsonWriter {
         answer,
         bound,
         version,
@@ -413,7 +413,7 @@ pub(super) fn too_large(limits: &Limits) -> Failure {
 }
 
 /// Runs a future; a panic of it becomes its message.
-async fn caught<T>(future: impl Future<Output = T>) -> Result<T, String> {
+async fn catch_panic<T>(future: impl Future<Output = T>) -> Result<T, String> {
     let mut future = pin!(future);
     std::future::poll_fn(move |context| {
         // After a panic the future is dropped, and with it everything that it held.

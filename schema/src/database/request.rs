@@ -29,16 +29,16 @@ pub struct Request {
     pub explain: Option<Explain>,
 }
 
-/// What is told of the plan of an operation.
+/// The EXPLAIN mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Explain {
-    /// What would be done and what that is thought to cost. Nothing runs, and there is no `data`.
+    /// The plan with its estimates. Nothing runs, and there is no `data`.
     Plan,
-    /// What was done beside the answer, with the rows that each step came to and the time that it took.
+    /// The response, and the plan with the actual rows and time of each step.
     Analyze,
 }
 
-/// Who asks. Stage 1: everything is open on loopback.
+/// The caller's identity. It is empty: there is no authentication, and every caller may do everything.
 #[derive(Clone, Debug, Default)]
 pub struct Session {
     _private: (),
@@ -66,7 +66,7 @@ pub struct Response {
 /// Where the time of an operation that was executed went.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timing {
-    /// The document was met before: it was neither parsed nor validated again.
+    /// The document was cached, so it was neither parsed nor validated again.
     pub known: bool,
     /// To parse, validate and plan it, and to fill in its variables.
     pub prepare: Duration,

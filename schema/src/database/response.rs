@@ -1,14 +1,14 @@
 //! The response's JSON: errors, data, extensions, in this order.
 
 use super::request::{Request, Response};
-use crate::execute::{Answer, Patch};
+use crate::execute::{Placeholder, ResponseData};
 use crate::{Abort, Code, Failure, scalar};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use vivarium_consensus::Error;
 use vivarium_storage::{Error as StorageError, Version, runtime};
 
-/// What data is written behind: an answer without errors is then finished where it stands.
+/// The prefix of the data buffer, so that a response without errors is completed in place.
 pub(super) const DATA: &[u8] = b"{\"data\":";
 /// When to ask a node again that is being opened again: renaming two folders and opening them takes no longer.
 const REOPENING_MS: u64 = 500;
@@ -51,12 +51,12 @@ pub(super) fn rolled_back(request: &Request, failures: Vec<Failure>) -> Response
 /// An answer with data, which begins with [`DATA`].
 pub(super) fn executed(
     request: &Request,
-    answer: Answer,
+    answer: ResponseData,
     extensions: &Extensions,
     version: Version,
     mutation: bool,
 ) -> Response {
-    let Answer { data, patches, failures } = answer;
+    let ResponseData { data, patches, failures } = answer;
     let mut body = if patches.is_empty() { data } else { patched(&data, &patches, version) };
     if !failures.is_empty() {
         let mut errors = b"{\"errors\":".to_vec();
@@ -80,7 +80,7 @@ pub(super) fn executed(
 
 /// What would be done, without doing it. There is no data, so this is no response of GraphQL.
 pub(super) fn planned(request: &Request, extensions: &Extensions, version: Version, mutation: bool) -> Response {
-    let answer = Answer { data: b"{".to_vec(), ..Answer::default() };
+    let answer = ResponseData { data: b"{".to_vec(), ..ResponseData::default() };
     let planned = executed(request, answer, extensions, version, mutation);
     let mut body = planned.body;
     assert!(body.starts_with(b"{,"), "a plan stands in extensions, which stand behind data");
@@ -88,8 +88,8 @@ pub(super) fn planned(request: &Request, extensions: &Extensions, version: Versi
     Response { body, ..planned }
 }
 
-/// The data with what the commit has decided.
-fn patched(data: &[u8], patches: &[(usize, Patch)], version: Version) -> Vec<u8> {
+/// The data with the commit's version and time filled in.
+fn patched(data: &[u8], patches: &[(usize, Placeholder)], version: Version) -> Vec<u8> {
     // A version takes 16 bytes, a time 27, the extensions some more.
     let mut out = Vec::with_capacity(data.len() + patches.len() * 27 + 128);
     let mut written = 0;
@@ -97,8 +97,8 @@ fn patched(data: &[u8], patches: &[(usize, Patch)], version: Version) -> Vec<u8>
         out.extend_from_slice(&data[written..*at]);
         written = *at;
         match patch {
-            Patch::Version => scalar::write_version(version, &mut out),
-            Patch::Time => scalar::write_date_time(runtime::micros(version), &mut out),
+            Placeholder::Version => scalar::write_version(version, &mut out),
+            Placeholder::Time => scalar::write_date_time(runtime::micros(version), &mut out),
         }
     }
     out.extend_from_slice(&data[written..]);
@@ -146,7 +146,7 @@ fn write_errors(request: &Request, failures: &[Failure], out: &mut Vec<u8>) {
 fn error(request: &Request, failure: &Failure) -> Value {
     let mut error = Map::new();
     if failure.code == Code::InternalServerError {
-        // What it was is for the log: it may name what the client must not see.
+        // The details go to the log only: they may contain what the client must not see.
         tracing::error!(request = %request.request_id, reason = %failure.message, "a request failed inside");
         let message = format!("Something went wrong inside. The log has it under the request {}.", request.request_id);
         error.insert("message".to_owned(), message.into());
@@ -183,7 +183,7 @@ fn retryable(failure: &Failure) -> bool {
         failure.code,
         Code::TransactionConflict | Code::DeadlineExceeded | Code::RateLimited | Code::Unavailable
     );
-    // What may have happened already is not to be done again without a key.
+    // A mutation with an unknown outcome is safe to retry only with an idempotency key.
     transient && !failure.extra.iter().any(|(name, _)| *name == "outcome")
 }
 
@@ -195,7 +195,7 @@ fn retry_after(failures: &[Failure]) -> Option<Duration> {
     failures.iter().find_map(millis)
 }
 
-/// What a client is told of what ended its operation.
+/// The client's error for an aborted operation.
 pub(super) fn failure(abort: Abort) -> Failure {
     let error = match abort {
         Abort::Failed(failure) => return *failure,

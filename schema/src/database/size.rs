@@ -1,4 +1,4 @@
-//! How large collections and indexes are: counted as far as that takes a moment, for whoever looks after a database.
+//! Sizes of collections and indexes, counted up to a limit, for operators and for the cost check.
 
 use super::{Database, Error};
 use crate::plan::{Plan, Sizes};
@@ -8,7 +8,7 @@ use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, Space, key};
 
 /// Rows that are counted: some tens of milliseconds.
 const COUNTED_MAX: u32 = 100_000;
-/// Rows that are counted before others have their turn.
+/// Rows that are counted between yields.
 const AT_ONCE: usize = 5_000;
 
 /// What was counted of a collection or an index.

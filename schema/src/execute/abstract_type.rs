@@ -1,4 +1,4 @@
-//! Pages of a family's records: a page of each member, merged by the bytes that all of them sort by.
+//! A connection over an interface or union: the merged pages of its members.
 
 use super::level::{Child, Resolver};
 use crate::Abort;
@@ -8,7 +8,7 @@ use crate::query::Page;
 use crate::query::read::sort::SortKeys;
 use crate::view::Record;
 
-/// What was read for a list of a family's records.
+/// What was read for a connection over an abstract type.
 #[derive(Debug, Default)]
 pub(crate) struct AbstractTypeLevel {
     /// The records of the page, by member.
@@ -23,7 +23,7 @@ pub(crate) struct AbstractTypeLevel {
 }
 
 impl Resolver<'_> {
-    /// The page of a family.
+    /// Reads the merged page and the selections below it.
     pub(super) async fn abstract_type(
         &mut self,
         plan: &AbstractTypePlan,

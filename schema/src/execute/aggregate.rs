@@ -7,13 +7,13 @@ use crate::query::AggregateRow;
 use crate::query::read::selection::AggregateRows;
 use vivarium_storage::{DocumentId, Value};
 
-/// What was folded for one node of the plan.
+/// The rows of one aggregate node.
 #[derive(Debug)]
 pub(crate) struct AggregateLevel {
     /// One for each parent, as places in `aggregated`.
     pub(crate) of: Vec<usize>,
     pub(crate) aggregated: Vec<Vec<AggregateRow>>,
-    /// The records that groups are named by, for each selection of them.
+    /// The records that group keys refer to, for each selection of them.
     pub(crate) relations: Vec<Level>,
 }
 
@@ -29,7 +29,7 @@ impl Resolver<'_> {
         Ok(AggregateLevel { of, aggregated, relations })
     }
 
-    /// Reads the records that groups are named by, and what lies below them.
+    /// Reads the records that group keys refer to, and the selections below them.
     async fn aggregate_relations(
         &mut self,
         plan: &AggregateNode,
@@ -47,7 +47,7 @@ impl Resolver<'_> {
             ids.sort_unstable();
             ids.dedup();
             let found = self.reader.records(relation.record.collection, &ids).await?;
-            // A plan of records within a plan of groups: the future's size must not depend on how deep.
+            // Boxed, because the plan is recursive.
             levels.push(Box::pin(self.level(&relation.record, found)).await?);
         }
         Ok(levels)

@@ -1,16 +1,17 @@
-//! Plan to answer: level by level, in batches, JSON straight into the buffer.
+//! GraphQL execution: resolves a bound plan level by level with the query core, and writes JSON straight into the
+//! buffer.
 //!
 //! Reading comes first, one batch for each node of the plan; then one pass writes what was read.
 
 mod abstract_type;
 mod aggregate;
+mod json;
+mod json_aggregate;
 mod level;
 pub(crate) mod mutation;
 mod roots;
 mod unchanged_since;
-mod write;
-mod write_aggregate;
 
+pub(crate) use json::{JsonWriter, Placeholder, ResponseData};
 pub(crate) use level::Resolver;
 pub(crate) use roots::read_roots;
-pub(crate) use write::{Answer, Patch, Writing};

@@ -1,8 +1,8 @@
 //! Root fields of a mutation: one after the other in one transaction, each payload read right after its write.
 
+use super::json::{JsonWriter, Null};
 use super::level::{Child, Level, Resolver};
 use super::roots::{RootLevel, read_roots};
-use super::write::{Null, Writing};
 use crate::catalog::Collection;
 use crate::plan::bind::AFFECTED_MAX;
 use crate::plan::bind_write::BoundWrite;
@@ -19,7 +19,7 @@ use std::borrow::Cow;
 use vivarium_storage::runtime::{Instant, Runtime};
 use vivarium_storage::{DocumentId, Version};
 
-/// What writing needs beyond reading.
+/// One attempt at a mutation, in one transaction.
 pub(crate) struct Attempt<'a> {
     pub(crate) view: View<'a>,
     pub(crate) runtime: &'a Runtime,
@@ -55,44 +55,45 @@ impl Attempt<'_> {
         &mut self,
         roots: &[Selected<Root>],
         writes: &[Option<BoundWrite<'_>>],
-        writing: &mut Writing<'_>,
+        out: &mut JsonWriter<'_>,
     ) -> Result<(), Abort> {
-        writing.answer.data.push(b'{');
+        out.answer.data.push(b'{');
         for (root, bound) in roots.iter().zip(writes) {
-            writing.answer.data.extend_from_slice(&root.prefix);
+            out.answer.data.extend_from_slice(&root.prefix);
             let mark = self.deferred.mark();
             let written = match (&root.kind, bound) {
                 (Root::Write(plan), Some(bound)) => {
                     let open = self.deferred.check().err();
-                    let written = self.field(plan, bound, writing).await;
-                    self.deferred.since(mark, |failure| place(failure, root));
+                    let written = self.field(plan, bound, out).await;
+                    self.deferred.since(mark, |failure| locate_at_root(failure, root));
                     if self.deferred.is_broken() {
-                        let (broken, last) = (self.deferred.check(), written.err().map(|abort| placed(abort, root)));
+                        let (broken, last) =
+                            (self.deferred.check(), written.err().map(|abort| abort_at_root(abort, root)));
                         return Err(match (broken, last) {
                             (Err(broken), Some(Abort::Failed(last))) => broken.and(*last).into(),
                             (_, Some(abort @ Abort::Consensus(_))) => abort,
                             (broken, _) => broken.expect_err("it is broken").into(),
                         });
                     }
-                    written.map_err(|abort| match (open, placed(abort, root)) {
-                        // What earlier fields left open stays so.
+                    written.map_err(|abort| match (open, abort_at_root(abort, root)) {
+                        // Deferred violations of earlier fields can no longer be resolved, so report them too.
                         (Some(open), Abort::Failed(failure)) => open.and(*failure).into(),
                         (_, abort) => abort,
                     })?
                 }
-                (Root::Typename(name), _) => writing.raw(name),
-                _ => writing.null(),
+                (Root::Typename(name), _) => out.raw(name),
+                _ => out.null(),
             };
-            // Also where only what is read beside the write has no value: any error takes everything back.
-            if written.is_err() || !writing.answer.failures.is_empty() {
-                let failures = std::mem::take(&mut writing.answer.failures);
+            // Any error rolls the mutation back, even one in reading the payload.
+            if written.is_err() || !out.answer.failures.is_empty() {
+                let failures = std::mem::take(&mut out.answer.failures);
                 let failure = failures.into_iter().next();
                 let failure = failure.unwrap_or_else(|| Failure::new(Code::InternalServerError, "a payload is null"));
-                return Err(placed(failure.into(), root));
+                return Err(abort_at_root(failure.into(), root));
             }
         }
         self.writer().settle().await?;
-        writing.answer.data.push(b'}');
+        out.answer.data.push(b'}');
         Ok(())
     }
 
@@ -100,7 +101,7 @@ impl Attempt<'_> {
         &mut self,
         plan: &WritePlan,
         bound: &BoundWrite<'_>,
-        writing: &mut Writing<'_>,
+        out: &mut JsonWriter<'_>,
     ) -> Result<Result<(), Null>, Abort> {
         let collection = self.view.collection(plan.collection);
         let path = |argument: &str| [PathItem::Name(argument.to_owned())];
@@ -115,9 +116,9 @@ impl Attempt<'_> {
                 let created = self.writer().create_unless(collection, &bound.data, conflict, &path("data")).await?;
                 AffectedRecords { ids: created.ids, affected: created.affected, created: true }
             }
-            Action::Upsert => match self.found(collection, bound).await? {
+            Action::Upsert => match self.find_target(collection, bound).await? {
                 Some(record) => {
-                    let touched = AffectedRecords::found(vec![record.id]);
+                    let touched = AffectedRecords::find_target(vec![record.id]);
                     self.writer().update_read(collection, vec![record], &bound.edit).await?;
                     touched
                 }
@@ -125,37 +126,37 @@ impl Attempt<'_> {
             },
             Action::Update => {
                 let record = self.target(collection, bound).await?;
-                let touched = AffectedRecords::found(vec![record.id]);
+                let touched = AffectedRecords::find_target(vec![record.id]);
                 self.writer().update_read(collection, vec![record], &bound.edit).await?;
                 touched
             }
             Action::UpdateMany => {
-                let records = self.chosen(plan).await?;
-                let touched = AffectedRecords::found(ids(&records));
+                let records = self.bulk_targets(plan).await?;
+                let touched = AffectedRecords::find_target(ids(&records));
                 self.writer().update_read(collection, records, &bound.edit).await?;
                 touched
             }
             Action::Delete => {
                 let record = self.target(collection, bound).await?;
-                let touched = AffectedRecords::found(vec![record.id]);
-                // What is answered is the record as it was; what is asked beside it sees it gone.
+                let touched = AffectedRecords::find_target(vec![record.id]);
+                // The payload shows the record before the delete; its `query` field sees the state after it.
                 let before = self.levels(plan, &touched.ids).await?;
                 self.writer().delete_read(collection, vec![record], &path("by")).await?;
-                return self.rendered(plan, &touched, before, writing).await;
+                return self.write_payload(plan, &touched, before, out).await;
             }
             Action::DeleteMany => {
-                let records = self.chosen(plan).await?;
-                let touched = AffectedRecords::found(ids(&records));
+                let records = self.bulk_targets(plan).await?;
+                let touched = AffectedRecords::find_target(ids(&records));
                 self.writer().delete_read(collection, records, &path("where")).await?;
                 touched
             }
         };
         let levels = self.levels(plan, &touched.ids).await?;
-        self.rendered(plan, &touched, levels, writing).await
+        self.write_payload(plan, &touched, levels, out).await
     }
 
     /// The record that a write's key names, if there is one.
-    async fn found(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Option<Record>, Abort> {
+    async fn find_target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Option<Record>, Abort> {
         let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
         let Some(id) = self.view.resolve(collection.id, key).await? else { return Ok(None) };
         let found = self.view.records(collection.id, &[id]).await?;
@@ -173,7 +174,7 @@ impl Attempt<'_> {
             fields.push(("id".to_owned(), Input::String(id)));
         }
         let id = self.writer().create_one(collection, &data, &[PathItem::Name("create".to_owned())]).await?;
-        if self.found(collection, bound).await?.is_some_and(|record| record.id == id) {
+        if self.find_target(collection, bound).await?.is_some_and(|record| record.id == id) {
             return Ok(id);
         }
         let message =
@@ -181,14 +182,14 @@ impl Attempt<'_> {
         Err(Failure::new(Code::BadUserInput, message).with("inputPath", vec!["create"]).into())
     }
 
-    /// The records that a write of several is about, in the order of their ids.
-    async fn chosen(&mut self, plan: &WritePlan) -> Result<Vec<Record>, Abort> {
+    /// The targets of a bulk write, in id order.
+    async fn bulk_targets(&mut self, plan: &WritePlan) -> Result<Vec<Record>, Abort> {
         let bound = self.bound;
-        let list = bound.list(plan.chosen.expect("a write of several says which"));
+        let list = bound.list(plan.bulk_targets.expect("a write of several says which"));
         let found = self.resolver().reader.root_page(list, list.outputs).await?;
         let limit = list.window.count;
         if found.pages[0].next {
-            // What a client asks a person with has to be the number, as far as one operation could write them.
+            // Clients show the number in a confirmation, so count exactly, up to what one operation could write.
             let all = list.with_limit(AFFECTED_MAX + 1);
             let matching = self.resolver().reader.root_page(&all, all.outputs).await?.records.len();
             let (more, shown) = if matching > AFFECTED_MAX { ("More than ", AFFECTED_MAX) } else { ("", matching) };
@@ -199,14 +200,14 @@ impl Attempt<'_> {
         Ok(found.records)
     }
 
-    /// The record that a write is about, if it may be written.
+    /// The target of a write, after checking its preconditions.
     async fn target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Record, Abort> {
         let not_found = || {
             let message = format!("There is no {} with this key.", collection.name);
             let failure = Failure::new(Code::NotFound, message).with("type", collection.name.as_str());
             Abort::from(failure.with("key", bound.key.clone()).with("inputPath", vec!["by"]))
         };
-        let record = self.found(collection, bound).await?.ok_or_else(not_found)?;
+        let record = self.find_target(collection, bound).await?.ok_or_else(not_found)?;
         let failed = |message: &str, name: &str, version: Version| {
             let mut current = Vec::new();
             if version != UNCOMMITTED {
@@ -261,47 +262,47 @@ impl Attempt<'_> {
         Ok(levels)
     }
 
-    async fn rendered(
+    async fn write_payload(
         &mut self,
         plan: &WritePlan,
         AffectedRecords { ids, affected, created }: &AffectedRecords,
         mut levels: Vec<PayloadLevel>,
-        writing: &mut Writing<'_>,
+        out: &mut JsonWriter<'_>,
     ) -> Result<Result<(), Null>, Abort> {
         for (field, level) in plan.payload.iter().zip(&mut levels) {
             if let PayloadField::Query(roots) = &field.kind {
                 *level = PayloadLevel::Query(read_roots(&mut self.resolver(), roots).await?);
             }
         }
-        Ok(writing.object(&plan.payload, |writing, at, field| match (&field.kind, &levels[at]) {
-            (PayloadField::Typename(name), _) => writing.raw(name),
+        Ok(out.object(&plan.payload, |out, at, field| match (&field.kind, &levels[at]) {
+            (PayloadField::Typename(name), _) => out.raw(name),
             (PayloadField::Record(plan), PayloadLevel::Records(level)) => {
                 let record = level.records.first().ok_or(Null)?;
-                writing.record(plan, record, &level.children, 0)
+                out.record(plan, record, &level.children, 0)
             }
             (PayloadField::Records(plan), PayloadLevel::Records(level)) => {
                 let records = level.records.iter().enumerate();
-                writing.list(records, |writing, (at, record)| writing.record(plan, record, &level.children, at))
+                out.list(records, |out, (at, record)| out.record(plan, record, &level.children, at))
             }
             (PayloadField::Edge { fields, views, order }, PayloadLevel::Edge { records, keys, views: below }) => {
                 let record = records.first().ok_or(Null)?;
-                writing.object(fields, |writing, _, field| match &field.kind {
-                    EdgeField::Typename(name) => writing.raw(name),
-                    EdgeField::Cursor => writing.cursor(self.bound.order(*order), &keys[0]),
-                    EdgeField::Score => writing.null(),
-                    EdgeField::Node { view } => writing.record(&views[*view], record, &below[*view], 0),
+                out.object(fields, |out, _, field| match &field.kind {
+                    EdgeField::Typename(name) => out.raw(name),
+                    EdgeField::Cursor => out.cursor(self.bound.order(*order), &keys[0]),
+                    EdgeField::Score => out.null(),
+                    EdgeField::Node { view } => out.record(&views[*view], record, &below[*view], 0),
                 })
             }
-            (PayloadField::Created, _) => writing.boolean(*created),
-            (PayloadField::AffectedCount, _) => writing.raw(affected.to_string().as_bytes()),
-            (PayloadField::DeletedId, _) => writing.id(plan.collection, ids.first().copied().ok_or(Null)?),
-            (PayloadField::DeletedIds, _) => writing.list(ids.iter(), |writing, id| writing.id(plan.collection, *id)),
-            (PayloadField::Commit(fields), _) => writing.object(fields, |writing, _, field| match field.kind {
-                CommitField::Typename => writing.raw(b"\"Commit\""),
-                CommitField::Version => writing.commit_version(UNCOMMITTED),
-                CommitField::Time => writing.commit_time(UNCOMMITTED),
+            (PayloadField::Created, _) => out.boolean(*created),
+            (PayloadField::AffectedCount, _) => out.raw(affected.to_string().as_bytes()),
+            (PayloadField::DeletedId, _) => out.id(plan.collection, ids.first().copied().ok_or(Null)?),
+            (PayloadField::DeletedIds, _) => out.list(ids.iter(), |out, id| out.id(plan.collection, *id)),
+            (PayloadField::Commit(fields), _) => out.object(fields, |out, _, field| match field.kind {
+                CommitField::Typename => out.raw(b"\"Commit\""),
+                CommitField::Version => out.commit_version(UNCOMMITTED),
+                CommitField::Time => out.commit_time(UNCOMMITTED),
             }),
-            (PayloadField::Query(roots), PayloadLevel::Query(levels)) => writing.query(roots, levels),
+            (PayloadField::Query(roots), PayloadLevel::Query(levels)) => out.query(roots, levels),
             _ => unreachable!("each field was read as it was planned"),
         }))
     }
@@ -321,7 +322,7 @@ impl AffectedRecords {
         AffectedRecords { ids: vec![id], affected: 1, created: true }
     }
 
-    fn found(ids: Vec<DocumentId>) -> AffectedRecords {
+    fn find_target(ids: Vec<DocumentId>) -> AffectedRecords {
         AffectedRecords { affected: ids.len(), ids, created: false }
     }
 }
@@ -334,19 +335,19 @@ enum PayloadLevel {
     Query(Vec<RootLevel>),
 }
 
-/// What went wrong at a root field.
-fn placed(abort: Abort, root: &Selected<Root>) -> Abort {
+/// Attributes an abort to a root field.
+fn abort_at_root(abort: Abort, root: &Selected<Root>) -> Abort {
     match abort {
         Abort::Failed(mut failure) => {
-            place(&mut failure, root);
+            locate_at_root(&mut failure, root);
             Abort::Failed(failure)
         }
         other => other,
     }
 }
 
-/// Says of a failure at which root field it is.
-fn place(failure: &mut Failure, root: &Selected<Root>) {
+/// Adds a root field's path and location to a failure.
+fn locate_at_root(failure: &mut Failure, root: &Selected<Root>) {
     failure.each(&mut |failure| {
         failure.path.insert(0, PathItem::Name(root.key.to_string()));
         if failure.locations.is_empty() {

@@ -45,7 +45,7 @@ impl Resolver<'_> {
             }
             Root::Get { slot, record } => {
                 let mut found = self.reader.view.resolve(record.collection, bound.key(*slot)).await?;
-                // A planted bug: the entry that a search comes to counts as the one that was searched for.
+                // A planted bug: a lookup that misses returns the next entry.
                 if found.is_none() && mutant("idx-09") {
                     found = self.next_of(record.collection, bound.key(*slot)).await?;
                 }
@@ -54,7 +54,7 @@ impl Resolver<'_> {
             }
             Root::List(connection) => {
                 let began = self.reader.start_step();
-                // Boxed: a record by its key needs none of the room that a list takes.
+                // Boxed, to keep the future of a lookup by key small.
                 let selection = Box::pin(self.reader.read(bound.list(connection.slot))).await?;
                 let level = Box::pin(self.connection(connection, selection)).await?;
                 self.reader.record_step(connection, level.records.len(), began);

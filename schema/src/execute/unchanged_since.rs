@@ -1,6 +1,7 @@
-//! `ifUnchangedSince`: whether what an update replaces is as the client has read it, the links and references of other records included.
+//! `ifUnchangedSince`: checks that the record, and the relations that an update replaces, are as the client read them.
 //!
-//! Invariant: nothing is written to find out, so that a record to which many refer is no place where they wait for each other.
+//! Invariant: the check needs no version counter on the record, so writers that refer to the same record do not
+//! conflict.
 
 use super::mutation::Attempt;
 use crate::catalog::{Collection, FieldKind};
@@ -10,8 +11,8 @@ use crate::write::SET_MAX;
 use crate::{Abort, Input};
 
 impl Attempt<'_> {
-    /// What has changed since the version that the write names: the record, or a relation that the write replaces. One of more records than
-    /// `set` looks at counts as changed.
+    /// Names what has changed since the given version: the record, or a relation that the write replaces. A relation
+    /// larger than `set` can handle counts as changed.
     pub(super) async fn changed_since(
         &mut self,
         collection: &Collection,

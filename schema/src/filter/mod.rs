@@ -13,7 +13,7 @@ mod relations;
 use crate::catalog::{Catalog, Check, Collection, Embedded};
 use crate::view::{Record, View};
 use crate::{Abort, Failure, Input, PathItem};
-use compile::{Compiler, Gaps};
+use compile::{Compiler, EmptyConditions};
 use predicate::{Scope, Unresolved};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document};
@@ -47,13 +47,12 @@ impl Filter {
         path: &[PathItem],
         supplied: &[Vec<PathItem>],
     ) -> Result<Filter, Failure> {
-        let mut compiler = Compiler::new(catalog, Gaps::Refused, path).supplied(supplied);
+        let mut compiler = Compiler::new(catalog, EmptyConditions::Refused, path).supplied(supplied);
         let filter = compiler.filter(collection, predicate)?;
         Ok(filter.expect("what says nothing was refused"))
     }
 
-    /// As [`Filter::compile`] for a filter that changes nothing: what says nothing in it is as if it was not written.
-    /// `None` where that is all of it.
+    /// As [`Filter::compile`], for a read: empty conditions are dropped. `None` if nothing remains.
     ///
     /// # Errors
     /// `BAD_USER_INPUT` with `inputPath` (below `path`): a value compared with null, bad regex, wrong value.
@@ -63,7 +62,7 @@ impl Filter {
         predicate: &Input,
         path: &[PathItem],
     ) -> Result<Option<Filter>, Failure> {
-        Compiler::new(catalog, Gaps::Ignored, path).filter(collection, predicate)
+        Compiler::new(catalog, EmptyConditions::Ignored, path).filter(collection, predicate)
     }
 
     /// Which of the records match. Relations are followed in batches through the view.
@@ -111,7 +110,7 @@ impl CompiledCheck {
     /// # Errors
     /// As [`CompiledCheck::compile`].
     pub fn compile_embedded(catalog: &Catalog, embedded: &Embedded, check: &Check) -> Result<CompiledCheck, String> {
-        let mut compiler = Compiler::new(catalog, Gaps::Refused, &[]);
+        let mut compiler = Compiler::new(catalog, EmptyConditions::Refused, &[]);
         let predicate = compiler.embedded(embedded, &check.predicate).map_err(|failure| failure.message)?;
         CompiledCheck::of(predicate.expect("what says nothing was refused"), &compiler.into_relations())
     }

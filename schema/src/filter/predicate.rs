@@ -7,13 +7,13 @@ use crate::view::Record;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Value, ValueRef};
 
-/// What a predicate says of a record.
+/// The value of a predicate for a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Truth {
     False,
     /// Something that was compared is null.
     Unknown,
-    /// Relations have to be followed first: it may still become anything.
+    /// Undecided until relations have been read.
     Open,
     True,
 }
@@ -65,7 +65,7 @@ pub(crate) enum Predicate {
         field: FieldId,
         test: ListTest,
     },
-    /// The embedded value in hand is (not) null.
+    /// The current embedded value is (not) null.
     Absent(bool),
     /// An embedded value.
     Embedded {
@@ -202,7 +202,7 @@ impl<'a> Scope<'a> {
 
 /// What is known of the relations that a predicate follows.
 pub(crate) trait Resolution {
-    /// What relation `number` says of a scope.
+    /// The value of relation `number` in a scope.
     fn truth(&self, number: usize, scope: &Scope<'_>) -> Truth;
 }
 
@@ -216,7 +216,7 @@ impl Resolution for Unresolved {
 }
 
 impl Predicate {
-    /// What the predicate says of a scope.
+    /// Evaluates the predicate in a scope.
     pub(crate) fn truth(&self, scope: &Scope<'_>, resolution: &impl Resolution) -> Truth {
         match self {
             Predicate::All(parts) => {

@@ -7,12 +7,12 @@ use crate::view::{IndexRef, Record, View};
 use std::collections::BTreeMap;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
 
-/// What each relation of a filter says of each record that was asked about.
+/// The value of each relation of a filter for each record of a batch.
 pub(super) struct Resolved {
-    relations: Vec<Known>,
+    relations: Vec<RelationTruth>,
 }
 
-enum Known {
+enum RelationTruth {
     /// Of a reference: the records referred to that satisfy the condition, ascending.
     Targets { field: FieldId, matching: Vec<DocumentId>, wanted: bool },
     /// Of the others: by the record's own id.
@@ -22,11 +22,13 @@ enum Known {
 impl Resolution for Resolved {
     fn truth(&self, number: usize, scope: &Scope<'_>) -> Truth {
         match &self.relations[number] {
-            Known::Targets { field, matching, wanted } => match scope.field(*field) {
+            RelationTruth::Targets { field, matching, wanted } => match scope.field(*field) {
                 ValueRef::Uuid(id) => Truth::of(matching.binary_search(&id).is_ok() == *wanted),
                 _ => Truth::of(!*wanted),
             },
-            Known::Records(truths) => scope.id().and_then(|id| truths.get(&id)).copied().unwrap_or(Truth::Unknown),
+            RelationTruth::Records(truths) => {
+                scope.id().and_then(|id| truths.get(&id)).copied().unwrap_or(Truth::Unknown)
+            }
         }
     }
 }
@@ -59,19 +61,24 @@ struct RelationReader<'a> {
 }
 
 impl RelationReader<'_> {
-    async fn targets(&mut self, relation: &Relation, field: FieldId, ids: Vec<DocumentId>) -> Result<Known, Abort> {
+    async fn targets(
+        &mut self,
+        relation: &Relation,
+        field: FieldId,
+        ids: Vec<DocumentId>,
+    ) -> Result<RelationTruth, Abort> {
         Ok(match &relation.condition {
-            // References are always whole: what is referred to is there.
-            Condition::Exists(wanted) => Known::Targets { field, matching: ascending(ids), wanted: *wanted },
+            // Referential integrity guarantees that the target exists.
+            Condition::Exists(wanted) => RelationTruth::Targets { field, matching: ascending(ids), wanted: *wanted },
             Condition::Matches(filter) => {
                 let matching = self.matching(relation.target, filter, ids).await?;
-                Known::Targets { field, matching, wanted: true }
+                RelationTruth::Targets { field, matching, wanted: true }
             }
             Condition::Quantified(..) | Condition::Count(_) => unreachable!("a reference leads to one record"),
         })
     }
 
-    async fn by_record(&mut self, relation: &Relation, records: &[&Record]) -> Result<Known, Abort> {
+    async fn by_record(&mut self, relation: &Relation, records: &[&Record]) -> Result<RelationTruth, Abort> {
         let parents = ascending(records.iter().map(|record| record.id).collect());
         let relatives = match relation.kind {
             RelationKind::Unique { index, .. } => {
@@ -96,7 +103,7 @@ impl RelationReader<'_> {
                 self.quantified(relation.target, *quantifier, filter, &relatives).await?
             }
         };
-        Ok(Known::Records(parents.into_iter().zip(truths).collect()))
+        Ok(RelationTruth::Records(parents.into_iter().zip(truths).collect()))
     }
 
     async fn quantified(
@@ -121,7 +128,7 @@ impl RelationReader<'_> {
         let ids = ascending(ids);
         let found = self.view.records(target, &ids).await?;
         let records: Vec<Record> = found.into_iter().flatten().collect();
-        // A filter may hold filters of its own: the future's size must not depend on how many.
+        // Boxed, because filters nest.
         let matches = Box::pin(filter.matches(&mut self.view, &records)).await?;
         Ok(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id).collect())
     }

@@ -1,4 +1,4 @@
-//! Selections over the records of a family, as nodes of the plan: each selection is planned once for each member.
+//! Plans a connection over an interface or union: each selection once for each member type.
 
 use super::build::{Builder, unplanned};
 use super::collect::Collected;
@@ -9,7 +9,7 @@ use crate::catalog::{AbstractType, Collection};
 use crate::query::Outputs;
 
 impl<'d> Builder<'d> {
-    /// A list of all records of a family.
+    /// A connection over all records of an abstract type.
     pub(super) fn abstract_type(
         &mut self,
         field: &Collected<'d>,

@@ -1,4 +1,4 @@
-//! What is folded of a connection's records, into one row or into groups: its nodes in the plan.
+//! Plans the `aggregate` and `groups` fields of a connection.
 
 use super::build::{Builder, unplanned};
 use super::collect::Collected;
@@ -12,11 +12,11 @@ use crate::query::aggregate::FieldAggregate;
 use crate::query::aggregate::add_field_aggregate;
 use vivarium_storage::{CollectionId, FieldId};
 
-/// One fold over the records of a connection, for each parent.
+/// One aggregate over the records of a connection.
 #[derive(Debug)]
 pub(crate) struct AggregateNode {
     pub(crate) slot: usize,
-    /// The records that groups are named by, once for each selection of them.
+    /// The selections over records that group keys refer to.
     pub(crate) relations: Vec<RelationPlan>,
 }
 
@@ -27,7 +27,7 @@ pub(crate) struct RelationPlan {
     pub(crate) record: RecordPlan,
 }
 
-/// What a fold is told before it is executed.
+/// The unbound arguments of an aggregate.
 #[derive(Debug)]
 pub(crate) struct AggregateSlot {
     pub(crate) collection: CollectionId,
@@ -62,7 +62,7 @@ pub(crate) enum AggregateField {
     Aggregation { aggregation: usize, fields: Vec<Selected<AggregationField>> },
 }
 
-/// A field of what one field is folded to.
+/// One statistic of an aggregated field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AggregationField {
     Typename,
@@ -70,8 +70,8 @@ pub(crate) enum AggregationField {
     CountDistinct,
     Sum,
     Average,
-    Least,
-    Greatest,
+    Min,
+    Max,
 }
 
 /// A field of a group.
@@ -103,13 +103,13 @@ impl RequiredStatistics {
             AggregationField::Typename | AggregationField::Count => {}
             AggregationField::CountDistinct => self.distinct = true,
             AggregationField::Sum | AggregationField::Average => self.sum = true,
-            AggregationField::Least | AggregationField::Greatest => self.extremes = true,
+            AggregationField::Min | AggregationField::Max => self.extremes = true,
         }
     }
 }
 
 impl<'d> Builder<'d> {
-    /// `aggregate`. All selections of it in one connection are one fold, whose measures are gathered.
+    /// Plans `aggregate`. All its selections in one connection share one list of aggregations.
     pub(super) fn aggregate(
         &mut self,
         field: &Collected<'d>,
@@ -149,13 +149,13 @@ impl<'d> Builder<'d> {
             "countDistinct" => Some(AggregationField::CountDistinct),
             "sum" => Some(AggregationField::Sum),
             "avg" => Some(AggregationField::Average),
-            "min" => Some(AggregationField::Least),
-            "max" => Some(AggregationField::Greatest),
+            "min" => Some(AggregationField::Min),
+            "max" => Some(AggregationField::Max),
             _ => None,
         })
     }
 
-    /// `groups`: a fold of its own.
+    /// Plans `groups`. Each selection is an aggregate of its own.
     pub(super) fn groups(
         &mut self,
         field: &Collected<'d>,
@@ -168,7 +168,7 @@ impl<'d> Builder<'d> {
             by: argument("by").expect("by is required"),
             having: argument("having"),
             order: argument("orderBy"),
-            // Its default is no demand: a page may hold fewer.
+            // The default is applied at binding, where the page limit may lower it.
             first: self.given(arguments, "first"),
             offset: argument("offset"),
         };
@@ -194,7 +194,7 @@ impl<'d> Builder<'d> {
         Ok((AggregateNode { slot, relations }, fields))
     }
 
-    /// The slot of a fold over the records of the list in another slot.
+    /// Adds the slot of an aggregate over a list.
     pub(super) fn aggregate_slot(
         &mut self,
         list_slot: usize,

@@ -1,4 +1,5 @@
-//! Plan and variables together: everything that can be refused before anything is read.
+//! The binder: turns a plan's arguments and the variables into selects and keys, and rejects bad ones before anything
+//! is read.
 
 use super::aggregate::AggregateSlot;
 use super::bound::{Bound, BoundAbstractType, BoundSlot};
@@ -23,13 +24,13 @@ use vivarium_storage::{CollectionId, DatabaseId, IndexId};
 /// Records that one `nodes(ids:)` may ask for at most, or a plan's page limit if that is less.
 const IDS_MAX: usize = 1_000;
 
-/// Records that a page of a family may skip: all members read as many.
+/// The maximum offset in a list of an abstract type: every member reads that many records.
 const ABSTRACT_TYPE_OFFSET_MAX: usize = 10_000;
 
-/// Records that one write of several may change at most: they are all in memory, and in one log entry.
+/// The most records that a bulk write may change: they are all in memory, and in one log entry.
 pub(crate) const AFFECTED_MAX: usize = 10_000;
 
-/// What binding needs to know.
+/// Binds the plan of one request.
 pub(crate) struct Binder<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) database: DatabaseId,
@@ -39,7 +40,7 @@ pub(crate) struct Binder<'a> {
 }
 
 impl Binder<'_> {
-    /// Fills in the slots of a plan. Its cost is what the pages have room for.
+    /// Fills in the slots of a plan. The cost assumes that all pages are full.
     ///
     /// # Errors
     /// `BAD_USER_INPUT`, `PAGE_TOO_LARGE`, `INVALID_CURSOR`, `QUERY_TOO_COMPLEX`.
@@ -85,7 +86,9 @@ impl Binder<'_> {
             Slot::AbstractType(slots) => {
                 BoundSlot::AbstractType(Box::new(self.abstract_type(slots, warnings).map_err(at(slots[0].location))?))
             }
-            Slot::BulkWrite(slot) => BoundSlot::List(Box::new(self.chosen(slot, warnings).map_err(at(slot.location))?)),
+            Slot::BulkWrite(slot) => {
+                BoundSlot::List(Box::new(self.bulk_targets(slot, warnings).map_err(at(slot.location))?))
+            }
             Slot::Key { by: given, .. } | Slot::Ids(given) if self.is_null(given) => BoundSlot::Null,
             Slot::Key { collection, by, index } => {
                 BoundSlot::Key(self.key(self.collection(*collection), by, *index)?)
@@ -186,13 +189,13 @@ impl Binder<'_> {
         };
         if matches!(plan.access_path.access, Access::Documents { .. }) {
             let what = if plan.access_path.residual.is_some() { "filter" } else { slot.noun() };
-            self.tell_of_scan(&format!("The {what} of \"{}\"", slot.name), &plan.access_path, None, warnings)?;
+            self.report_scan(&format!("The {what} of \"{}\"", slot.name), &plan.access_path, None, warnings)?;
         }
         self.warn_of_parts(&plan.access_path, &slot.name, warnings)
     }
 
-    /// The records that a write of several is about: one more than it may change tells that there are too many.
-    fn chosen(&self, slot: &BulkWriteSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, Failure> {
+    /// The select for the targets of a bulk write. A next page means that too many match.
+    fn bulk_targets(&self, slot: &BulkWriteSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, Failure> {
         let collection = self.collection(slot.collection);
         let Some(filter) = self.filter(collection, Some(&slot.filter), "where")? else {
             return Err(bad_input("A write of several records says which: give it a where.", &[name("where")]));
@@ -213,7 +216,7 @@ impl Binder<'_> {
         self.plan(select, &slot.name, warnings)
     }
 
-    /// The `where` of a list, compiled: a part whose variable has no value is as if it was not written.
+    /// Compiles the `where` of a list. Conditions on variables without a value are dropped.
     fn condition(&self, collection: &Collection, template: Option<&Template>) -> Result<Option<Filter>, Failure> {
         match template.and_then(|template| template.bind_condition(self.variables)).as_deref() {
             None | Some(Input::Null) => Ok(None),
@@ -221,7 +224,7 @@ impl Binder<'_> {
         }
     }
 
-    /// The `where` or `if` of a write, compiled: every part of it has to say something.
+    /// Compiles the `where` or `if` of a write. Empty conditions and missing variables are errors.
     pub(crate) fn filter(
         &self,
         collection: &Collection,

@@ -16,10 +16,10 @@ use vivarium_storage::Version;
 /// A root field of a mutation with its arguments bound: what each attempt begins with.
 #[derive(Debug)]
 pub(crate) struct BoundWrite<'a> {
-    /// Of a create of several, one for each; of a create, one.
+    /// The input of each record to create.
     pub(crate) data: Cow<'a, [Input]>,
     pub(crate) edit: Edit<'a>,
-    /// What a create of several does with records that are there.
+    /// `onConflict` of a bulk create.
     pub(crate) conflict: Option<Conflict>,
     pub(crate) by: Option<RecordKey>,
     /// `by` as it was given, for messages.
@@ -95,7 +95,7 @@ pub(crate) fn bind<'a>(
     Ok(BoundWrite { data, edit, conflict, by, key, condition, version, since })
 }
 
-/// What a create of several does with records that are there; `None` when it is refused.
+/// Binds `onConflict`; `None` if a conflict is an error.
 fn conflict(
     catalog: &Catalog,
     collection: &Collection,

@@ -18,10 +18,10 @@ pub(crate) struct Bound {
     pub(crate) cost: u64,
     /// Filters and orders that no index serves.
     pub(crate) warnings: Vec<String>,
-    /// What is read is counted here, when that was asked for.
+    /// Measurements for `EXPLAIN ANALYZE`.
     pub(crate) analysis: Option<Analysis>,
-    /// Cursors name the version of their page, and the next page keeps to it. Others are a place in the order and nothing
-    /// else: as long as its record does not move, a cursor stays the same text, by which clients cache pages.
+    /// Cursors carry their page's version, at which the next page is read. Otherwise they hold only a position, so
+    /// their text is stable while the record does not move; clients cache pages by it.
     pub(crate) keeps_version: bool,
 }
 
@@ -36,24 +36,24 @@ pub(crate) enum BoundSlot {
     },
     AbstractType(Box<BoundAbstractType>),
     Key(RecordKey),
-    /// `None` for what is no id of this database.
+    /// `None` for an id that is malformed or foreign.
     Ids(Vec<Option<GlobalId>>),
     Path(Vec<String>),
     Order(Order),
-    /// A variable is null where no null may be: the field cannot be answered, and the others are.
+    /// A non-null argument is null. This field fails, and the others are executed.
     Null,
 }
 
-/// The arguments of a list of a family's records, compiled.
+/// The selects of a connection over an abstract type.
 #[derive(Debug)]
 pub(crate) struct BoundAbstractType {
-    /// For each member: its part of the page and of what is skipped, and one record more.
+    /// One for each member. Its window covers the offset, the page and one extra record.
     pub(crate) lists: Vec<SelectPlan>,
     pub(crate) window: Window,
 }
 
 impl Bound {
-    /// Corrects its cost: pages may have room for more than there is.
+    /// Lowers the cost to what the real sizes of the collections allow.
     pub(crate) fn count(&mut self, plan: &Plan, sizes: &Sizes) {
         self.cost = self.cost.min(cardinality::of(plan, &self.slots, Some(sizes)));
     }
@@ -71,7 +71,7 @@ impl Bound {
         Err(Failure::new(Code::QueryTooComplex, message).with("cost", cost).with("limit", limit))
     }
 
-    /// The snapshots that the pages were read at which the operation goes on from.
+    /// The snapshot versions in the operation's cursors.
     pub(crate) fn cursors(&self) -> impl Iterator<Item = Version> {
         let lists = self.slots.iter().flat_map(BoundSlot::selects);
         let cursors = lists.flat_map(|list| [&list.window.after, &list.window.before]).flatten();

@@ -27,14 +27,14 @@ pub(super) struct Builder<'d> {
     pub(super) slots: Vec<Slot>,
     /// Unique indexes that lead from records to the ones that refer to them.
     pub(super) followed: Vec<IndexId>,
-    /// The connections that the field in hand is nested in, by slot.
+    /// The slots of the connections that enclose the current field.
     pub(super) within: Vec<usize>,
-    /// The records in hand were referred to by those of that connection.
+    /// The current records were reached by a reference, so several parents may share one.
     pub(super) shared: bool,
     introspects: bool,
 }
 
-/// What `@skip` and `@include` are told.
+/// The values of the variables of `@skip` and `@include`.
 pub(super) struct Conditions<'d> {
     pub(super) operation: &'d Operation,
     pub(super) variables: &'d Variables,
@@ -190,7 +190,7 @@ impl<'d> Builder<'d> {
         variants
     }
 
-    /// An argument as the document gives it, and nothing in place of one that has no value.
+    /// An argument as written, without its default.
     pub(super) fn given(&self, field: &Node<Field>, name: &str) -> Option<Template> {
         let definition = field.definition.arguments.iter().find(|argument| argument.name == name)?;
         Some(self.templates().template(&definition.ty, field.specified_argument_by_name(name)?))
@@ -218,7 +218,7 @@ impl<'d> Builder<'d> {
     }
 }
 
-/// A field that the API has and the planner does not know: ours to mend.
+/// An internal error: the API has a field that the plan builder does not know.
 pub(super) fn unplanned(field: &Field) -> Failure {
     Failure::new(Code::InternalServerError, format!("no plan for the field {}", field.name))
 }

@@ -1,4 +1,4 @@
-//! How many records an answer may hold, which is what an operation costs: from its page sizes, or from what is there.
+//! The cost of an operation: an upper bound on the records in its response, from page sizes or collection sizes.
 //!
 //! It is never less than what the answer holds in the end, as long as nothing is written meanwhile.
 
@@ -12,7 +12,7 @@ use vivarium_storage::{CollectionId, IndexId};
 #[derive(Clone, Copy, Debug)]
 struct Cardinality {
     all: u64,
-    /// How often one of them is among them at most.
+    /// How often the same record may occur.
     times: u64,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct Sizes {
 }
 
 impl Sizes {
-    /// What has to be counted, each with nothing yet.
+    /// The collections and relations to count, all at zero.
     pub(crate) fn wanted(plan: &Plan) -> Sizes {
         let mut sizes = Sizes::default();
         for slot in &plan.slots {
@@ -44,7 +44,7 @@ impl Sizes {
     }
 }
 
-/// Records that the answer may hold at most. With `sizes` no more than there are, else what the pages have room for.
+/// The most records that the response can hold. Without `sizes` all pages are assumed full.
 pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64 {
     let mut amounts: Vec<Cardinality> = Vec::with_capacity(plan.slots.len());
     let mut cost = 0_u64;
@@ -82,7 +82,7 @@ fn listed(list: &ListSlot, parents: Cardinality, page: u64, sizes: Option<&Sizes
     let Some(sizes) = sizes else { return Cardinality { all: parents.all.saturating_mul(page), times: 1 } };
     let there = sizes.records[&list.collection];
     let all = parents.all.saturating_mul(page.min(there));
-    // Where a reference leads from the records above to those that have the list, it may lead all of them to one.
+    // A reference may lead all enclosing records to the same parent.
     let times = if list.shared { parents.all } else { parents.times };
     match list.via {
         None => Cardinality { all, times: 1 },

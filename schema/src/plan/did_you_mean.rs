@@ -1,4 +1,4 @@
-//! What somebody may have meant who names a thing that a type does not have: a name like it, or one a step further.
+//! Suggestions for an unknown name: a similar one, or the same one a level deeper.
 
 use crate::suggest::did_you_mean;
 use apollo_compiler::Schema;
@@ -8,7 +8,7 @@ use apollo_compiler::schema::{EnumType, ExtendedType, InputObjectType};
 /// Names that are worth listing where none of them resembles what was given.
 const LISTED_MAX: usize = 16;
 
-/// Behind the message that an output type has no field `given`.
+/// The hint for an output type without the field `given`.
 pub(super) fn output_field(schema: &Schema, owner: &str, given: &str) -> String {
     let roots = [&schema.schema_definition.query, &schema.schema_definition.mutation];
     let [query, mutation] = roots.map(|root| root.as_ref().map_or("", |name| name.as_str()));
@@ -32,7 +32,7 @@ pub(super) fn output_field(schema: &Schema, owner: &str, given: &str) -> String 
     did_you_mean(given, output_fields(schema, owner).map(|field| field.name.as_str()))
 }
 
-/// Behind the message that an input type has no field `given`.
+/// The hint for an input type without the field `given`.
 pub(super) fn input_field(schema: &Schema, input: &InputObjectType, given: &str) -> String {
     let holder = input.fields.values().find(|field| has_input_field(schema, field.ty.inner_named_type(), given));
     if let Some(holder) = holder {
@@ -43,13 +43,14 @@ pub(super) fn input_field(schema: &Schema, input: &InputObjectType, given: &str)
     if meant.is_empty() { listed(" It has", names()) } else { meant }
 }
 
-/// Behind the message that an enum has no value `given`.
+/// The hint for an enum without the value `given`.
 pub(super) fn enum_value(each: &EnumType, given: &str) -> String {
     let names = || each.values.keys().map(|name| name.as_str());
     listed(" Use one of", names()) + &did_you_mean(given, names())
 }
 
-/// Behind the message that a field or directive has no argument `given`; `place` is as in `Query.products` or `@include`.
+/// The hint for a field or directive without the argument `given`. `place` is, for example, `Query.products` or
+/// `@include`.
 pub(super) fn argument(schema: &Schema, place: &str, given: &str) -> String {
     let arguments = match (place.strip_prefix('@'), place.split_once('.')) {
         (Some(directive), _) => schema.directive_definitions.get(directive).map(|directive| &directive.arguments),
@@ -67,7 +68,7 @@ pub(super) fn argument(schema: &Schema, place: &str, given: &str) -> String {
     }
 }
 
-/// Behind the message that something else than an object was given; `given` is a name, if it was one.
+/// The hint for a value that should be an object. `given` is its text, if it was a name.
 pub(super) fn object_form(input: &InputObjectType, given: &str) -> String {
     let known = [given, "eq"].into_iter().find(|name| input.fields.contains_key(*name));
     let field = known.or_else(|| input.fields.keys().next().map(|name| name.as_str()));

@@ -1,9 +1,9 @@
 //! A document that was parsed, validated and measured, and the plans made of one of its operations.
 
 use super::build::{Builder, Conditions};
-use super::hints::{Hints, Weight, sentence, short, word};
+use super::hints::{Hints, Rank, sentence, short, word};
 use super::lines::Lines;
-use super::rules::{self, Mistake};
+use super::rules::{self, Violation};
 use super::variables::Variables;
 use super::{Limits, Plan};
 use crate::suggest::did_you_mean;
@@ -20,17 +20,17 @@ use std::sync::{Arc, Mutex, PoisonError};
 const RECURSION_MAX: usize = 128;
 /// Plans of one document, one for each combination of its `@skip` and `@include` variables that was met.
 const VARIANTS_MAX: usize = 64;
-/// Errors of one document that are worth telling.
+/// The most errors that are reported for one document.
 const ERRORS_MAX: usize = 20;
-/// Introspection has lists that lead to themselves. No setting changes how far they may.
+/// Introspection types are recursive. Their depth limit is not configurable.
 const INTROSPECTION_TOO_DEEP: &str = "Introspection selects fields, interfaces, possibleTypes or inputFields three levels \
     within each other: select at most two, and ask for the types that they name by themselves.";
-/// What helps where the schema has no collection.
+/// The hint for a schema without collections.
 const NOTHING_DECLARED: &str =
     " No collection is declared yet: write a schema and apply it with `vivarium schema apply FILE`.";
 
 /// One operation of a valid document.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedDocument {
     pub(crate) document: Valid<ExecutableDocument>,
     pub(crate) operation: Node<Operation>,
     lines: Lines,
@@ -40,7 +40,7 @@ pub(crate) struct Prepared {
     variants: Mutex<BTreeMap<Vec<bool>, Arc<Plan>>>,
 }
 
-impl Prepared {
+impl PreparedDocument {
     /// Parses and validates a document and picks the operation.
     ///
     /// # Errors
@@ -50,14 +50,15 @@ impl Prepared {
         limits: &Limits,
         query: &str,
         operation_name: Option<&str>,
-    ) -> Result<Prepared, Vec<Failure>> {
+    ) -> Result<PreparedDocument, Vec<Failure>> {
         if query.trim().is_empty() {
             return Err(vec![Failure::new(Code::GraphqlParseFailed, "The query is empty.")]);
         }
         let mut parser = Parser::new().token_limit(limits.tokens_max).recursion_limit(RECURSION_MAX);
         let lines = Lines::of(query);
-        let mistaken =
-            |code: Code, mistake: Mistake| located(Failure::new(code, short(&mistake.message)), mistake.offset, &lines);
+        let mistaken = |code: Code, mistake: Violation| {
+            located(Failure::new(code, short(&mistake.message)), mistake.offset, &lines)
+        };
         rules::check_grammar(query, limits.tokens_max)
             .map_err(|mistake| vec![mistaken(Code::GraphqlParseFailed, mistake)])?;
         let ast = parser.parse_ast(rules::without_commas(query), "query").map_err(|error| {
@@ -66,13 +67,13 @@ impl Prepared {
             } else if parser.recursion_reached() >= RECURSION_MAX {
                 vec![too_many("levels of nesting", RECURSION_MAX, "")]
             } else {
-                unreadable(&error.errors, &lines)
+                syntax_error(&error.errors, &lines)
             }
         })?;
         let invalid = |failed: &WithErrors<ExecutableDocument>| {
             let hints = Hints { schema, text: query, ast: &ast, typed: &failed.partial };
-            let mut failures = misfits(&failed.errors, &hints, &lines);
-            // A root type says nothing to those who write first and declare later.
+            let mut failures = validation_errors(&failed.errors, &hints, &lines);
+            // An error about the root type does not help a user who has not declared a schema yet.
             if let (None, Some(first)) = (&schema.schema_definition.mutation, failures.first_mut()) {
                 first.message.push_str(NOTHING_DECLARED);
             }
@@ -84,15 +85,15 @@ impl Prepared {
         let document = ast.to_executable_validate(schema).map_err(|failed| invalid(&failed))?;
         let mistakes = rules::check(schema, &document);
         if !mistakes.is_empty() {
-            let told = mistakes.into_iter().take(ERRORS_MAX);
-            return Err(told.map(|mistake| mistaken(Code::GraphqlValidationFailed, mistake)).collect());
+            let reported = mistakes.into_iter().take(ERRORS_MAX);
+            return Err(reported.map(|mistake| mistaken(Code::GraphqlValidationFailed, mistake)).collect());
         }
         let operation = operation_named(&document, operation_name).map_err(|failure| vec![failure])?;
         check_size(&document, &operation, limits).map_err(|failure| vec![failure])?;
         introspection::check_max_depth(&document, &operation)
             .map_err(|_| vec![Failure::new(Code::QueryTooComplex, INTROSPECTION_TOO_DEEP)])?;
         let conditions = condition_variables(&document, &operation);
-        Ok(Prepared { document, operation, lines, conditions, variants: Mutex::default() })
+        Ok(PreparedDocument { document, operation, lines, conditions, variants: Mutex::default() })
     }
 
     /// The plan for these values of the condition variables.
@@ -126,15 +127,15 @@ impl Prepared {
     }
 }
 
-/// A limit that a document is over, with the setting that it has, if it has one.
+/// The error for an exceeded limit, naming its setting if there is one.
 fn too_many(what: &str, limit: usize, setting: &str) -> Failure {
     let setting = if setting.is_empty() { String::new() } else { format!(" ({setting})") };
     let message = format!("The document has more than {limit} {what}{setting}: ask for less at once.");
     Failure::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 
-/// What no document is made of: the first of it, since all that follows is read wrongly.
-fn unreadable(errors: &DiagnosticList, lines: &Lines) -> Vec<Failure> {
+/// The first syntax error. Later ones are usually its consequences.
+fn syntax_error(errors: &DiagnosticList, lines: &Lines) -> Vec<Failure> {
     let one = |error: Diagnostic<'_, DiagnosticData>| {
         let message = error.error.to_string();
         let quotes = if message.ends_with("\"'\"") { " Write text in double quotes." } else { "" };
@@ -144,18 +145,18 @@ fn unreadable(errors: &DiagnosticList, lines: &Lines) -> Vec<Failure> {
     errors.iter().take(1).map(one).collect()
 }
 
-/// Where a document does not fit the schema.
-fn misfits(errors: &DiagnosticList, hints: &Hints<'_>, lines: &Lines) -> Vec<Failure> {
+/// The validation errors of a document.
+fn validation_errors(errors: &DiagnosticList, hints: &Hints<'_>, lines: &Lines) -> Vec<Failure> {
     let one = |error: Diagnostic<'_, DiagnosticData>| {
         let message = error.error.to_string();
         let offset = ToCliReport::location(error.error).map(|place| place.offset());
-        let told = short(&hints.told(&message, offset.unwrap_or_default()));
+        let text = short(&hints.describe(&message, offset.unwrap_or_default()));
         let offset = offset.map(|offset| word(hints.text, offset, &message));
-        (hints.weight(&message), located(Failure::new(Code::GraphqlValidationFailed, told), offset, lines))
+        (hints.weight(&message), located(Failure::new(Code::GraphqlValidationFailed, text), offset, lines))
     };
-    let mut failures: Vec<(Weight, Failure)> = errors.iter().take(ERRORS_MAX).map(one).collect();
+    let mut failures: Vec<(Rank, Failure)> = errors.iter().take(ERRORS_MAX).map(one).collect();
     failures.sort_by_key(|(weight, _)| *weight);
-    let causes = failures.iter().filter(|(weight, _)| *weight < Weight::Follows).count();
+    let causes = failures.iter().filter(|(weight, _)| *weight < Rank::Follows).count();
     failures.truncate(causes.max(1));
     failures.into_iter().map(|(_, failure)| failure).collect()
 }
@@ -186,7 +187,7 @@ fn operation_named(document: &ExecutableDocument, name: Option<&str>) -> Result<
     })
 }
 
-/// Holds an operation against the limits that its form alone decides.
+/// Checks the limits that depend only on the operation's shape.
 fn check_size(document: &ExecutableDocument, operation: &Operation, limits: &Limits) -> Result<(), Failure> {
     let mut size = Size { directives: operation.directives.len(), ..Size::default() };
     size.add(&operation.selection_set);

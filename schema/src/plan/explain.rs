@@ -1,4 +1,4 @@
-//! EXPLAIN: a bound plan as a tree of steps, with what it is thought to cost and what it came to.
+//! EXPLAIN: a bound plan as a tree of steps, with estimated and actual rows.
 
 use super::aggregate::AggregateNode;
 use super::bound::Bound;
@@ -14,14 +14,14 @@ use std::fmt::{self, Display, Formatter};
 use vivarium_storage::Value;
 use vivarium_storage::key::Direction;
 
-/// A plan with everything that its names need.
-pub(crate) struct Explained<'a> {
+/// A bound plan with the catalog that supplies its names.
+pub(crate) struct Explainer<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) bound: &'a Bound,
     pub(crate) catalog: &'a Catalog,
 }
 
-impl Display for Explained<'_> {
+impl Display for Explainer<'_> {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         self.tree().lines(out, 0)?;
         for warning in &self.bound.warnings {
@@ -31,7 +31,7 @@ impl Display for Explained<'_> {
     }
 }
 
-impl Explained<'_> {
+impl Explainer<'_> {
     /// The whole plan.
     pub(crate) fn tree(&self) -> PlanNode {
         let (op, name) = if self.plan.mutation { ("Mutation", "mutation") } else { ("Query", "query") };
@@ -75,7 +75,7 @@ impl Explained<'_> {
         };
         let detail = format!("{key}: {action} {}", self.collection(write.collection).name);
         let mut node = PlanNode::new("Write", detail);
-        node.children.extend(write.chosen.map(|slot| self.chosen(slot)));
+        node.children.extend(write.bulk_targets.map(|slot| self.bulk_targets(slot)));
         for field in &write.payload {
             match &field.kind {
                 PayloadField::Record(record) | PayloadField::Records(record) => {
@@ -135,7 +135,7 @@ impl Explained<'_> {
         let detail = format!("{key}: {} {}", collection.name, self.window(list));
         let mut node = PlanNode::new("Connection", detail);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(connection));
-        // What is only folded is read as its folds say.
+        // A connection that only aggregates reads no page.
         if connection.outputs != Outputs::default() {
             self.list(list, &mut node.children);
         }
@@ -187,8 +187,8 @@ impl Explained<'_> {
         node
     }
 
-    /// The records that a write of several is about.
-    fn chosen(&self, slot: usize) -> PlanNode {
+    /// The targets of a bulk write.
+    fn bulk_targets(&self, slot: usize) -> PlanNode {
         let list = self.bound.list(slot);
         let name = &self.collection(list.access_path.collection).name;
         let mut node = PlanNode::new("Connection", format!("at most {} {name}", list.window.count));
@@ -211,7 +211,7 @@ impl Explained<'_> {
         text
     }
 
-    /// How records are reached, and what is done instead when that leads to too many.
+    /// An access path and its fallback.
     fn access_path(&self, access_path: &AccessPath, order: Option<&Order>, nodes: &mut Vec<PlanNode>) {
         let collection = self.collection(access_path.collection);
         let (op, mut text) = self.access(access_path);
@@ -253,7 +253,7 @@ impl Explained<'_> {
             };
             let mut node = PlanNode::new("Otherwise", when);
             self.access_path(fallback, order, &mut node.children);
-            // It is read no further than a full page takes, because many match.
+            // No scan warning: the fallback runs only when many records match, so it stops early.
             node.children.iter_mut().for_each(|child| child.warning = None);
             nodes.push(node);
         }

@@ -1,4 +1,4 @@
-//! The arguments of `groups`, bound: keys, what has to hold of a group, order, page; and how a fold reads.
+//! Binds the arguments of `groups`: keys, `having`, order and page.
 
 use super::aggregate::{AggregateSlot, GroupTemplates};
 use super::template::Template;
@@ -20,7 +20,7 @@ const ORDER_MAX: usize = 16;
 /// Groups that a page may skip.
 const OFFSET_MAX: i64 = 1_000_000;
 
-/// What binding the arguments needs to know.
+/// Binds the arguments of one `groups` field.
 pub(super) struct GroupBinder<'a> {
     pub(super) catalog: &'a Catalog,
     pub(super) collection: &'a Collection,
@@ -29,7 +29,7 @@ pub(super) struct GroupBinder<'a> {
 }
 
 impl GroupBinder<'_> {
-    /// The keys and the rest of the arguments. What they need to know beside what is selected joins the measures.
+    /// Binds the keys and the other arguments. Statistics that `having` and the order need are added to `aggregations`.
     pub(super) fn bind(
         &self,
         templates: &GroupTemplates,

@@ -8,11 +8,11 @@ use crate::query::aggregate::{FieldAggregate, add_field_aggregate};
 use crate::query::having::{Having, Statistic};
 use crate::{Failure, Input, PathItem};
 
-/// Objects within objects.
+/// The maximum nesting depth.
 const DEPTH_MAX: usize = 32;
 
-/// Compiles an input of the collection's Having type. What it compares joins the measures. What says nothing is as if it
-/// was not written, as in [`crate::filter::Filter::of_query`].
+/// Compiles an input of the collection's Having type, adding the statistics that it compares to `aggregations`. Empty
+/// conditions are dropped, as in [`crate::filter::Filter::of_query`].
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`: a value compared with null, wrong values.
@@ -70,8 +70,8 @@ impl Compiler<'_> {
         let (part, scalar) = match name {
             "sum" => (Statistic::Sum, aggregation.sum()),
             "avg" => (Statistic::Average, Some(average)),
-            "min" => (Statistic::Least, aggregation.extreme()),
-            "max" => (Statistic::Greatest, aggregation.extreme()),
+            "min" => (Statistic::Min, aggregation.extreme()),
+            "max" => (Statistic::Max, aggregation.extreme()),
             _ => return Err(self.failure(&format!("There is nothing called \"{name}\" to compare groups by."))),
         };
         let Some(test) = self.test(scalar.expect("a number has all of these"), value)? else { return Ok(None) };
@@ -100,7 +100,7 @@ impl Compiler<'_> {
         Test::of_query(self.catalog, scalar, input, &self.path)
     }
 
-    /// Compiles each field of an object that is not null, and keeps what says something.
+    /// Compiles the non-null fields of an object and drops empty conditions.
     fn each(
         &mut self,
         input: &Input,
@@ -121,7 +121,7 @@ impl Compiler<'_> {
     }
 }
 
-/// What all parts say together; `None` where there are none.
+/// The conjunction of the parts, if there are any.
 fn all(parts: Vec<Having>) -> Option<Having> {
     if parts.is_empty() { None } else { Some(Having::All(parts)) }
 }

@@ -1,4 +1,4 @@
-//! The library's errors in words that lead on: the name that may have been meant, the way to write it, which word is wrong.
+//! Improves apollo-compiler's validation errors with suggested names, the right syntax and the exact location.
 //!
 //! Messages of the library name things in backticks.
 
@@ -14,13 +14,13 @@ pub(super) struct Hints<'d> {
     pub(super) schema: &'d Schema,
     pub(super) text: &'d str,
     pub(super) ast: &'d Document,
-    /// What of it has types.
+    /// The part of the document that could be typed.
     pub(super) typed: &'d ExecutableDocument,
 }
 
-/// How much an error tells of what is wrong: the least comes first.
+/// The rank of an error: likely root causes sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Weight {
+pub(super) enum Rank {
     Cause,
     /// Something is missing, mostly because it is there under a wrong name.
     Missing,
@@ -29,7 +29,7 @@ pub(super) enum Weight {
 }
 
 impl<'d> Hints<'d> {
-    pub(super) fn weight(&self, message: &str) -> Weight {
+    pub(super) fn weight(&self, message: &str) -> Rank {
         let says = |words: &str| message.contains(words);
         let names = names(message);
         let known = |at: usize| names.get(at).is_some_and(|name| self.schema.types.contains_key(named(name)));
@@ -37,16 +37,16 @@ impl<'d> Hints<'d> {
             || (says("cannot find fragment") && self.fragments().any(|known| known == names[0]))
             || (says("cannot be used for argument") && !known(1));
         if follows {
-            Weight::Follows
+            Rank::Follows
         } else if says("is not provided") || says("unused variable") || says("must be used in an operation") {
-            Weight::Missing
+            Rank::Missing
         } else {
-            Weight::Cause
+            Rank::Cause
         }
     }
 
-    /// What an error at `offset` is told as.
-    pub(super) fn told(&self, message: &str, offset: usize) -> String {
+    /// The message for an error at `offset`.
+    pub(super) fn describe(&self, message: &str, offset: usize) -> String {
         let schema = self.schema;
         let says = |words: &str| message.contains(words);
         let hint = match names(message).as_slice() {
@@ -144,7 +144,7 @@ impl<'d> Hints<'d> {
         operations.flat_map(|operation| &operation.variables).map(|variable| variable.name.as_str())
     }
 
-    /// Of a value or a selection that is written otherwise than its type wants.
+    /// The hint for a value or selection whose form does not match its type.
     fn form(&self, message: &str, offset: usize) -> String {
         let at = self.text.get(offset..).unwrap_or_default();
         let name = first_word(at);
@@ -178,7 +178,7 @@ pub(super) fn sentence(message: &str) -> String {
     format!("{first}{}{stop}", letters.as_str())
 }
 
-/// A message with its words cut where they are longer than any that help: a document may name what it likes.
+/// Truncates overlong words in a message, since names come from the client.
 pub(super) fn short(message: &str) -> String {
     const WORD_CHARS_MAX: usize = 100;
     let word = |word: &str| match word.char_indices().nth(WORD_CHARS_MAX) {
@@ -188,7 +188,7 @@ pub(super) fn short(message: &str) -> String {
     message.split(' ').map(word).collect::<Vec<_>>().join(" ")
 }
 
-/// Where the wrong word begins, in what an error with this message marks from `offset` on: mostly the whole that holds it.
+/// The offset of the offending word. The library's span, at `offset`, usually covers the enclosing construct.
 pub(super) fn word(text: &str, offset: usize, message: &str) -> usize {
     let rest = text.get(offset..).unwrap_or_default();
     let name = message.split('`').nth(1).unwrap_or_default();

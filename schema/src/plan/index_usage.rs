@@ -1,4 +1,4 @@
-//! The indexes that lead an operation to records, by its plan: what counts as their use.
+//! The indexes that an operation's plan reads, for usage statistics.
 
 use super::bound::{Bound, BoundSlot};
 use super::tree::Plan;

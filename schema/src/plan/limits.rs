@@ -1,6 +1,6 @@
-//! What one request may ask for, and the values that hold when nothing is said. Documented in docs/limits.md.
+//! The limits of one request, and their defaults. Documented in docs/limits.md.
 
-/// What one request may ask for. What it asks for is checked before execution; what it reads, while it does.
+/// The limits of one request. Its shape is checked before execution, and its reads during execution.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// Fields nested in fields.
@@ -15,7 +15,7 @@ pub struct Limits {
     pub tokens_max: usize,
     /// Records that a page may hold.
     pub page_max: usize,
-    /// Records that a page holds when nothing is said.
+    /// The default page size.
     pub page_default: usize,
     /// Cost of an operation: see docs/limits.md.
     pub cost_max: u64,
@@ -29,16 +29,16 @@ pub struct Limits {
     pub rows_read_max: u64,
     /// Bytes that an operation holds of what it read.
     pub memory_bytes_max: usize,
-    /// Index entries that a list gathers before it reads in order and stops early instead, where it can.
+    /// Index entries that an unordered access collects before it falls back to an ordered one, if there is one.
     pub gather_max: usize,
     /// Refuse filters that no index serves instead of warning.
     pub refuse_scans: bool,
 }
 
 impl Limits {
-    /// Records of a page when nothing is said and the server is not told otherwise.
+    /// The default of `page_default`.
     pub const PAGE_DEFAULT: usize = 20;
-    /// Groups of a page when nothing is said, as long as a page may hold so many.
+    /// The default number of groups, capped by `page_max`.
     pub const GROUPS_DEFAULT: usize = 100;
 }
 

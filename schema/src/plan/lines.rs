@@ -5,7 +5,7 @@
 pub(crate) struct Lines {
     /// The first byte of each line.
     starts: Vec<usize>,
-    /// Behind each character that takes more bytes than units: by how many all so far do.
+    /// After each multi-byte character, the cumulative excess of bytes over UTF-16 units.
     surplus: Vec<(usize, usize)>,
 }
 

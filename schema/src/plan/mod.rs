@@ -1,4 +1,5 @@
-//! Operation to plan: one tree for the whole operation, each node a batched read, variables still open.
+//! The GraphQL front end: an operation becomes a tree of batched reads, whose arguments are bound to selects for each
+//! request.
 //!
 //! A plan depends on the document, the catalog and the variables of `@skip` and `@include`, and on nothing else.
 

@@ -51,14 +51,14 @@ impl<'d> Builder<'d> {
             merge: argument("merge"),
         };
         let conflict = argument("onConflict");
-        let chosen = argument("where").map(|filter| BulkWriteSlot {
+        let bulk_targets = argument("where").map(|filter| BulkWriteSlot {
             collection: collection.id,
             name: field.name().into(),
             location: location(self.lines, field),
             filter,
             at_most: argument("maxAffected"),
         });
-        let chosen = chosen.map(|chosen| self.slot(Slot::BulkWrite(Box::new(chosen))));
+        let bulk_targets = bulk_targets.map(|bulk_targets| self.slot(Slot::BulkWrite(Box::new(bulk_targets))));
         let type_name = match action {
             Action::Create | Action::Update => collection.payload_type(),
             Action::CreateMany | Action::UpdateMany => collection.many_payload_type(),
@@ -82,7 +82,7 @@ impl<'d> Builder<'d> {
             condition,
             version,
             since,
-            chosen,
+            bulk_targets,
             payload,
         })
     }

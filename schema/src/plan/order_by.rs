@@ -8,7 +8,7 @@ use crate::{Code, Failure, Input, PathItem};
 use vivarium_storage::CollectionId;
 use vivarium_storage::key::Direction;
 
-/// Keys of one order: more say nothing that anybody reads.
+/// The most keys of one order.
 const KEYS_MAX: usize = 16;
 
 /// Relations that one key may follow.

@@ -13,15 +13,15 @@ pub(crate) struct PlanNode {
     pub(crate) detail: String,
     /// The index that it reads.
     pub(crate) index: Option<String>,
-    /// What is wrong with it, and the way out.
+    /// A performance problem and its remedy.
     pub(crate) warning: Option<String>,
     pub(crate) estimate: Option<Estimate>,
-    /// What it came to, where it was executed.
+    /// Its measurements, if it was executed.
     pub(crate) actual: Option<Actual>,
     pub(crate) children: Vec<PlanNode>,
 }
 
-/// What the planner thinks of a step.
+/// The planner's estimate for a step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Estimate {
     pub(crate) rows: f64,

@@ -260,7 +260,7 @@ impl<'d> Builder<'d> {
         Ok(fields)
     }
 
-    /// What the aggregates so far gather.
+    /// Takes the aggregations that a slot has collected so far.
     fn take_aggregations(&mut self, slot: usize) -> Vec<FieldAggregate> {
         match &mut self.slots[slot] {
             Slot::Aggregate(aggregate) => std::mem::take(&mut aggregate.aggregations),

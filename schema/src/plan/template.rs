@@ -47,7 +47,7 @@ impl Template {
         }
     }
 
-    /// As [`Template::bind`] for a condition: what holds nothing but variables without a value is not there either.
+    /// As [`Template::bind`], but also drops lists and objects that hold only variables without a value.
     pub(crate) fn bind_condition<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         match self {
             Template::List(elements) => {
@@ -185,7 +185,7 @@ impl Templates<'_> {
             let default = definition.default_value.as_ref().filter(|_| !is_made_whole(name));
             fields.push((field.to_string(), self.given(&definition.ty, default, value)));
         }
-        // The writer fills in the defaults of what it makes: it knows what was given.
+        // The writer applies the defaults of new records, because it must know which fields were given.
         for (field, definition) in definition.fields.iter().filter(|_| !is_made_whole(name)) {
             if let Some(default) = &definition.default_value
                 && !given.iter().any(|(name, _)| name == field)

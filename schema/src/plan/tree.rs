@@ -23,12 +23,12 @@ pub(crate) struct Plan {
     pub(crate) introspects: bool,
 }
 
-/// How new what is read has to be.
+/// The arguments of `@consistency`.
 #[derive(Debug)]
 pub(crate) struct Freshness {
     /// A value of `ConsistencyLevel`.
     pub(crate) level: Template,
-    /// How old a stale read may be at most; as old as it is when there is no bound.
+    /// The maximum age of a stale read; unbounded if absent.
     pub(crate) age_max: Option<Template>,
 }
 
@@ -47,11 +47,11 @@ pub(crate) struct Selected<T> {
 #[derive(Debug)]
 pub(crate) enum Slot {
     List(Box<ListSlot>),
-    /// What the records of a connection are folded to.
+    /// An aggregate over the records of a connection.
     Aggregate(Box<AggregateSlot>),
-    /// The same arguments for each member of a family.
+    /// The same arguments for each member of an interface or union.
     AbstractType(Vec<ListSlot>),
-    /// `where:` and `maxAffected:` of a write of several.
+    /// `where:` and `maxAffected:` of a bulk write.
     BulkWrite(Box<BulkWriteSlot>),
     /// `by:` of one record, and the unique index that it names where the document says which.
     Key {
@@ -95,7 +95,7 @@ pub(crate) struct ListSlot {
     pub(crate) outputs: Outputs,
 }
 
-/// The records that a write of several is about.
+/// The targets of a bulk write.
 #[derive(Debug)]
 pub(crate) struct BulkWriteSlot {
     pub(crate) collection: CollectionId,
@@ -287,21 +287,21 @@ pub(crate) struct WritePlan {
     pub(crate) action: Action,
     pub(crate) data: Option<Template>,
     pub(crate) edits: EditTemplates,
-    /// What a create of several does with records that are there.
+    /// `onConflict` of a bulk create.
     pub(crate) conflict: Option<Template>,
     pub(crate) by: Option<Template>,
     pub(crate) condition: Option<Template>,
     pub(crate) version: Option<Template>,
     pub(crate) since: Option<Template>,
-    /// The slot of the records that a write of several is about.
-    pub(crate) chosen: Option<usize>,
+    /// The slot of a bulk write's targets.
+    pub(crate) bulk_targets: Option<usize>,
     pub(crate) payload: Vec<Selected<PayloadField>>,
 }
 
 /// What an update does beside setting fields.
 #[derive(Debug)]
 pub(crate) struct EditTemplates {
-    /// What an upsert sets of a record that is there.
+    /// What an upsert sets on an existing record.
     pub(crate) update: Option<Template>,
     pub(crate) increment: Option<Template>,
     pub(crate) push: Option<Template>,

@@ -20,7 +20,7 @@ use super::template::Templates;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Variables {
     values: Vec<Option<Input>>,
-    /// What is allowed and was hardly meant.
+    /// Probable typos in variable names.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -59,19 +59,19 @@ impl Variables {
         for definition in definitions {
             let name = definition.name.as_str();
             let value = given.get_mut(name);
-            // What no operation asks for is ignored, so that a slip would leave a condition out in silence.
-            let may_slip = value.is_none() && !unknown.is_empty();
-            let slip = may_slip
+            // Undeclared variables are ignored, so a typo would silently drop a condition.
+            let may_be_typo = value.is_none() && !unknown.is_empty();
+            let typo = may_be_typo
                 .then(|| nearest(name, unknown.iter().map(String::as_str)))
                 .flatten()
-                .map(|slip| format!("The variables have \"{slip}\", which is not declared. Did you mean {name}?"));
+                .map(|typo| format!("The variables have \"{typo}\", which is not declared. Did you mean {name}?"));
             match coercion.variable(definition, value) {
                 Ok(value) => {
                     values.push(value);
-                    warnings.extend(slip);
+                    warnings.extend(typo);
                 }
                 Err(mut failure) => {
-                    failure.message.extend(slip.map(|slip| format!(" {slip}")));
+                    failure.message.extend(typo.map(|typo| format!(" {typo}")));
                     let argument = argument(&operation.selection_set, &definition.name);
                     failures.extend(failure.all().into_iter().map(|failure| placed(failure, argument.as_deref())));
                 }
@@ -95,7 +95,7 @@ impl Variables {
     }
 }
 
-/// Says where a variable's value ends up: clients know their arguments, and not always the names of variables.
+/// Rewrites `inputPath` to start at the argument: clients know their arguments, but not always the variable names.
 fn placed(mut failure: Failure, argument: Option<&[PathItem]>) -> Failure {
     let path = failure.extra.iter_mut().find(|(name, _)| *name == "inputPath");
     if let (Some((_, Value::Array(path))), Some(argument)) = (path, argument) {
@@ -273,7 +273,7 @@ impl Coercion<'_> {
                 continue;
             }
             if let Some(default) = &known.default_value {
-                // The writer fills in the defaults of what it makes: it knows what was given.
+                // The writer applies the defaults of new records, because it must know which fields were given.
                 if is_made_whole(name) {
                     continue;
                 }

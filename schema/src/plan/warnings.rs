@@ -7,7 +7,7 @@ use crate::query::planner::index_advice::suggestion;
 use crate::{Code, Failure};
 
 impl Binder<'_> {
-    /// Tells, or refuses, when every record of a collection is read because no index serves what was asked.
+    /// Warns of, or refuses, a full scan that is due to a missing index.
     pub(super) fn warn_of_scans(
         &self,
         access_path: &AccessPath,
@@ -18,12 +18,12 @@ impl Binder<'_> {
         if access_path.scans {
             let what = if access_path.residual.is_some() { "filter" } else { "order" };
             let what = format!("The {what} of \"{name}\"");
-            self.tell_of_scan(&what, access_path, order, warnings)?;
+            self.report_scan(&what, access_path, order, warnings)?;
         }
         self.warn_of_parts(access_path, name, warnings)
     }
 
-    /// The same for the records of other collections that are selected on the way.
+    /// The same for subqueries and fallbacks.
     pub(super) fn warn_of_parts(
         &self,
         access_path: &AccessPath,
@@ -33,7 +33,7 @@ impl Binder<'_> {
         for part in access_path.parts() {
             if part.scans {
                 let what = format!("A relation's filter within \"{name}\"");
-                self.tell_of_scan(&what, part, None, warnings)?;
+                self.report_scan(&what, part, None, warnings)?;
             }
             self.warn_of_parts(part, name, warnings)?;
         }
@@ -41,7 +41,7 @@ impl Binder<'_> {
         self.warn_of_parts(fallback, name, warnings)
     }
 
-    pub(super) fn tell_of_scan(
+    pub(super) fn report_scan(
         &self,
         what: &str,
         access_path: &AccessPath,

@@ -44,13 +44,13 @@ impl Aggregate {
     }
 }
 
-/// What the values of one field are folded to.
+/// The aggregation of one field.
 #[derive(Clone, Debug)]
 pub(crate) struct FieldAggregate {
     /// `None` for `id`, which every record has one of.
     pub(crate) field: Option<FieldId>,
     pub(crate) aggregation: Aggregation,
-    /// Digits behind the point that the field is declared with.
+    /// The declared scale of a decimal field.
     pub(crate) scale: Option<u32>,
     /// No record has null.
     pub(crate) required: bool,
@@ -58,7 +58,7 @@ pub(crate) struct FieldAggregate {
 }
 
 impl FieldAggregate {
-    /// What a field is folded to.
+    /// `None` if the field cannot be aggregated.
     pub(crate) fn of(field: &Field) -> Option<FieldAggregate> {
         Some(FieldAggregate {
             field: Some(field.id),
@@ -69,7 +69,7 @@ impl FieldAggregate {
         })
     }
 
-    /// The field's own scalar, of what has more than a count.
+    /// The scalar of the minimum and maximum, if the field has them.
     pub(crate) fn scalar(&self) -> Option<Scalar> {
         self.aggregation.extreme()
     }
@@ -79,13 +79,13 @@ impl FieldAggregate {
         FieldAggregate { field: None, aggregation, scale: None, required: true, wants }
     }
 
-    /// The field whose values have to be looked at: none where the number of records tells all.
+    /// The field whose values must be read; `None` if the record count is enough.
     pub(crate) fn field_to_read(&self) -> Option<FieldId> {
         self.field.filter(|_| !self.required || self.wants != RequiredStatistics::default())
     }
 }
 
-/// The place of a field's measure among others, and room for it.
+/// Adds an aggregation, or merges it into that of the same field, and returns its position.
 pub(crate) fn add_field_aggregate(aggregations: &mut Vec<FieldAggregate>, wanted: FieldAggregate) -> usize {
     if let Some(at) = aggregations.iter().position(|aggregation| aggregation.field == wanted.field) {
         let wants = &mut aggregations[at].wants;
@@ -98,7 +98,7 @@ pub(crate) fn add_field_aggregate(aggregations: &mut Vec<FieldAggregate>, wanted
     aggregations.len() - 1
 }
 
-/// One key of groups.
+/// One `GROUP BY` key.
 #[derive(Clone, Debug)]
 pub(crate) struct GroupKey {
     pub(crate) field: FieldId,
@@ -108,7 +108,7 @@ pub(crate) struct GroupKey {
     pub(crate) scale: Option<u32>,
 }
 
-/// Which groups are answered, and how.
+/// The filter, order and page of the groups.
 #[derive(Debug)]
 pub(crate) struct Grouping {
     pub(crate) having: Option<Having>,
@@ -117,7 +117,7 @@ pub(crate) struct Grouping {
     pub(crate) offset: usize,
 }
 
-/// A key that groups are ordered by. Groups that are equal follow each other by their keys.
+/// One sort key of groups. Ties are broken by the group keys.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GroupOrder {
     pub(crate) by: GroupSortKey,

@@ -1,4 +1,4 @@
-//! Cursors: a place in one order, and its snapshot where the operation asked for one, opaque to clients. Drawn in docs/format.md.
+//! Opaque cursors: a position in one order, and optionally a snapshot version. See docs/format.md for the layout.
 
 use super::order::Order;
 use crate::{Code, Failure};
@@ -15,9 +15,9 @@ const CURSOR_CHARS_MAX: usize = 128 << 10;
 /// A position in an order.
 #[derive(Clone, Debug)]
 pub struct Cursor {
-    /// The snapshot that its page was read at, where the next page keeps to it; else 0.
+    /// The snapshot that the next page must read, or 0.
     pub(crate) version: Version,
-    /// The sort key of the record that it stands at.
+    /// The sort key of its record.
     pub(crate) position: Vec<u8>,
 }
 
@@ -39,7 +39,7 @@ impl Cursor {
     /// Reads a cursor that belongs to `order`.
     ///
     /// # Errors
-    /// `INVALID_CURSOR`: it is none, or of another order.
+    /// `INVALID_CURSOR` if it is malformed or belongs to another order.
     pub(crate) fn parse(order: &Order, text: &str) -> Result<Cursor, Failure> {
         let invalid = |message: &str| Failure::new(Code::InvalidCursor, message);
         if text.len() > CURSOR_CHARS_MAX {

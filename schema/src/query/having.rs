@@ -13,7 +13,7 @@ pub(crate) enum Having {
     Not(Box<Having>),
     /// The number of records.
     Count(Test),
-    /// A number in the measures of the fold, and what it was folded to.
+    /// A test on one statistic of the aggregation at this position.
     Aggregation {
         aggregation: usize,
         part: Statistic,
@@ -21,25 +21,25 @@ pub(crate) enum Having {
     },
 }
 
-/// What of a measure is compared.
+/// The statistic that is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Statistic {
     Sum,
     Average,
-    Least,
-    Greatest,
+    Min,
+    Max,
 }
 
 /// A group, as `having` sees it.
 pub(crate) trait GroupValues {
     /// Its records.
     fn count(&self) -> i64;
-    /// What a measure was folded to.
+    /// One statistic of an aggregation.
     fn part(&self, aggregation: usize, part: Statistic) -> ValueRef<'_>;
 }
 
 impl Having {
-    /// What it says of a group.
+    /// Evaluates the predicate for a group.
     pub(crate) fn truth(&self, group: &impl GroupValues) -> Truth {
         match self {
             Having::All(parts) => parts.iter().fold(Truth::True, |truth, part| truth.and(part.truth(group))),

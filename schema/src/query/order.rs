@@ -1,4 +1,4 @@
-//! orderBy: the keys that records are sorted by, compiled, and the bytes that sort like them.
+//! Sort orders, and the order-preserving encoding of their keys.
 //!
 //! A record's sort key is the encoding of all its values and then its id, so that no two are equal.
 
@@ -12,9 +12,9 @@ use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value, ValueR
 #[derive(Clone, Debug)]
 pub struct Order {
     pub(crate) keys: Vec<OrderKey>,
-    /// Equal records follow each other by id: in the direction of the first key, if nothing is said.
+    /// The direction of the id, which breaks ties. Defaults to that of the first key.
     pub(crate) ids: Direction,
-    /// Of all that decides the order: what a cursor is held against.
+    /// Identifies the order, so that cursors of another one are rejected.
     pub(crate) hash: u64,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct OrderKey {
     pub(crate) steps: Vec<Step>,
     pub(crate) leaf: OrderLeaf,
     pub(crate) direction: Direction,
-    /// Nulls stand where the encoding puts them: before all when ascending, after all when descending.
+    /// Nulls sort as the key encoding has them: first when ascending, last when descending.
     pub(crate) natural_nulls: bool,
 }
 
@@ -42,7 +42,7 @@ pub(crate) enum Step {
 pub(crate) enum OrderLeaf {
     Field(FieldId),
     Id,
-    /// The number of entries under the record's id.
+    /// The number of related records.
     Count(IndexRef),
 }
 
@@ -73,7 +73,7 @@ impl Order {
         Order::new(collection, Vec::new())
     }
 
-    /// What a cursor of a merged list is held against: the orders of all its parts.
+    /// The hash for cursors of a list that is merged from several orders.
     pub(crate) fn merged_hash<'o>(orders: impl Iterator<Item = &'o Order>) -> u64 {
         let mut hasher = Sha256::new();
         orders.for_each(|order| hasher.update(order.hash.to_be_bytes()));
@@ -85,7 +85,7 @@ impl Order {
         self.keys.is_empty()
     }
 
-    /// The end of a sort key.
+    /// Appends the id, which ends every sort key.
     pub(crate) fn push_id(&self, id: DocumentId, out: &mut Vec<u8>) {
         match self.ids {
             Direction::Ascending => out.extend_from_slice(&id.0),
@@ -93,7 +93,7 @@ impl Order {
         }
     }
 
-    /// The values of a sort key and its id, if the bytes are one.
+    /// Decodes a sort key into its values and id; `None` if it is malformed.
     pub(crate) fn split(&self, mut bytes: &[u8]) -> Option<(Vec<Value>, DocumentId)> {
         let mut values = Vec::with_capacity(self.keys.len());
         for key in &self.keys {

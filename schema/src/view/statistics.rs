@@ -1,6 +1,7 @@
-//! Statistics: how many entries lie in ranges of an index, looked up where a guess would decide how to read.
+//! Planner statistics: sizes of collections and index ranges, probed on demand. They reveal counts, never records.
 //!
-//! A look is bounded for each range and for each operation. It joins no footprint, because no answer depends on it.
+//! Each probe is bounded, and so is their total for an operation. Probes join no read set, because no result depends on
+//! them.
 
 use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
@@ -8,25 +9,25 @@ use vivarium_consensus::Node;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Snapshot, Space, key};
 
-/// Entries that one look counts: beyond, a list is long whatever its number. About a tenth of a millisecond.
+/// The most entries that one probe counts: about a tenth of a millisecond.
 const PROBE_ENTRIES_MAX: usize = 512;
-/// Ranges of one access that are looked at: of more the guess is as good.
+/// An access with more ranges is not probed: the default estimate is as good.
 const RANGES_MAX: usize = 16;
-/// Entries that are looked at for one operation.
+/// The probe budget of one operation, in entries.
 const ENTRIES_MAX: usize = 4_096;
-/// Records that a collection is thought to have at least. With fewer every plan is cheap, so that none has to be the best.
+/// The minimum assumed size of a collection. Below it every plan is cheap.
 const RECORDS_MIN: f64 = 10_000.0;
 /// What opening a range costs, in entries.
 const SEEK_COST: usize = 8;
 
-/// What a look has found.
+/// The result of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EntryCount {
     Exactly(usize),
     MoreThan(usize),
 }
 
-/// Sizes of ranges as of one snapshot, and how much may still be looked at.
+/// Sizes as of one snapshot, and the remaining probe budget.
 pub struct Statistics<'n> {
     node: &'n Node,
     snapshot: OnceCell<Option<Arc<Snapshot>>>,
@@ -34,23 +35,23 @@ pub struct Statistics<'n> {
 }
 
 impl<'n> Statistics<'n> {
-    /// Of the newest snapshot that a node has, taken when it is needed first.
+    /// Statistics from the node's newest snapshot, which is taken on first use.
     pub fn of(node: &'n Node) -> Statistics<'n> {
         Statistics { node, snapshot: OnceCell::new(), left: Cell::new(ENTRIES_MAX) }
     }
 
-    /// How many records a collection has, as far as a look counts.
+    /// The size of a collection, cached or probed.
     pub(crate) fn records(&self, database: DatabaseId, collection: CollectionId) -> Option<EntryCount> {
         let known = self.snapshot()?.known_count(database, collection).and_then(|count| usize::try_from(count).ok());
         known.map(EntryCount::Exactly).or_else(|| self.count(Space::Document, &[key::documents(database, collection)]))
     }
 
-    /// How many entries lie in the ranges; `None` where that is not looked up.
+    /// The number of entries in the ranges; `None` if probing is over budget or fails.
     pub(crate) fn entries(&self, ranges: &[KeyRange]) -> Option<EntryCount> {
         self.count(Space::Index, ranges)
     }
 
-    /// How many records a collection is thought to have: as many as all together, where they were not counted.
+    /// The cached size of a collection, or else that of all collections together.
     pub(crate) fn estimated_records(&self, database: DatabaseId, collection: CollectionId) -> f64 {
         let Some(snapshot) = self.snapshot() else { return RECORDS_MIN };
         let known = snapshot.known_count(database, collection);
@@ -70,7 +71,7 @@ impl<'n> Statistics<'n> {
         for range in ranges {
             let limit = PROBE_ENTRIES_MAX + 1 - found;
             let scan = Scan { range: range.clone(), reverse: false, limit };
-            // What cannot be read is told when it is read for the answer.
+            // The reader will report the error when it reads the same range.
             snapshot.visit_keys(space, &scan, snapshot.version(), &mut |_| found += 1).ok()?;
             if found > PROBE_ENTRIES_MAX {
                 break;

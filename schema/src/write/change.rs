@@ -29,7 +29,7 @@ pub(super) enum ChangeEffect {
     Records,
 }
 
-/// Lays the records on the desk whose references are going to be set.
+/// Loads the records whose references are going to be set.
 pub(super) async fn load_holders(
     working_set: &mut WorkingSet<'_>,
     changes: &[(&Collection, &Change)],
@@ -46,7 +46,8 @@ pub(super) async fn load_holders(
     working_set.load(holders.into_iter().collect()).await
 }
 
-/// Makes the changes of one record, which is written already. What own references lead to is changed with the record.
+/// Applies the relation changes of a record that is already written. Changes through its own references are made by the
+/// update itself.
 pub(super) async fn apply(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
@@ -60,8 +61,8 @@ pub(super) async fn apply(
         match (&change.action, field.kind) {
             (Action::One(one), FieldKind::OneToOne { index, .. }) => {
                 let (target, reference) = holder(working_set, &field.kind).expect("the other side is in the catalog");
-                let far = InverseHolder { collection: target, reference, index: IndexRef::new(index, target) };
-                change_one(working_set, &far, id, one, (collection, field, &place)).await?;
+                let inverse_side = InverseHolder { collection: target, reference, index: IndexRef::new(index, target) };
+                change_one(working_set, &inverse_side, id, one, (collection, field, &place)).await?;
                 touched = ChangeEffect::Records;
             }
             (Action::Many(many), FieldKind::OneToMany { index, .. }) => {
@@ -86,8 +87,8 @@ pub(super) async fn apply(
     Ok(touched)
 }
 
-/// Refuses when a record is gone whose relations are still to be changed.
-pub(super) async fn stays(
+/// Fails if a nested write has deleted the record whose relations are being changed.
+pub(super) async fn ensure_not_deleted(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     id: DocumentId,
@@ -118,7 +119,7 @@ enum Side<'c> {
 /// How a new record is related to the one that it is created through.
 #[derive(Clone, Copy)]
 pub(super) enum Link {
-    /// It refers to it.
+    /// Its reference field points to this parent.
     Reference(FieldId, DocumentId),
     /// It is linked to this parent. The indexes are seen from the parent.
     Pair(LinkIndexes, DocumentId),
@@ -133,34 +134,34 @@ struct ResolvedTargets<'m> {
     disconnect: Vec<DocumentId>,
     /// With those of `set`.
     connect: BTreeSet<DocumentId>,
-    /// Those again, with the keys that name them.
-    comes: Vec<(DocumentId, &'m Target)>,
+    /// The records of `connect`, with the keys that named them.
+    connect_targets: Vec<(DocumentId, &'m Target)>,
 }
 
 impl<'m> ResolvedTargets<'m> {
     fn of(working_set: &mut WorkingSet<'_>, many: &'m Many) -> Result<ResolvedTargets<'m>, Abort> {
         let mut all = |targets: &'m [Target]| -> Result<Vec<(DocumentId, &'m Target)>, Abort> {
-            let named = targets.iter().map(|target| Ok(working_set.named(target)?.map(|id| (id, target))));
+            let named = targets.iter().map(|target| Ok(working_set.find_or_defer(target)?.map(|id| (id, target))));
             named.filter_map(Result::transpose).collect()
         };
         let set = many.set.as_deref().map(&mut all).transpose()?;
-        let mut comes = set.clone().unwrap_or_default();
-        comes.extend(all(&many.connect)?);
+        let mut connect_targets = set.clone().unwrap_or_default();
+        connect_targets.extend(all(&many.connect)?);
         let set = set.map(|set| set.into_iter().map(|(id, _)| id).collect());
-        let connect = comes.iter().map(|(id, _)| *id).collect();
+        let connect = connect_targets.iter().map(|(id, _)| *id).collect();
         let delete = all(&many.delete)?;
         let disconnect = all(&many.disconnect)?.into_iter().map(|(id, _)| id).collect();
         let mut update = Vec::with_capacity(many.update.len());
         for (target, changes) in &many.update {
-            update.extend(working_set.named(target)?.map(|id| (id, target, changes)));
+            update.extend(working_set.find_or_defer(target)?.map(|id| (id, target, changes)));
         }
-        let wanted = ResolvedTargets { many, update, delete, set, disconnect, connect, comes };
-        wanted.agrees(working_set)?;
+        let wanted = ResolvedTargets { many, update, delete, set, disconnect, connect, connect_targets };
+        wanted.check_consistent(working_set)?;
         Ok(wanted)
     }
 
-    /// Refuses what cannot all be done to one record.
-    fn agrees(&self, working_set: &WorkingSet<'_>) -> Result<(), Failure> {
+    /// Refuses contradictory actions on one record.
+    fn check_consistent(&self, working_set: &WorkingSet<'_>) -> Result<(), Failure> {
         let refuse = |what: &str, id: DocumentId, target: &Target| {
             let failure = violation::contradiction(what, working_set.collection(target.collection), id);
             InputPath::Root(&target.path).blame(failure)
@@ -185,16 +186,16 @@ impl<'m> ResolvedTargets<'m> {
         Ok(())
     }
 
-    /// What has to go of what is there. What is to come as well stays.
-    fn gone(&self, there: &[DocumentId]) -> Vec<DocumentId> {
+    /// The records to disconnect. One that is also connected stays.
+    fn to_disconnect(&self, there: &[DocumentId]) -> Vec<DocumentId> {
         let unset = there.iter().filter(|id| self.set.as_ref().is_some_and(|set| !set.contains(id)));
         let gone = unset.chain(&self.disconnect).copied();
         gone.filter(|id| !self.connect.contains(id)).collect()
     }
 
-    /// Refuses to connect what a delete took along.
-    async fn still_there(&self, working_set: &mut WorkingSet<'_>) -> Result<(), Abort> {
-        for (id, target) in &self.comes {
+    /// Refuses to connect a record that a cascade has deleted.
+    async fn ensure_targets_exist(&self, working_set: &mut WorkingSet<'_>) -> Result<(), Abort> {
+        for (id, target) in &self.connect_targets {
             working_set.load_documents(target.collection, [*id]).await?;
             if !working_set.exists(target.collection, *id) {
                 let failure = violation::not_found(working_set.collection(target.collection), target.key.clone());
@@ -210,22 +211,22 @@ type At<'a, 'p> = (&'a Collection, &'a Field, &'a InputPath<'p>);
 
 async fn change_one(
     working_set: &mut WorkingSet<'_>,
-    far: &InverseHolder<'_>,
+    inverse_side: &InverseHolder<'_>,
     id: DocumentId,
     one: &One,
     at: At<'_, '_>,
 ) -> Result<(), Abort> {
     let (collection, field, place) = at;
     let wanted = match one {
-        One::To(target) => match working_set.named(target)? {
+        One::To(target) => match working_set.find_or_defer(target)? {
             Some(id) => Some(id),
             None => return Ok(()),
         },
         _ => None,
     };
-    let there = working_set.view.relatives(far.index, &[id], 1).await?.concat();
+    let there = working_set.view.relatives(inverse_side.index, &[id], 1).await?.concat();
     if let One::Update(_) | One::Delete = one {
-        let target = working_set.collection(far.collection);
+        let target = working_set.collection(inverse_side.collection);
         let Some(other) = there.first().copied() else {
             working_set.deferred.refuse(place.blame(violation::unrelated(collection, field, target, None)));
             return Ok(());
@@ -235,27 +236,29 @@ async fn change_one(
             One::Update(changes) => update_one(working_set, target, other, changes).await?,
             _ => delete::delete(working_set, target, &[other], place).await?,
         }
-        return stays(working_set, collection, id, place).await;
+        return ensure_not_deleted(working_set, collection, id, place).await;
     }
     if wanted.is_some() && there.first().copied() == wanted {
         return Ok(());
     }
-    // A record that must lead somewhere shares the place with the one that comes, until it leads elsewhere.
-    let stays = far.reference.required && (wanted.is_some() || matches!(one, One::Create(_)));
+    // A required reference cannot be cleared. Its record shares the unique key with the new one until it is pointed
+    // elsewhere.
+    let stays = inverse_side.reference.required && (wanted.is_some() || matches!(one, One::Create(_)));
     let left = there.first().filter(|_| stays).copied();
     for holder in there.into_iter().filter(|_| !stays) {
-        working_set.refer(far.collection, holder, far.reference, None, place).await?;
+        working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, None, place).await?;
     }
     if let Some(holder) = wanted {
-        working_set.refer(far.collection, holder, far.reference, Some(id), place).await?;
+        working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, Some(id), place).await?;
     }
     if let One::Create(nested) = one {
-        let link = Link::Reference(far.reference.id, id);
-        create::through(working_set, far.collection, nested.as_ref().clone(), Some(link)).await?;
+        let link = Link::Reference(inverse_side.reference.id, id);
+        create::create_nested(working_set, inverse_side.collection, nested.as_ref().clone(), Some(link)).await?;
     }
     if let Some(left) = left {
-        let failure = violation::orphaned(working_set.collection(far.collection), far.reference, left);
-        let shared = entries::under(working_set.database, far.index.id, id).into_boxed_slice();
+        let failure =
+            violation::orphaned(working_set.collection(inverse_side.collection), inverse_side.reference, left);
+        let shared = entries::under(working_set.database, inverse_side.index.id, id).into_boxed_slice();
         working_set.deferred.blame(&shared, place.blame(failure));
     }
     Ok(())
@@ -272,23 +275,23 @@ async fn change_many(
     let wanted = ResolvedTargets::of(working_set, many)?;
     if !many.update.is_empty() || !many.delete.is_empty() || many.delete_many.is_some() {
         change_related(working_set, side, id, &wanted, at).await?;
-        stays(working_set, at.0, id, at.2).await?;
-        wanted.still_there(working_set).await?;
+        ensure_not_deleted(working_set, at.0, id, at.2).await?;
+        wanted.ensure_targets_exist(working_set).await?;
         touched = ChangeEffect::Records;
     }
     match side {
-        Side::Holders(far) => {
-            change_holders(working_set, far, id, &wanted, at).await?;
+        Side::Holders(inverse_side) => {
+            change_holders(working_set, inverse_side, id, &wanted, at).await?;
             touched = ChangeEffect::Records;
         }
         Side::Links(indexes) => change_links(working_set, *indexes, id, &wanted, at).await?,
     }
     for nested in &many.create {
         let (target, link) = match side {
-            Side::Holders(far) => (far.collection, Link::Reference(far.reference.id, id)),
+            Side::Holders(inverse_side) => (inverse_side.collection, Link::Reference(inverse_side.reference.id, id)),
             Side::Links(indexes) => (indexes.forward.target, Link::Pair(*indexes, id)),
         };
-        create::through(working_set, target, nested.clone(), Some(link)).await?;
+        create::create_nested(working_set, target, nested.clone(), Some(link)).await?;
         touched = ChangeEffect::Records;
     }
     Ok(touched)
@@ -304,23 +307,23 @@ async fn change_related(
 ) -> Result<(), Abort> {
     let (collection, field, place) = at;
     let target = working_set.collection(side.index().target);
-    let mut strangers = BTreeSet::new();
+    let mut unrelated = BTreeSet::new();
     let named = wanted.update.iter().map(|(other, key, _)| (*other, *key));
     for (other, key) in named.chain(wanted.delete.iter().copied()) {
         if !is_related(working_set, side, id, other).await? && !mutant("nest-02") {
             let failure = violation::unrelated(collection, field, target, Some(key.key.clone()));
             working_set.deferred.refuse(InputPath::Root(&key.path).blame(failure));
-            strangers.insert(other);
+            unrelated.insert(other);
         }
     }
-    for (other, key, changes) in wanted.update.iter().filter(|(other, ..)| !strangers.contains(other)) {
+    for (other, key, changes) in wanted.update.iter().filter(|(other, ..)| !unrelated.contains(other)) {
         let place = InputPath::Root(&key.path);
         working_set.spend(1, &place)?;
         sometimes("a record is updated through a relation");
         update_one(working_set, target, *other, changes).await?;
     }
     let mut to_delete: BTreeSet<DocumentId> = wanted.delete.iter().map(|(other, _)| *other).collect();
-    to_delete.retain(|other| !strangers.contains(other));
+    to_delete.retain(|other| !unrelated.contains(other));
     if let Some(filter) = &wanted.many.delete_many {
         let there = relatives(working_set, side.index(), id, at).await?;
         working_set.load_documents(target.id, there.iter().copied()).await?;
@@ -332,7 +335,7 @@ async fn change_related(
     let to_delete: Vec<DocumentId> = to_delete.into_iter().collect();
     working_set.spend(to_delete.len(), place)?;
     sometimes("records are deleted through a relation");
-    // What is deleted is let go first: links may keep their ends from being deleted.
+    // Unlink first: links may restrict the deletion of their ends.
     if let Side::Links(indexes) = side {
         links::update(working_set, *indexes, id, &to_delete, &[]).await?;
     }
@@ -343,7 +346,7 @@ impl Side<'_> {
     /// The index that has what a record is related to.
     fn index(&self) -> IndexRef {
         match self {
-            Side::Holders(far) => far.index,
+            Side::Holders(inverse_side) => inverse_side.index,
             Side::Links(indexes) => indexes.forward,
         }
     }
@@ -356,7 +359,7 @@ async fn is_related(
     other: DocumentId,
 ) -> Result<bool, Abort> {
     match side {
-        Side::Holders(far) => Ok(refers(working_set, far, other).await? == Some(id)),
+        Side::Holders(inverse_side) => Ok(referenced_id(working_set, inverse_side, other).await? == Some(id)),
         Side::Links(indexes) => {
             let [forward, _] = indexes.entries(working_set.database, id, other);
             working_set.load_entries(vec![forward.clone()]).await?;
@@ -367,38 +370,40 @@ async fn is_related(
 
 async fn change_holders(
     working_set: &mut WorkingSet<'_>,
-    far: &InverseHolder<'_>,
+    inverse_side: &InverseHolder<'_>,
     id: DocumentId,
     wanted: &ResolvedTargets<'_>,
     at: At<'_, '_>,
 ) -> Result<(), Abort> {
     let there = match &wanted.set {
-        Some(_) => relatives(working_set, far.index, id, at).await?,
+        Some(_) => relatives(working_set, inverse_side.index, id, at).await?,
         None => Vec::new(),
     };
-    let gone = wanted.gone(&there);
-    working_set.load_documents(far.collection, gone.iter().chain(&wanted.connect).copied().collect::<Vec<_>>()).await?;
+    let gone = wanted.to_disconnect(&there);
+    working_set
+        .load_documents(inverse_side.collection, gone.iter().chain(&wanted.connect).copied().collect::<Vec<_>>())
+        .await?;
     for holder in gone {
-        if refers(working_set, far, holder).await? == Some(id) {
-            working_set.refer(far.collection, holder, far.reference, None, at.2).await?;
+        if referenced_id(working_set, inverse_side, holder).await? == Some(id) {
+            working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, None, at.2).await?;
         }
     }
     for holder in &wanted.connect {
-        if refers(working_set, far, *holder).await? != Some(id) {
-            working_set.refer(far.collection, *holder, far.reference, Some(id), at.2).await?;
+        if referenced_id(working_set, inverse_side, *holder).await? != Some(id) {
+            working_set.set_reference(inverse_side.collection, *holder, inverse_side.reference, Some(id), at.2).await?;
         }
     }
     Ok(())
 }
 
 /// The record that `holder` currently refers to.
-async fn refers(
+async fn referenced_id(
     working_set: &mut WorkingSet<'_>,
-    far: &InverseHolder<'_>,
+    inverse_side: &InverseHolder<'_>,
     holder: DocumentId,
 ) -> Result<Option<DocumentId>, Abort> {
-    let Some(cell) = working_set.document(far.collection, holder).await? else { return Ok(None) };
-    Ok(match Document::trusted(&cell.value).field(far.reference.id) {
+    let Some(cell) = working_set.document(inverse_side.collection, holder).await? else { return Ok(None) };
+    Ok(match Document::trusted(&cell.value).field(inverse_side.reference.id) {
         ValueRef::Uuid(id) => Some(id),
         _ => None,
     })
@@ -421,7 +426,7 @@ async fn change_links(
         }
     }
     let connect: Vec<DocumentId> = wanted.connect.iter().copied().collect();
-    links::update(working_set, indexes, id, &wanted.gone(&linked), &connect).await
+    links::update(working_set, indexes, id, &wanted.to_disconnect(&linked), &connect).await
 }
 
 /// All that a record is related to.

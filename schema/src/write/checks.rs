@@ -1,4 +1,4 @@
-//! `@check`: compiled once a call, held against every document that is written.
+//! `@check` constraints: compiled once for each call, and evaluated for every written document.
 
 use super::violation;
 use crate::catalog::{Catalog, Check, Collection, Field, FieldKind, TypeId};
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use vivarium_storage::{CollectionId, Document, ValueRef};
 
-/// The checks of the types that a call has met.
+/// The compiled checks of the types that a call has written.
 #[derive(Default)]
 pub(super) struct Checks {
     collections: BTreeMap<CollectionId, Vec<CompiledCheck>>,
@@ -19,7 +19,7 @@ pub(super) struct Checks {
 
 impl Checks {
     /// Gathers the checks that a document breaks, of its collection and of the values in it.
-    pub(super) fn hold(
+    pub(super) fn evaluate(
         &mut self,
         catalog: &Catalog,
         collection: &Collection,
@@ -40,14 +40,14 @@ impl Checks {
         }
         for field in &collection.fields {
             if let FieldKind::Embedded(id) = field.kind {
-                self.hold_in(catalog, id, document.field(field.id), &place.name(&field.name), broken)?;
+                self.evaluate_embedded(catalog, id, document.field(field.id), &place.name(&field.name), broken)?;
             }
         }
         Ok(())
     }
 
     /// Gathers the checks that an embedded value breaks, or a list of them.
-    fn hold_in(
+    fn evaluate_embedded(
         &mut self,
         catalog: &Catalog,
         id: TypeId,
@@ -61,7 +61,7 @@ impl Checks {
                 return items
                     .iter()
                     .enumerate()
-                    .try_for_each(|(at, item)| self.hold_in(catalog, id, item, &place.at(at), broken));
+                    .try_for_each(|(at, item)| self.evaluate_embedded(catalog, id, item, &place.at(at), broken));
             }
             _ => return Ok(()),
         };
@@ -79,7 +79,7 @@ impl Checks {
         }
         for field in &embedded.fields {
             if let FieldKind::Embedded(inner) = field.kind {
-                self.hold_in(catalog, inner, record.field(field.id), &place.name(&field.name), broken)?;
+                self.evaluate_embedded(catalog, inner, record.field(field.id), &place.name(&field.name), broken)?;
             }
         }
         Ok(())
@@ -97,7 +97,8 @@ fn all(
     checks.iter().map(|check| compile(check).map_err(broken)).collect()
 }
 
-/// The failure of a check, at its field, or at the first that it speaks of and that holds a value: null breaks no comparison.
+/// Locates a check's failure at its field, or at the first non-null field that it mentions: null violates no
+/// comparison.
 fn blamed(
     (owner, fields): (&str, &[Field]),
     check: &Check,
@@ -106,7 +107,7 @@ fn blamed(
 ) -> Failure {
     let is_meant = |field: &&Field| match check.field {
         Some(id) => field.id == id,
-        None => violation::speaks_of(&check.predicate, &field.name),
+        None => violation::mentions(&check.predicate, &field.name),
     };
     let meant: Vec<&Field> = fields.iter().filter(is_meant).collect();
     let failure = violation::check(owner, &meant, check);

@@ -14,10 +14,10 @@ use crate::suggest::did_you_mean;
 use crate::{Code, Failure, Input, PathItem, scalar};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Value};
 
-/// Relations inside relations that one input may write through: each level is a step on the stack, and nobody's screen shows more.
+/// The maximum depth of nested writes, which bounds the stack.
 pub const NESTED_DEPTH_MAX: usize = 16;
 
-/// What an input says of one record, before anything else is read.
+/// The coerced input of one record, before any lookup.
 #[derive(Clone, Debug, std::default::Default)]
 pub(super) struct Draft {
     /// The id that the client chose, and where.
@@ -31,11 +31,11 @@ pub(super) struct Draft {
     /// `@autoIncrement` fields that were left out.
     pub(super) numbered: Vec<FieldId>,
     /// References of this record to records that are created before it.
-    pub(super) makes: Vec<(FieldId, Box<relation::Nested>)>,
+    pub(super) creates: Vec<(FieldId, Box<relation::Nested>)>,
     /// Changes of relations that other records or links hold, and of records that own references lead to.
     pub(super) changes: Vec<relation::Change>,
-    /// What is wrong with the fields that are left out above. The rest is read, so that all errors are found at once.
-    pub(super) wrong: Option<Box<Failure>>,
+    /// The errors of invalid fields. The others are still coerced, so that all errors are reported at once.
+    pub(super) errors: Option<Box<Failure>>,
 }
 
 /// A record that a key names.
@@ -67,7 +67,7 @@ pub(super) struct Coercer<'a> {
     pub(super) origin: Origin,
     /// Places whose values came in variables.
     pub(super) supplied: &'a [Vec<PathItem>],
-    /// Relations that were followed to where it reads.
+    /// The current depth of nested writes.
     pub(super) depth: usize,
 }
 
@@ -99,14 +99,14 @@ impl<'a> Coercer<'a> {
                     .field_named(name)
                     .is_some_and(|field| without.is_none_or(|without| without.id != field.id))
         };
-        let mut wrong = FailureCollector::default();
+        let mut errors = FailureCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
-        wrong.take(refuse_unknown(&type_name, given, known, names, place));
+        errors.take(refuse_unknown(&type_name, given, known, names, place));
         let mut draft = Draft::default();
         if let Some(id) = input.field("id").filter(|id| **id != Input::Null) {
             let place = place.name("id");
             let id = record_key::global_id(collection, id, &place).map_err(|failure| failure.of_field("id"));
-            draft.id = wrong.take(id).map(|id| (id, place.path()));
+            draft.id = errors.take(id).map(|id| (id, place.path()));
         }
         let from_here = |field: &&Field| without.is_none_or(|without| without.id != field.id);
         for field in collection.fields.iter().filter(from_here) {
@@ -115,9 +115,9 @@ impl<'a> Coercer<'a> {
                 Some(value) => self.given((collection, field), true, value, &place, &mut draft),
                 None => self.absent(&collection.name, field, &place, &mut draft),
             };
-            wrong.take(read.map_err(|failure| failure.of_field(&field.name)));
+            errors.take(read.map_err(|failure| failure.of_field(&field.name)));
         }
-        draft.wrong = wrong.end().err().map(Box::new);
+        draft.errors = errors.end().err().map(Box::new);
         Ok(draft)
     }
 
@@ -129,19 +129,19 @@ impl<'a> Coercer<'a> {
         place: &InputPath<'_>,
     ) -> Result<Draft, Failure> {
         let given = fields_of(&collection.update_type(), input, place)?;
-        let mut wrong = FailureCollector::default();
+        let mut errors = FailureCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| collection.field_named(name).is_some();
-        wrong.take(refuse_unknown(&collection.update_type(), given, known, names, place));
+        errors.take(refuse_unknown(&collection.update_type(), given, known, names, place));
         let mut draft = Draft::default();
         for field in &collection.fields {
             let place = place.name(&field.name);
             if let Some(value) = input.field(&field.name) {
                 let read = self.given((collection, field), false, value, &place, &mut draft);
-                wrong.take(read.map_err(|failure| failure.of_field(&field.name)));
+                errors.take(read.map_err(|failure| failure.of_field(&field.name)));
             }
         }
-        draft.wrong = wrong.end().err().map(Box::new);
+        draft.errors = errors.end().err().map(Box::new);
         Ok(draft)
     }
 
@@ -165,7 +165,7 @@ impl<'a> Coercer<'a> {
                 match relation::one(*self, Related::of(*self, field, is_new), input, place)? {
                     One::To(target) => draft.connects.push((field.id, *target)),
                     One::Nothing => draft.values.push((field.id, null(&collection.name, field, place)?)),
-                    One::Create(nested) => draft.makes.push((field.id, nested)),
+                    One::Create(nested) => draft.creates.push((field.id, nested)),
                     One::Delete => {
                         draft.values.push((field.id, Value::Null));
                         draft.changes.push(change(One::Delete));
@@ -193,15 +193,15 @@ impl<'a> Coercer<'a> {
             draft.numbered.push(field.id);
             return Ok(());
         }
-        match self.unsaid(owner, field, place, &mut draft.references)? {
+        match self.default_value(owner, field, place, &mut draft.references)? {
             Value::Null => {}
             value => draft.values.push((field.id, value)),
         }
         Ok(())
     }
 
-    /// What a stored field becomes that nothing is said of; null when nothing is to be.
-    fn unsaid(
+    /// The default of an omitted field, or null.
+    fn default_value(
         &self,
         owner: &str,
         field: &Field,
@@ -245,11 +245,11 @@ impl<'a> Coercer<'a> {
                     Input::Null => Ok(Value::Null),
                     item => self.one(owner, field, item, &place.at(at), references),
                 };
-                let mut wrong = FailureCollector::default();
-                let values = items.iter().enumerate().filter_map(|each| wrong.take(item(each))).collect();
-                wrong.end().map(|()| Value::List(values))
+                let mut errors = FailureCollector::default();
+                let values = items.iter().enumerate().filter_map(|each| errors.take(item(each))).collect();
+                errors.end().map(|()| Value::List(values))
             }
-            // GraphQL takes one element for a list of it.
+            // GraphQL coerces a single value to a list.
             item => Ok(Value::List(vec![self.one(owner, field, item, place, references)?])),
         }
     }
@@ -284,21 +284,21 @@ impl<'a> Coercer<'a> {
         references: &mut Vec<Reference>,
     ) -> Result<Value, Failure> {
         let given = fields_of(&embedded.input_type(), input, place)?;
-        let mut wrong = FailureCollector::default();
+        let mut errors = FailureCollector::default();
         let names = || embedded.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| embedded.field_named(name).is_some();
-        wrong.take(refuse_unknown(&embedded.input_type(), given, known, names, place));
+        errors.take(refuse_unknown(&embedded.input_type(), given, known, names, place));
         let mut record = Vec::with_capacity(embedded.fields.len());
         for field in &embedded.fields {
             let place = place.name(&field.name);
             let value = match input.field(&field.name) {
-                None => self.unsaid(&embedded.name, field, &place, references),
+                None => self.default_value(&embedded.name, field, &place, references),
                 Some(input) => self.member(embedded, field, input, &place, references),
             };
-            let value = wrong.take(value.map_err(|failure| failure.of_field(&field.name)));
+            let value = errors.take(value.map_err(|failure| failure.of_field(&field.name)));
             record.extend(value.filter(|value| !value.is_null()).map(|value| (field.id, value)));
         }
-        wrong.end()?;
+        errors.end()?;
         record.sort_by_key(|(field, _)| *field);
         Ok(Value::Record(record))
     }
@@ -374,11 +374,11 @@ pub(super) fn refuse_unknown<'n, N: Iterator<Item = &'n str>>(
     names: impl Fn() -> N,
     place: &InputPath<'_>,
 ) -> Result<(), Failure> {
-    let mut wrong = FailureCollector::default();
+    let mut errors = FailureCollector::default();
     for (name, _) in given.iter().filter(|(name, _)| !known(name)) {
         let meant = did_you_mean(name, names().filter(|name| known(name)));
         let message = format!("{type_name} has no field {name}.{meant}");
-        wrong.take::<()>(Err(place.name(name).fail(Code::BadUserInput, message).of_field(name)));
+        errors.take::<()>(Err(place.name(name).fail(Code::BadUserInput, message).of_field(name)));
     }
-    wrong.end()
+    errors.end()
 }

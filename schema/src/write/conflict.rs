@@ -1,6 +1,6 @@
-//! What `createXs` does with records that are there already: those that have the same value of one unique key.
+//! `onConflict` of `createXs`: handles existing records with the same value of one unique key.
 //!
-//! Each input meets the records that those before it have made. Nothing of an input whose record is left alone is written.
+//! Each input sees the records of earlier inputs. If its record is skipped, none of its nested writes happen.
 
 use super::coerce::Draft;
 use super::create::PendingRecord;
@@ -17,16 +17,16 @@ use std::collections::BTreeSet;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, IndexId, Value};
 
-/// What is done with records that are there.
+/// The policy for existing records.
 #[derive(Clone, Debug)]
 pub struct Conflict {
-    /// The unique index that tells them; `None` for the id.
+    /// The unique index that detects them; `None` for the id.
     pub key: Option<IndexId>,
-    /// What becomes of them; otherwise they are left alone.
+    /// How they are updated; `None` to skip them.
     pub overwrite: Option<Overwrite>,
 }
 
-/// How a record that is there is overwritten.
+/// How an existing record is overwritten.
 #[derive(Clone, Debug)]
 pub struct Overwrite {
     /// The fields; `None` for all that an input gives.
@@ -35,68 +35,69 @@ pub struct Overwrite {
     pub filter: Option<Filter>,
 }
 
-/// What became of a record that was there.
+/// What happened to an existing record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConflictOutcome {
-    KeyRelease,
+    Skipped,
     Changed,
 }
 
 impl Conflict {
-    /// Lays everything on the desk that tells whether records are there.
+    /// Loads the index entries that detect conflicts, in one batch.
     pub(super) async fn load<'l, 'c: 'l, 'p: 'l>(
         &self,
         working_set: &mut WorkingSet<'_>,
-        coming: impl Iterator<Item = &'l PendingRecord<'c, 'p>>,
+        pending: impl Iterator<Item = &'l PendingRecord<'c, 'p>>,
     ) -> Result<(), Abort> {
         let mut keys = Vec::new();
-        for each in coming {
+        for each in pending {
             keys.extend(self.keys(working_set, each)?);
         }
         working_set.load_entries(keys).await
     }
 
     /// The record that has the key of one that is to be created.
-    pub(super) async fn there(
+    pub(super) async fn existing_record(
         &self,
         working_set: &mut WorkingSet<'_>,
-        coming: &PendingRecord<'_, '_>,
+        pending: &PendingRecord<'_, '_>,
     ) -> Result<Option<DocumentId>, Abort> {
         if self.key.is_none() {
-            let is_there = coming.draft.id.is_some() && working_set.exists(coming.collection.id, coming.id);
-            return Ok(is_there.then_some(coming.id));
+            let is_there = pending.draft.id.is_some() && working_set.exists(pending.collection.id, pending.id);
+            return Ok(is_there.then_some(pending.id));
         }
-        working_set.load_targets(coming.draft.connects.iter().map(|(_, target)| target)).await?;
-        let keys = self.keys(working_set, coming)?;
+        working_set.load_targets(pending.draft.connects.iter().map(|(_, target)| target)).await?;
+        let keys = self.keys(working_set, pending)?;
         working_set.load_entries(keys.clone()).await?;
         Ok(keys.iter().find_map(|entry| working_set.entry(&entry.key)))
     }
 
-    /// The entries that a new record would have in the index. What it refers to and is not there has no key yet.
-    fn keys(&self, working_set: &WorkingSet<'_>, coming: &PendingRecord<'_, '_>) -> Result<Vec<EntryKey>, Abort> {
-        let Some(index) = self.key.and_then(|index| coming.collection.index(index)) else { return Ok(Vec::new()) };
+    /// The entries that a new record would have in the index. References to records that do not exist yet count as
+    /// null.
+    fn keys(&self, working_set: &WorkingSet<'_>, pending: &PendingRecord<'_, '_>) -> Result<Vec<EntryKey>, Abort> {
+        let Some(index) = self.key.and_then(|index| pending.collection.index(index)) else { return Ok(Vec::new()) };
         let mut fields = DocumentBuilder::new();
-        for (field, value) in &coming.draft.values {
+        for (field, value) in &pending.draft.values {
             fields.set(*field, value.clone());
         }
-        for (field, target) in &coming.draft.connects {
+        for (field, target) in &pending.draft.connects {
             fields.set(*field, working_set.find(target).map_or(Value::Null, Value::Uuid));
         }
-        let bytes = working_set.finished(coming.collection, fields, None, &coming.at.place())?;
+        let bytes = working_set.encode_document(pending.collection, fields, None, &pending.at.place())?;
         let document = Document::trusted(&bytes);
         let entries = entries::of_document(
             working_set.catalog,
             working_set.database,
-            coming.collection,
+            pending.collection,
             index,
-            coming.id,
+            pending.id,
             document,
         );
-        let entries = entries.map_err(|failure| coming.at.place().blame(failure))?;
-        Ok(entries.into_iter().map(|(key, _)| EntryKey { key, target: coming.collection.id }).collect())
+        let entries = entries.map_err(|failure| pending.at.place().blame(failure))?;
+        Ok(entries.into_iter().map(|(key, _)| EntryKey { key, target: pending.collection.id }).collect())
     }
 
-    /// Does with a record that is there what is to be done.
+    /// Applies the conflict policy to an existing record.
     pub(super) async fn resolve(
         &self,
         working_set: &mut WorkingSet<'_>,
@@ -104,13 +105,13 @@ impl Conflict {
         draft: Option<Draft>,
         (input, place): (&Input, &InputPath<'_>),
     ) -> Result<ConflictOutcome, Abort> {
-        let (Some(overwrite), Some(draft)) = (&self.overwrite, draft) else { return Ok(ConflictOutcome::KeyRelease) };
+        let (Some(overwrite), Some(draft)) = (&self.overwrite, draft) else { return Ok(ConflictOutcome::Skipped) };
         working_set.load_documents(collection.id, [there]).await?;
         if let Some(filter) = &overwrite.filter
             && !mutant("conflict-02")
             && working_set.matching(collection.id, &[there], filter).await?.is_empty()
         {
-            return Ok(ConflictOutcome::KeyRelease);
+            return Ok(ConflictOutcome::Skipped);
         }
         let draft = overwrite.draft(collection, input, draft);
         update_one(working_set, collection, there, &Changes::from_draft(draft, place.path())).await?;
@@ -125,11 +126,11 @@ impl Overwrite {
             collection.field(id).is_some_and(|field| input.field(&field.name).is_some())
                 && self.fields.as_ref().is_none_or(|fields| fields.contains(&id) || mutant("conflict-01"))
         };
-        let Draft { values, connects, references, makes, changes, .. } = draft;
+        let Draft { values, connects, references, creates, changes, .. } = draft;
         Draft {
             values: values.into_iter().filter(|(field, _)| is_given(*field)).collect(),
             connects: connects.into_iter().filter(|(field, _)| is_given(*field)).collect(),
-            makes: makes.into_iter().filter(|(field, _)| is_given(*field)).collect(),
+            creates: creates.into_iter().filter(|(field, _)| is_given(*field)).collect(),
             references,
             changes: if self.fields.is_none() { changes } else { Vec::new() },
             ..Draft::default()

@@ -1,6 +1,6 @@
 //! Creating records: inputs are read, what they name is fetched in a few batches, then each is written in turn.
 //!
-//! Records that are created through relations stand in the same list: those that are referred to before, all others behind.
+//! Nested creates are flattened into the same list: referenced records before their parent, all others after it.
 
 use super::coerce::Draft;
 use super::conflict::{Conflict, ConflictOutcome};
@@ -22,7 +22,7 @@ use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Value
 
 pub(super) use change::Link;
 
-/// A record on its way.
+/// A record that is about to be created.
 pub(super) struct PendingRecord<'c, 'p> {
     pub(super) collection: &'c Collection,
     pub(super) draft: Draft,
@@ -30,7 +30,7 @@ pub(super) struct PendingRecord<'c, 'p> {
     pub(super) at: InputLocation<'p>,
     /// To the record that it is created through.
     link: Option<Link>,
-    /// Made ahead where all that it refers to was there already.
+    /// Prepared in advance if all its references could be resolved.
     revision: Option<Revision<'c>>,
 }
 
@@ -62,11 +62,11 @@ pub struct Created {
 struct Group {
     all: Range<usize>,
     root: usize,
-    /// As it was read, where it may overwrite a record.
+    /// A copy of the draft, kept if it may overwrite an existing record.
     draft: Option<Draft>,
 }
 
-/// Creates a record for each input, which stands at the place beside it, or does what is said of records that are there.
+/// Creates a record for each input, or applies the conflict policy if it exists.
 pub(super) async fn create(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
@@ -74,36 +74,36 @@ pub(super) async fn create(
     conflict: Option<&Conflict>,
 ) -> Result<Created, Abort> {
     let collection = working_set.collection(collection.id);
-    let mut coming = Vec::with_capacity(data.len());
+    let mut pending = Vec::with_capacity(data.len());
     let mut groups = Vec::with_capacity(data.len());
-    let (coercer, mut wrong) = (working_set.coercer(), FailureCollector::default());
-    let read = |(input, place): &(&Input, InputPath<'_>)| wrong.take(coercer.create(collection, input, place, None));
+    let (coercer, mut errors) = (working_set.coercer(), FailureCollector::default());
+    let read = |(input, place): &(&Input, InputPath<'_>)| errors.take(coercer.create(collection, input, place, None));
     let drafts: Vec<Draft> = data.iter().filter_map(read).collect();
-    wrong.end()?;
+    errors.end()?;
     for (draft, (_, place)) in drafts.into_iter().zip(data) {
         let kept = conflict.is_some_and(|conflict| conflict.overwrite.is_some()).then(|| draft.clone());
-        let start = coming.len();
-        let root = add(working_set, (collection, draft), InputLocation::Given(*place), None, &mut coming)?;
-        groups.push(Group { all: start..coming.len(), root, draft: kept });
+        let start = pending.len();
+        let root = add(working_set, (collection, draft), InputLocation::Given(*place), None, &mut pending)?;
+        groups.push(Group { all: start..pending.len(), root, draft: kept });
     }
-    // To write a thousand records because one of them is wrong would be in vain.
+    // The mutation will be rolled back, so skip writing the batch.
     if data.len() > 1 && working_set.deferred.is_broken() {
         return Ok(Created::default());
     }
-    number_all(working_set, &mut coming).await?;
-    fetch(working_set, &mut coming).await?;
+    number_all(working_set, &mut pending).await?;
+    fetch(working_set, &mut pending).await?;
     if let Some(conflict) = conflict {
-        conflict.load(working_set, groups.iter().map(|group| &coming[group.root])).await?;
+        conflict.load(working_set, groups.iter().map(|group| &pending[group.root])).await?;
     }
     let mut created = Created::default();
-    let mut list = coming.into_iter();
-    // A change of other records may have moved what was found ahead.
+    let mut list = pending.into_iter();
+    // A write to other records invalidates the revisions that were prepared in advance.
     let mut moved = false;
     for (group, (input, place)) in groups.into_iter().zip(data) {
         let all: Vec<PendingRecord<'_, '_>> = list.by_ref().take(group.all.len()).collect();
         let root = group.root - group.all.start;
         if let Some(conflict) = conflict
-            && let Some(there) = conflict.there(working_set, &all[root]).await?
+            && let Some(there) = conflict.existing_record(working_set, &all[root]).await?
         {
             sometimes("a record that is to be created is there");
             if conflict.resolve(working_set, (collection, there), group.draft, (input, place)).await?
@@ -117,15 +117,15 @@ pub(super) async fn create(
         }
         created.ids.push(all[root].id);
         created.affected += 1;
-        for coming in all {
-            moved |= write(working_set, coming, moved).await? == change::ChangeEffect::Records;
+        for pending in all {
+            moved |= write(working_set, pending, moved).await? == change::ChangeEffect::Records;
         }
     }
     Ok(created)
 }
 
 /// Creates a record through a relation of another, which is there.
-pub(super) fn through<'f>(
+pub(super) fn create_nested<'f>(
     working_set: &'f mut WorkingSet<'_>,
     target: CollectionId,
     nested: Nested,
@@ -133,15 +133,16 @@ pub(super) fn through<'f>(
 ) -> Pin<Box<dyn Future<Output = Result<DocumentId, Abort>> + Send + 'f>> {
     Box::pin(async move {
         let collection = working_set.collection(target);
-        let mut coming = Vec::new();
+        let mut pending = Vec::new();
         working_set.spend(1, &InputPath::Root(&nested.path))?;
-        let root = add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, &mut coming)?;
-        let id = coming[root].id;
-        number_all(working_set, &mut coming).await?;
-        fetch(working_set, &mut coming).await?;
+        let root =
+            add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, &mut pending)?;
+        let id = pending[root].id;
+        number_all(working_set, &mut pending).await?;
+        fetch(working_set, &mut pending).await?;
         let mut moved = false;
-        for coming in coming {
-            moved |= write(working_set, coming, moved).await? == change::ChangeEffect::Records;
+        for pending in pending {
+            moved |= write(working_set, pending, moved).await? == change::ChangeEffect::Records;
         }
         Ok(id)
     })
@@ -153,17 +154,17 @@ fn add<'c, 'p>(
     (collection, mut draft): (&'c Collection, Draft),
     at: InputLocation<'p>,
     link: Option<Link>,
-    coming: &mut Vec<PendingRecord<'c, 'p>>,
+    pending: &mut Vec<PendingRecord<'c, 'p>>,
 ) -> Result<usize, Failure> {
-    draft.wrong.take().into_iter().for_each(|wrong| working_set.deferred.refuse(*wrong));
+    draft.errors.take().into_iter().for_each(|errors| working_set.deferred.refuse(*errors));
     let id = draft.id.as_ref().map_or_else(|| working_set.runtime.document_id(), |(id, _)| *id);
     if let Some(Link::Reference(field, to)) = link {
         draft.values.push((field, Value::Uuid(to)));
     }
-    for (field, nested) in std::mem::take(&mut draft.makes) {
+    for (field, nested) in std::mem::take(&mut draft.creates) {
         let target = collection.field(field).and_then(|field| field.relation()).expect("a reference leads on").0;
-        let made = nest(working_set, target, *nested, None, coming)?;
-        draft.values.push((field, Value::Uuid(coming[made].id)));
+        let made = nest(working_set, target, *nested, None, pending)?;
+        draft.values.push((field, Value::Uuid(pending[made].id)));
     }
     let mut below = Vec::new();
     for change in &mut draft.changes {
@@ -177,10 +178,10 @@ fn add<'c, 'p>(
         };
         below.extend(change.action.take_creates().into_iter().map(|nested| (target, link, nested)));
     }
-    let place = coming.len();
-    coming.push(PendingRecord { collection, draft, id, at, link, revision: None });
+    let place = pending.len();
+    pending.push(PendingRecord { collection, draft, id, at, link, revision: None });
     for (target, link, nested) in below {
-        nest(working_set, target, nested, Some(link), coming)?;
+        nest(working_set, target, nested, Some(link), pending)?;
     }
     Ok(place)
 }
@@ -190,20 +191,20 @@ fn nest<'c>(
     target: CollectionId,
     nested: Nested,
     link: Option<Link>,
-    coming: &mut Vec<PendingRecord<'c, '_>>,
+    pending: &mut Vec<PendingRecord<'c, '_>>,
 ) -> Result<usize, Failure> {
     working_set.spend(1, &InputPath::Root(&nested.path))?;
     let collection = working_set.collection(target);
-    add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, coming)
+    add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, pending)
 }
 
 /// Writes a record, its links, and what it changes of others.
 async fn write(
     working_set: &mut WorkingSet<'_>,
-    coming: PendingRecord<'_, '_>,
+    pending: PendingRecord<'_, '_>,
     moved: bool,
 ) -> Result<change::ChangeEffect, Abort> {
-    let PendingRecord { collection, draft, id, at, link, revision } = coming;
+    let PendingRecord { collection, draft, id, at, link, revision } = pending;
     let place = at.place();
     if matches!(at, InputLocation::Nested(_)) {
         sometimes("a record is created through a relation");
@@ -236,34 +237,34 @@ async fn write(
 }
 
 /// Gives all records their numbers, and moves sequences past the numbers that clients chose.
-async fn number_all(working_set: &WorkingSet<'_>, coming: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
+async fn number_all(working_set: &WorkingSet<'_>, pending: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
     let mut collections: BTreeMap<CollectionId, &Collection> = BTreeMap::new();
-    for each in coming.iter() {
+    for each in pending.iter() {
         collections.entry(each.collection.id).or_insert(each.collection);
     }
     for collection in collections.into_values() {
         if collection.fields.iter().any(|field| field.auto_increment.is_some()) {
-            pass_chosen(working_set, collection, coming).await?;
-            number(working_set, collection, coming).await?;
+            advance_past_given(working_set, collection, pending).await?;
+            number(working_set, collection, pending).await?;
         }
     }
     Ok(())
 }
 
 /// The drafts of one collection's records.
-fn drafts<'l>(collection: &Collection, coming: &'l [PendingRecord<'_, '_>]) -> impl Iterator<Item = &'l Draft> {
+fn drafts<'l>(collection: &Collection, pending: &'l [PendingRecord<'_, '_>]) -> impl Iterator<Item = &'l Draft> {
     let id = collection.id;
-    coming.iter().filter(move |each| each.collection.id == id).map(|each| &each.draft)
+    pending.iter().filter(move |each| each.collection.id == id).map(|each| &each.draft)
 }
 
 /// Gives `@autoIncrement` fields their numbers, one block for all records.
 async fn number(
     working_set: &WorkingSet<'_>,
     collection: &Collection,
-    coming: &mut [PendingRecord<'_, '_>],
+    pending: &mut [PendingRecord<'_, '_>],
 ) -> Result<(), Abort> {
     let mut wanted: BTreeMap<FieldId, usize> = BTreeMap::new();
-    for field in drafts(collection, coming).flat_map(|draft| &draft.numbered) {
+    for field in drafts(collection, pending).flat_map(|draft| &draft.numbered) {
         *wanted.entry(*field).or_default() += 1;
     }
     for (id, count) in wanted {
@@ -278,7 +279,7 @@ async fn number(
                 .with("fields", vec![field.name.clone()])
                 .into());
         }
-        let of = coming.iter_mut().filter(|each| each.collection.id == collection.id).map(|each| &mut each.draft);
+        let of = pending.iter_mut().filter(|each| each.collection.id == collection.id).map(|each| &mut each.draft);
         for (draft, number) in of.filter(|draft| draft.numbered.contains(&id)).zip(numbers) {
             draft.values.push((id, Value::Int(number)));
         }
@@ -287,13 +288,13 @@ async fn number(
 }
 
 /// Moves the sequences of `@autoIncrement` fields past the numbers that clients chose.
-async fn pass_chosen(
+async fn advance_past_given(
     working_set: &WorkingSet<'_>,
     collection: &Collection,
-    coming: &[PendingRecord<'_, '_>],
+    pending: &[PendingRecord<'_, '_>],
 ) -> Result<(), Abort> {
     for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
-        let chosen = drafts(collection, coming).filter(|draft| !draft.numbered.contains(&field.id));
+        let chosen = drafts(collection, pending).filter(|draft| !draft.numbered.contains(&field.id));
         let numbers = chosen.flat_map(|draft| &draft.values).filter(|(id, _)| *id == field.id);
         let greatest =
             numbers.filter_map(|(_, value)| if let Value::Int(number) = value { Some(*number) } else { None });
@@ -304,24 +305,24 @@ async fn pass_chosen(
     Ok(())
 }
 
-/// Lays everything on the desk that the drafts name, a batch for each step, and makes what can be made ahead.
-async fn fetch(working_set: &mut WorkingSet<'_>, coming: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
-    let chosen = coming.iter().filter(|each| each.draft.id.is_some());
+/// Loads everything that the drafts refer to, one batch for each step, and prepares the revisions that it can.
+async fn fetch(working_set: &mut WorkingSet<'_>, pending: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
+    let chosen = pending.iter().filter(|each| each.draft.id.is_some());
     let chosen = chosen.map(|each| (each.collection.id, each.id));
-    let references = coming.iter().flat_map(|each| &each.draft.references);
+    let references = pending.iter().flat_map(|each| &each.draft.references);
     let references = references.map(|reference| (reference.target, reference.id));
     let documents: Vec<_> = chosen.chain(references).collect();
     working_set.load(documents).await?;
-    let connected = coming.iter().flat_map(|each| &each.draft.connects).map(|(_, target)| target);
-    let changed = coming.iter().flat_map(|each| &each.draft.changes).flat_map(|change| change.action.targets());
+    let connected = pending.iter().flat_map(|each| &each.draft.connects).map(|(_, target)| target);
+    let changed = pending.iter().flat_map(|each| &each.draft.changes).flat_map(|change| change.action.targets());
     working_set.load_targets(connected.chain(changed)).await?;
     let mut changes: Vec<(&Collection, &relation::Change)> = Vec::new();
-    for each in coming.iter() {
+    for each in pending.iter() {
         changes.extend(each.draft.changes.iter().map(|change| (each.collection, change)));
     }
     change::load_holders(working_set, &changes).await?;
     let mut keys = Vec::new();
-    for each in coming {
+    for each in pending {
         let there = each.draft.connects.iter().all(|(_, target)| working_set.find(target).is_some());
         if there {
             let revision = revise(working_set, each.collection, each.id, &each.draft, &each.at.place())?;
@@ -344,7 +345,7 @@ fn revise<'c>(
         fields.set(*field, value.clone());
     }
     for (field, target) in &draft.connects {
-        if let Some(id) = working_set.named(target)? {
+        if let Some(id) = working_set.find_or_defer(target)? {
             fields.set(*field, Value::Uuid(id));
         }
     }

@@ -1,6 +1,6 @@
-//! Deleting records: who refers to them is found level by level, then all that goes goes together.
+//! Deleting records: the cascade is computed level by level, then all its records are removed together.
 //!
-//! A record that restricts does not, when it is deleted by the same cascade. Cycles end: a record goes once.
+//! A record does not restrict a cascade that deletes it too. Each record is visited once, so cycles terminate.
 
 use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
 use super::violation;
@@ -55,7 +55,7 @@ pub(super) async fn delete(
     }
     for (holder, ids) in set_null {
         for (id, paths) in ids {
-            empty(working_set, holder, id, &paths, &to_delete, place).await?;
+            clear_references(working_set, holder, id, &paths, &to_delete, place).await?;
         }
     }
     Ok(())
@@ -79,7 +79,7 @@ impl Budget<'_> {
         }
     }
 
-    /// Rows to look at: one more than may be changed tells that there are too many.
+    /// The scan limit: one extra row shows that the budget is exceeded.
     fn rows(&self) -> usize {
         self.left + 1
     }
@@ -143,7 +143,7 @@ fn holders_below<'c>(
     }
 }
 
-/// All records that go: the first ones, and those that refer to one that goes and cascade.
+/// The given records and all that their deletion cascades to.
 async fn cascade(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
@@ -181,13 +181,13 @@ async fn cascade(
     Ok(to_delete)
 }
 
-/// Refuses when a record that stays refers to one that goes, and restricts.
+/// Fails if a surviving record has a restricting reference to a deleted one.
 async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: &InputPath<'_>) -> Result<(), Abort> {
     for holder in holders(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
         let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
         let going = to_delete.get(&holder.collection.id);
-        // So many rows may all be of records that go: one more would tell of one that stays.
+        // Read enough rows to get past all records that are being deleted.
         let rows = going.map_or(0, BTreeSet::len) + NAMED_MAX + 1;
         let found = working_set.view.relatives(holder.index_ref(), &targets, rows).await?;
         for (target, by) in targets.into_iter().zip(found) {
@@ -221,7 +221,7 @@ async fn set_null(
         let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
         let going = to_delete.get(&holder.collection.id);
-        // Those that go were counted already.
+        // Deleted records were already charged to the budget.
         let rows = budget.rows() + going.map_or(0, BTreeSet::len);
         for id in working_set.view.relatives(holder.index_ref(), &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
@@ -236,7 +236,7 @@ async fn set_null(
     Ok(set_null)
 }
 
-/// The entries of all links of records that go, and the records that have too many of them.
+/// The link entries to remove, and the records whose links get a tombstone instead.
 async fn links(
     working_set: &mut WorkingSet<'_>,
     to_delete: &Records,
@@ -252,7 +252,7 @@ async fn links(
         let Some(ids) = to_delete.get(&side.collection) else { continue };
         let ids: Vec<DocumentId> = ids.iter().copied().collect();
         let going = to_delete.get(&side.other);
-        // So many rows may all be of records that go: one more would tell of one that stays.
+        // Read enough rows to get past all records that are being deleted.
         let rows = LINKS_EACH_MAX.max(going.map_or(0, BTreeSet::len) + NAMED_MAX) + 1;
         let found = working_set.view.relatives(indexes.forward, &ids, rows).await?;
         for (id, others) in ids.into_iter().zip(found) {
@@ -304,9 +304,8 @@ pub(crate) fn link_sides(catalog: &Catalog) -> Vec<LinkSide<'_>> {
             let FieldKind::ManyToMany { target, inverse, links, inverse_links, on_delete } = field.kind else {
                 continue;
             };
-            // Said of a relation with two sides, it is about the records of its own side; with one side, about those
-            // that the links lead to.
-            let (near, far) = match inverse {
+            // In a two-sided relation `onDelete` governs the field's own records; in a one-sided relation, the targets.
+            let (near, inverse_side) = match inverse {
                 Some(_) => (on_delete, None),
                 None => (OnDelete::SetNull, Some(on_delete)),
             };
@@ -320,7 +319,7 @@ pub(crate) fn link_sides(catalog: &Catalog) -> Vec<LinkSide<'_>> {
                 declared,
                 name,
             });
-            if let Some(on_delete) = far {
+            if let Some(on_delete) = inverse_side {
                 let (links, inverse_links) = (inverse_links, links);
                 sides.push(LinkSide {
                     collection: target,
@@ -337,8 +336,8 @@ pub(crate) fn link_sides(catalog: &Catalog) -> Vec<LinkSide<'_>> {
     sides
 }
 
-/// Empties references of a record that stays.
-async fn empty(
+/// Sets a surviving record's references to deleted records to null.
+async fn clear_references(
     working_set: &mut WorkingSet<'_>,
     holder: CollectionId,
     id: DocumentId,
@@ -358,19 +357,19 @@ async fn empty(
         let Some(gone) = to_delete.get(target) else { continue };
         // Two paths may begin alike: the second works on what the first left.
         let value = roots.entry(*first).or_insert_with(|| Document::trusted(&cell.value).field(*first).to_value());
-        empty_below(value, rest, gone);
+        clear_below(value, rest, gone);
     }
     let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
     roots.into_iter().for_each(|(field, value)| fields.set(field, value));
     working_set.rewrite(collection, id, &cell, fields, place).await
 }
 
-fn empty_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {
+fn clear_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {
     match (value, rest) {
-        (Value::List(items), _) => items.iter_mut().for_each(|item| empty_below(item, rest, gone)),
+        (Value::List(items), _) => items.iter_mut().for_each(|item| clear_below(item, rest, gone)),
         (Value::Record(fields), [first, rest @ ..]) => {
             for (_, value) in fields.iter_mut().filter(|(field, _)| field == first) {
-                empty_below(value, rest, gone);
+                clear_below(value, rest, gone);
             }
             fields.retain(|(_, value)| !value.is_null());
         }

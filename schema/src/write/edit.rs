@@ -1,6 +1,6 @@
 //! What an update does beside setting fields: adding to numbers, changing lists, merging into values.
 //!
-//! Invariant: one part changes a field, but for `pull` and `push`, which go together: what is pulled goes first.
+//! Invariant: only one argument may change a field, except that `pull` may be followed by `push`.
 
 use super::coerce::{Coercer, Draft, fields_of, refuse_unknown};
 use crate::catalog::{Collection, Embedded, Field, FieldKind, Scalar};
@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value};
 
-/// An update, as its arguments say it.
+/// The arguments of an update.
 #[derive(Clone, Debug)]
 pub struct Edit<'a> {
     /// The argument that `data` comes from, for `inputPath`.
@@ -21,7 +21,7 @@ pub struct Edit<'a> {
     pub data: Option<Cow<'a, Input>>,
     /// Of its Increment type: what is added to numbers.
     pub increment: Option<Cow<'a, Input>>,
-    /// Of its ListChange type: elements that are put behind those that are there.
+    /// Of its ListChange type: elements to append.
     pub push: Option<Cow<'a, Input>>,
     /// Of its ListChange type: elements that are taken out wherever they are.
     pub pull: Option<Cow<'a, Input>>,
@@ -52,7 +52,7 @@ impl Edit<'_> {
     }
 }
 
-/// An update, read: what depends on the record is still open.
+/// A coerced update, ready to be applied to any record.
 #[derive(Clone, Debug)]
 pub(super) struct Changes {
     /// Where its parts stand.
@@ -77,13 +77,13 @@ enum Merge {
     Json(Value),
     Members {
         members: Vec<(FieldId, Merge)>,
-        /// What the patch makes of nothing.
+        /// The result if the stored value is null.
         fresh: Result<Value, Failure>,
     },
 }
 
 impl Changes {
-    /// Reads all that can be read without the record. `None` when the update says nothing.
+    /// Coerces the arguments of an update. `None` if there are none.
     ///
     /// # Errors
     /// `BAD_USER_INPUT` with `inputPath`.
@@ -103,15 +103,15 @@ impl Changes {
         let Some((first, _)) = given.into_iter().find(|(_, input)| input.is_some()) else { return Ok(None) };
         let mut changes = Changes::from_draft(Draft::default(), Vec::new());
         changes.first = first;
-        let mut wrong = FailureCollector::default();
+        let mut errors = FailureCollector::default();
         for (part, input) in given {
             if let Some(input) = input {
-                wrong.take(changes.part(coercer, collection, part, input));
+                errors.take(changes.part(coercer, collection, part, input));
             }
         }
-        if let Err(wrong) = wrong.end() {
-            let before = changes.draft.wrong.take();
-            changes.draft.wrong = Some(Box::new(before.map_or(wrong.clone(), |before| before.and(wrong))));
+        if let Err(errors) = errors.end() {
+            let before = changes.draft.errors.take();
+            changes.draft.errors = Some(Box::new(before.map_or(errors.clone(), |before| before.and(errors))));
         }
         Ok(Some(changes))
     }
@@ -171,14 +171,14 @@ impl Changes {
         let given = fields_of(&type_name, input, &place)?;
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| collection.field_named(name).is_some_and(takes);
-        let mut wrong = FailureCollector::default();
-        wrong.take(refuse_unknown(&type_name, given, known, names, &place));
+        let mut errors = FailureCollector::default();
+        errors.take(refuse_unknown(&type_name, given, known, names, &place));
         for field in collection.fields.iter().filter(|field| takes(field)) {
             let Some(input) = input.field(&field.name) else { continue };
             let read = self.part_of(coercer, (collection, field), part, input, &place.name(&field.name));
-            wrong.take(read.map_err(|failure| failure.of_field(&field.name)));
+            errors.take(read.map_err(|failure| failure.of_field(&field.name)));
         }
-        wrong.end()
+        errors.end()
     }
 
     /// One field of a part that does not just set it.
@@ -230,7 +230,7 @@ impl Changes {
     /// Changes the fields of one record.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath` for a sum that does not fit, and for what is merged into nothing and is not whole.
+    /// `BAD_USER_INPUT` with `inputPath` if an increment overflows, or if a merge into null lacks required fields.
     pub(super) fn apply(
         &self,
         collection: &Collection,
@@ -268,15 +268,15 @@ impl Changes {
 
     /// True for a field that the input names.
     fn changes(&self, field: FieldId) -> bool {
-        let Draft { values, connects, makes, changes, .. } = &self.draft;
+        let Draft { values, connects, creates, changes, .. } = &self.draft;
         self.parts.contains_key(&field)
             || values.iter().any(|(changed, _)| *changed == field)
             || connects.iter().any(|(changed, _)| *changed == field)
-            || makes.iter().any(|(changed, _)| *changed == field)
+            || creates.iter().any(|(changed, _)| *changed == field)
             || changes.iter().any(|change| change.field == field)
     }
 
-    /// Says of a failure of the record as a whole that it is at the part that is to blame.
+    /// Points a record-level failure at the argument that caused it.
     pub(super) fn locate(&self, collection: &Collection, failure: &mut Failure) {
         failure.each(&mut |failure| self.locate_one(collection, failure));
     }
@@ -285,7 +285,7 @@ impl Changes {
         let named = |name: &serde_json::Value| name.as_str().and_then(|name| collection.field_named(name));
         let is_sent = |name: &&serde_json::Value| named(name).is_some_and(|field| self.changes(field.id));
         let fields = failure.extra.iter().find(|(name, _)| *name == "fields").and_then(|(_, fields)| fields.as_array());
-        // A check of the whole type speaks of several fields. A form can only mark those that it has sent.
+        // A type-level check involves several fields, but a form can only mark those that it sent.
         let sent = fields.and_then(|fields| fields.iter().find(is_sent)).cloned();
         let path = failure.extra.iter_mut().find(|(name, _)| *name == "inputPath");
         let Some((_, serde_json::Value::Array(path))) = path else { return };

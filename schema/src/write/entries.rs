@@ -10,6 +10,8 @@ use crate::{Code, Failure, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
 use vivarium_storage::{DatabaseId, Document, DocumentId, IndexId, Key, ValueRef};
 
+pub(crate) use crate::view::relation_prefix as under;
+
 /// The entries of one index for one document, ascending by key, each key once.
 ///
 /// # Errors
@@ -60,8 +62,6 @@ pub(crate) fn of_link(
     [link_key(database, links, from, to), link_key(database, inverse_links, to, from)]
 }
 
-pub(crate) use crate::view::relation_prefix as under;
-
 /// A tuple of an index, as far as it is encoded.
 #[derive(Clone)]
 struct Tuple {
@@ -82,14 +82,14 @@ impl Tuple {
     }
 }
 
-/// What an index holds of an element that no list is met on the way to.
+/// The indexed value of an element whose path crosses no list.
 fn element_value<'a>(document: Document<'a>, element: &IndexElement) -> ValueRef<'a> {
     let value = value_at(document, &element.path);
     if element.json.is_empty() {
         return value;
     }
     match walk(value, &element.json) {
-        // Their contents are not looked up by: one mark stands for all of them, which no JSON value is equal to.
+        // Containers are not indexed by content. They share one marker, which equals no JSON value.
         ValueRef::Map(_) | ValueRef::List(_) => ValueRef::Bytes(JSON_CONTAINER),
         value => value,
     }

@@ -44,10 +44,10 @@ pub use working_set::NESTED_MAX;
 /// Where records come from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Origin {
-    /// A client: what the server sets itself, it sets.
+    /// A client: the server sets read-only fields and update times.
     #[default]
     Application,
-    /// A copy of records that a server wrote: fields that are read-only, and times of updates, are as they are given.
+    /// An import: read-only fields and update times are taken as given.
     Copy,
 }
 
@@ -55,15 +55,15 @@ pub enum Origin {
 pub struct Writer<'a> {
     /// Where reads and writes go.
     pub view: View<'a>,
-    /// Time and chance for ids.
+    /// The clock and the random numbers for ids.
     pub runtime: &'a Runtime,
     /// Numbers for `@autoIncrement`.
     pub sequences: &'a Sequences,
     /// The transaction's time, in microseconds: `@default(now: true)`, `@updatedAt`.
     pub now_micros: i64,
-    /// What is checked before the transaction commits, however often it is written to: see [`Writer::settle`].
+    /// The constraints that are checked before the commit, across all calls: see [`Writer::settle`].
     pub deferred: &'a mut Deferred,
-    /// Who says what the records hold.
+    /// Whether server-managed fields may be given.
     pub origin: Origin,
 }
 
@@ -96,7 +96,7 @@ impl Writer<'_> {
     ) -> Result<Vec<DocumentId>, Abort> {
         Ok(self.create_unless(collection, data, None, path).await?.ids)
     }
-    /// As [`Writer::create`], and does what is said of records that are there already.
+    /// As [`Writer::create`], with a policy for existing records.
     ///
     /// # Errors
     /// As [`Writer::create`].
@@ -132,7 +132,7 @@ impl Writer<'_> {
         working_set.preload(collection.id, records);
         update::update(&mut working_set, collection, &ids, edit).await
     }
-    /// Deletes records and does to those who refer to them what their `onDelete` says.
+    /// Deletes records and applies `onDelete` to the records that refer to them.
     ///
     /// # Errors
     /// `REFERENCE_VIOLATION` when one of them restricts; `NOT_FOUND`; `AFFECTED_LIMIT_EXCEEDED`.
@@ -157,7 +157,7 @@ impl Writer<'_> {
         delete::delete(&mut working_set, collection, &ids, &InputPath::Whole(path)).await
     }
 
-    /// Checks what was deferred. Nothing may be committed before it has found nothing.
+    /// Checks the deferred constraints. This must succeed before the transaction commits.
     ///
     /// # Errors
     /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION` of the writes that are to blame.

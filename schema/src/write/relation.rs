@@ -1,4 +1,4 @@
-//! What inputs say of relations: which records come, which go, and what becomes of those that stay.
+//! Coerces the relation fields of inputs: connect, disconnect, and nested create, update and delete.
 //!
 //! Nothing is read here. What is created or changed below a relation is coerced as a whole, however deep it goes.
 
@@ -34,8 +34,8 @@ pub(super) enum One {
     Delete,
 }
 
-/// What becomes of a relation to many records. What is done first stands first: what is to go goes before what comes, and what is
-/// named in both stays.
+/// The changes of a to-many relation, in the order in which they are applied. A record that is both disconnected and
+/// connected stays.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Many {
     pub(super) update: Vec<(Target, Changes)>,
@@ -100,7 +100,7 @@ pub(super) struct Related<'c> {
     pub(super) target: &'c Collection,
     /// The field on the other side, which is set from here.
     inverse: Option<FieldId>,
-    /// It is said of a record that is created: nothing is there yet.
+    /// The parent is being created, so it has no related records yet.
     is_new: bool,
     can_be_empty: bool,
 }
@@ -259,9 +259,10 @@ fn each<T>(
             Err(place.fail(Code::BadUserInput, message))
         }
         Input::List(items) => {
-            let mut wrong = FailureCollector::default();
-            let read = items.iter().enumerate().filter_map(|(at, item)| wrong.take(one(item, &place.at(at)))).collect();
-            wrong.end().map(|()| read)
+            let mut errors = FailureCollector::default();
+            let read =
+                items.iter().enumerate().filter_map(|(at, item)| errors.take(one(item, &place.at(at)))).collect();
+            errors.end().map(|()| read)
         }
         item => Ok(vec![one(item, place)?]),
     }

@@ -1,6 +1,6 @@
 //! Writing one record: its next document, its checks, and the index entries that change with it.
 
-use super::deferred::{KeyRelease, behind};
+use super::deferred::{KeyRelease, suffixed_key};
 use super::working_set::WorkingSet;
 use super::{Origin, entries, violation};
 use crate::catalog::{Collection, Field, FieldKind, Index};
@@ -15,7 +15,7 @@ use vivarium_storage::{
     Cell, CollectionId, Document, DocumentBuilder, DocumentId, Error, FieldId, IndexId, Key, Value, Version,
 };
 
-/// A record as it is going to be, checked but for the keys that others may have.
+/// The next version of a record, checked for everything except uniqueness.
 pub(super) struct Revision<'c> {
     pub(super) collection: &'c Collection,
     pub(super) id: DocumentId,
@@ -28,8 +28,8 @@ pub(super) struct Revision<'c> {
     broken: Option<Failure>,
 }
 
-/// A reference on its way to another record: the write of one may let another go.
-pub(super) type Refer<'f> = Pin<Box<dyn Future<Output = Result<(), Abort>> + Send + 'f>>;
+/// Boxed, because setting one reference may clear another.
+pub(super) type SetReference<'f> = Pin<Box<dyn Future<Output = Result<(), Abort>> + Send + 'f>>;
 
 impl Revision<'_> {
     /// Keys that no other record may have.
@@ -43,7 +43,7 @@ impl Revision<'_> {
 
 impl<'a> WorkingSet<'a> {
     /// The document of a record, with its computed fields.
-    pub(super) fn finished(
+    pub(super) fn encode_document(
         &self,
         collection: &Collection,
         fields: DocumentBuilder,
@@ -51,12 +51,12 @@ impl<'a> WorkingSet<'a> {
         place: &InputPath<'_>,
     ) -> Result<Vec<u8>, Abort> {
         let finish = |fields: DocumentBuilder| {
-            fields.finish(self.catalog.version, created).map_err(|error| unfit(collection, error, place))
+            fields.finish(self.catalog.version, created).map_err(|error| document_limit_error(collection, error, place))
         };
         let document = finish(fields)?;
         let computed = compute::stored(collection, Document::trusted(&document));
         let computed = match computed {
-            // What it is made of may be what is wrong.
+            // The cause may be an invalid input, which is already reported.
             Err(_) if self.deferred.is_broken() => Vec::new(),
             computed => computed.map_err(|(field, fragment)| uncomputed(collection, field, &fragment, place))?,
         };
@@ -82,12 +82,12 @@ impl<'a> WorkingSet<'a> {
             let written = (cell.version != UNCOMMITTED).then_some(cell.version);
             Document::trusted(&cell.value).created().or(written)
         });
-        let document = self.finished(collection, fields, created, place)?;
+        let document = self.encode_document(collection, fields, created, place)?;
         let after = Document::trusted(&document);
         let seen = compute::read(collection, after);
         let mut broken = FailureCollector::default();
         let shown = seen.as_deref().map_or(after, Document::trusted);
-        self.checks.hold(self.catalog, collection, shown, place, &mut broken)?;
+        self.checks.evaluate(self.catalog, collection, shown, place, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
         let mut revision = Revision { collection, id, document: Vec::new(), added, removed, broken };
         for index in collection.indexes.iter().filter(|index| index.ready || !mutant("idx-06")) {
@@ -116,7 +116,7 @@ impl<'a> WorkingSet<'a> {
         for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
-            self.refer(collection, holder, field, None, place).await?;
+            self.set_reference(collection, holder, field, None, place).await?;
         }
         let Revision { collection, id, document, added, removed, broken } = revision;
         broken.into_iter().for_each(|broken| self.deferred.refuse(broken));
@@ -128,9 +128,9 @@ impl<'a> WorkingSet<'a> {
                 && let Some(there) = self.entry(&key)
                 && !mutant("idx-05")
             {
-                let failure = self.taken(collection, index, &document, place);
+                let failure = self.unique_violation(collection, index, &document, place);
                 self.deferred.share(&key, there, id, failure);
-                self.put_entry(behind(&key, there), there.0.to_vec(), there);
+                self.put_entry(suffixed_key(&key, there), there.0.to_vec(), there);
             }
             self.put_entry(key, value, id);
         }
@@ -138,13 +138,13 @@ impl<'a> WorkingSet<'a> {
         Ok(())
     }
 
-    /// Records whose reference a revision takes over: on either side of a one-to-one relation, what is connected moves.
+    /// The records that lose their one-to-one reference because this revision takes their target.
     fn displaced(&self, revision: &Revision<'_>) -> Vec<(DocumentId, &'a Field)> {
         let mut displaced = Vec::new();
         for (key, _, index) in revision.added.iter().filter(|(.., index)| index.unique && index.relation) {
             let Some(there) = self.entry(key) else { continue };
 
-            // One that is required stays, and shares the place until it leads elsewhere.
+            // A required reference stays, and shares the unique key until it is pointed elsewhere.
             let holds = |field: &&Field| !field.required && self.is_one_to_one(field, index.id);
             let field = self.collection(revision.collection.id).fields.iter().find(holds);
             displaced.extend(field.filter(|_| there != revision.id).map(|field| (there, field)));
@@ -159,7 +159,13 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// The failure of a record whose unique key another has.
-    fn taken(&self, collection: &Collection, index: &Index, document: &[u8], place: &InputPath<'_>) -> Failure {
+    fn unique_violation(
+        &self,
+        collection: &Collection,
+        index: &Index,
+        document: &[u8],
+        place: &InputPath<'_>,
+    ) -> Failure {
         let document = Document::trusted(document);
         let seen = compute::read(collection, document);
         let document = seen.as_deref().map_or(document, Document::trusted);
@@ -174,9 +180,9 @@ impl<'a> WorkingSet<'a> {
     fn release(&mut self, key: Key, id: DocumentId) {
         match self.deferred.leave(&key, id) {
             KeyRelease::Free => self.delete_entry(key),
-            KeyRelease::Behind => self.delete_entry(behind(&key, id)),
+            KeyRelease::Suffixed => self.delete_entry(suffixed_key(&key, id)),
             KeyRelease::To(other) => {
-                self.delete_entry(behind(&key, other));
+                self.delete_entry(suffixed_key(&key, other));
                 self.put_entry(key, other.0.to_vec(), other);
             }
         }
@@ -196,14 +202,14 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Sets a reference of a record to another, or empties it.
-    pub(super) fn refer<'f>(
+    pub(super) fn set_reference<'f>(
         &'f mut self,
         collection: CollectionId,
         id: DocumentId,
         field: &'f Field,
         to: Option<DocumentId>,
         place: &'f InputPath<'f>,
-    ) -> Refer<'f> {
+    ) -> SetReference<'f> {
         Box::pin(async move {
             let collection = self.collection(collection);
 
@@ -218,7 +224,7 @@ impl<'a> WorkingSet<'a> {
         })
     }
 
-    /// Writes other fields of a record that is there, and the time.
+    /// Replaces the fields of an existing record and sets its `@updatedAt` fields.
     pub(super) async fn rewrite(
         &mut self,
         collection: &Collection,
@@ -232,13 +238,18 @@ impl<'a> WorkingSet<'a> {
             fields.set(field.id, super::coerce::now(field, self.now_micros));
         }
         let revision = self.revise(collection, id, Some(old), fields, place)?;
-        self.pass_numbers(collection, old, &revision).await?;
+        self.advance_sequences(collection, old, &revision).await?;
         self.load_entries(revision.unique_keys().collect::<Vec<_>>()).await?;
         self.write(revision, place).await
     }
 
     /// Moves the sequences of `@autoIncrement` fields past numbers that a client gives.
-    async fn pass_numbers(&self, collection: &Collection, old: &Cell, revision: &Revision<'_>) -> Result<(), Abort> {
+    async fn advance_sequences(
+        &self,
+        collection: &Collection,
+        old: &Cell,
+        revision: &Revision<'_>,
+    ) -> Result<(), Abort> {
         for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
             let held = |document: &[u8]| Document::trusted(document).field(field.id).to_value();
             if let Value::Int(number) = held(&revision.document)
@@ -256,8 +267,8 @@ fn same(before: Document<'_>, after: Document<'_>, path: &[FieldId]) -> bool {
     path.first().is_none_or(|field| before.field(*field).to_value() == after.field(*field).to_value())
 }
 
-/// What storage says of a document that does not fit, for the client.
-fn unfit(collection: &Collection, error: Error, place: &InputPath<'_>) -> Abort {
+/// Translates storage's size and depth errors for the client.
+fn document_limit_error(collection: &Collection, error: Error, place: &InputPath<'_>) -> Abort {
     let message = match error {
         Error::DocumentTooLong { limit } => {
             format!("{} takes at most {limit} bytes: keep large values elsewhere.", violation::a(&collection.name))
@@ -270,7 +281,7 @@ fn unfit(collection: &Collection, error: Error, place: &InputPath<'_>) -> Abort 
     place.fail(Code::BadUserInput, message).into()
 }
 
-/// The failure of a computed field that what is written leaves without a value.
+/// The error for a computed field that cannot be evaluated.
 fn uncomputed(collection: &Collection, field: &Field, fragment: &str, place: &InputPath<'_>) -> Abort {
     let message = format!("{}.{} cannot be computed: {fragment}.", collection.name, field.name);
     let failure = Failure::new(Code::CheckViolation, message);

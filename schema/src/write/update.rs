@@ -39,18 +39,18 @@ pub(super) fn update_one<'f>(
 ) -> Updating<'f> {
     Box::pin(async move {
         let draft = &changes.draft;
-        draft.wrong.iter().for_each(|wrong| working_set.deferred.refuse(wrong.as_ref().clone()));
+        draft.errors.iter().for_each(|errors| working_set.deferred.refuse(errors.as_ref().clone()));
         for reference in &draft.references {
             working_set.load_documents(reference.target, [reference.id]).await?;
         }
         let changed = draft.changes.iter().flat_map(|change| change.action.targets());
         working_set.load_targets(draft.connects.iter().map(|(_, target)| target).chain(changed)).await?;
         check_references(working_set, &draft.references);
-        let mut made = Vec::with_capacity(draft.makes.len());
-        for (field, nested) in &draft.makes {
+        let mut made = Vec::with_capacity(draft.creates.len());
+        for (field, nested) in &draft.creates {
             let (target, _) =
                 collection.field(*field).and_then(|field| field.relation()).expect("a reference leads on");
-            made.push((*field, create::through(working_set, target, nested.as_ref().clone(), None).await?));
+            made.push((*field, create::create_nested(working_set, target, nested.as_ref().clone(), None).await?));
         }
 
         let Some(cell) = working_set.document(collection.id, id).await? else {
@@ -64,7 +64,7 @@ pub(super) fn update_one<'f>(
             fields.set(*field, value.clone());
         }
         for (field, target) in &draft.connects {
-            if let Some(id) = working_set.named(target)? {
+            if let Some(id) = working_set.find_or_defer(target)? {
                 fields.set(*field, Value::Uuid(id));
             }
         }
@@ -92,7 +92,7 @@ pub(super) fn update_one<'f>(
                 }
                 _ => delete::delete(working_set, target, &[other], &place).await?,
             }
-            change::stays(working_set, collection, id, &place).await?;
+            change::ensure_not_deleted(working_set, collection, id, &place).await?;
         }
         change::apply(working_set, collection, id, &draft.changes).await?;
         Ok(())

@@ -1,4 +1,4 @@
-//! What clients are told when a constraint stands in the way: every code of a write with its words and its extensions.
+//! The errors of constraint violations: codes, messages and extensions.
 
 use crate::catalog::{Catalog, Check, Collection, Field, Index};
 use crate::field_path::value_at;
@@ -109,8 +109,8 @@ pub(super) fn orphaned(owner: &Collection, field: &Field, id: DocumentId) -> Fai
         .with("records", vec![global(owner, id)])
 }
 
-/// Records that stay refer to one that was to be deleted. `relation` is declared at `owner`, and `by` are of `others`: the first
-/// [`NAMED_MAX`] are named, and one more tells that there are others.
+/// Surviving records refer to one that is being deleted. `owner` declares `relation`, and `by` are records of `others`.
+/// The first [`NAMED_MAX`] are named; one more indicates that there are others.
 pub(super) fn restricted(
     (target, id): (&Collection, DocumentId),
     (owner, relation): (&Collection, &str),
@@ -135,12 +135,12 @@ pub(super) fn restricted(
 }
 
 /// True where a filter has a condition for a field.
-pub(super) fn speaks_of(filter: &Input, name: &str) -> bool {
+pub(super) fn mentions(filter: &Input, name: &str) -> bool {
     match filter {
         Input::Object(members) => members.iter().any(|(member, condition)| {
-            member == name || matches!(member.as_str(), "and" | "or" | "not") && speaks_of(condition, name)
+            member == name || matches!(member.as_str(), "and" | "or" | "not") && mentions(condition, name)
         }),
-        Input::List(filters) => filters.iter().any(|filter| speaks_of(filter, name)),
+        Input::List(filters) => filters.iter().any(|filter| mentions(filter, name)),
         _ => false,
     }
 }
@@ -169,7 +169,7 @@ pub(super) fn too_many_affected(collection: &Collection, id: DocumentId, limit: 
     Failure::new(Code::AffectedLimitExceeded, message).with("affected", limit + 1).with("limit", limit)
 }
 
-/// More links would go than can while the schema changes.
+/// Too many links to remove during a schema change.
 pub(super) fn too_many_links(collection: &Collection, id: DocumentId) -> Failure {
     let message = format!(
         "{} {} has too many links to take them away while the schema is being changed: try again when that is done.",
@@ -215,7 +215,7 @@ pub(super) fn contradiction(what: &str, target: &Collection, id: DocumentId) -> 
     Failure::new(Code::BadUserInput, message).with("records", vec![global(target, id)])
 }
 
-/// A record is deleted by what is said of its own relations.
+/// A record's own nested writes delete it.
 pub(super) fn self_deleted(collection: &Collection, id: DocumentId) -> Failure {
     let message = format!(
         "{} {} itself goes with what is deleted here: delete it with {}.",

@@ -1,6 +1,6 @@
-//! The working set of one call: cells read in batches and cells written, so that each record sees those before it.
+//! The working set of one writer call: a write-through cache of documents and index entries, loaded in batches.
 //!
-//! Invariant: a cell on the desk is what the transaction would answer; every write goes to both.
+//! Invariant: it agrees with the view, so each record sees the writes of those before it.
 
 use super::checks::Checks;
 use super::coerce::{Coercer, Target};
@@ -19,7 +19,7 @@ use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, key};
 /// Records that one call may write through relations of its input: they are all in memory, and in one log entry.
 pub const NESTED_MAX: usize = 10_000;
 
-/// What a write works on.
+/// The state of one writer call.
 pub(super) struct WorkingSet<'a> {
     pub(super) catalog: &'a Catalog,
     pub(super) database: DatabaseId,
@@ -79,8 +79,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Lays records on the desk that this transaction has read already, where they are what is stored: what is computed when a
-    /// record is read is none of that.
+    /// Caches records that this transaction has already read, unless virtual fields make them differ from what is
+    /// stored.
     pub(super) fn preload(&mut self, collection: CollectionId, records: Vec<Record>) {
         if self.collection(collection).fields.iter().any(compute::is_virtual) {
             return;
@@ -119,7 +119,7 @@ impl<'a> WorkingSet<'a> {
         Ok(())
     }
 
-    /// Lays the cells on the desk that the targets are found by.
+    /// Loads the documents and unique entries that resolve the targets.
     pub(super) async fn load_targets<'t>(&mut self, targets: impl Iterator<Item = &'t Target>) -> Result<(), Abort> {
         let mut documents = Vec::new();
         let mut entries = Vec::new();
@@ -134,7 +134,7 @@ impl<'a> WorkingSet<'a> {
         self.load_entries(entries).await
     }
 
-    /// Lays documents on the desk.
+    /// Loads documents of one collection.
     pub(super) async fn load_documents(
         &mut self,
         collection: CollectionId,
@@ -153,7 +153,7 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// As [`WorkingSet::find`], or the failure that it is not there.
+    /// As [`WorkingSet::find`], but a missing record is `NOT_FOUND`.
     pub(super) fn require(&self, target: &Target) -> Result<DocumentId, Abort> {
         let collection = self.collection(target.collection);
         match self.find(target) {
@@ -170,8 +170,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// As [`WorkingSet::find`]. That it is not there is told with all else that is wrong.
-    pub(super) fn named(&mut self, target: &Target) -> Result<Option<DocumentId>, Abort> {
+    /// As [`WorkingSet::find`], and defers a `NOT_FOUND` for a missing record.
+    pub(super) fn find_or_defer(&mut self, target: &Target) -> Result<Option<DocumentId>, Abort> {
         match self.require(target) {
             Err(Abort::Failed(failure)) => {
                 self.deferred.refuse(*failure);

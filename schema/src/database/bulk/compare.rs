@@ -1,4 +1,5 @@
-//! Whether a record that is there says what a line says: fields that the line leaves out do not count. A list of records names all.
+//! Compares an imported row with an existing record. Omitted fields are ignored; a list of related records must be
+//! complete.
 
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind};
 use crate::enum_value::enum_value;
@@ -8,11 +9,11 @@ use crate::{Abort, Input, scalar};
 use std::cmp::Ordering;
 use vivarium_storage::{Document, DocumentId, ValueRef};
 
-/// What the comparison reads with.
+/// Compares one row.
 pub(super) struct Comparison<'a> {
     pub(super) view: View<'a>,
-    /// Lists of records go on in other rows.
-    pub(super) goes_on: bool,
+    /// Its lists of related records continue in other rows.
+    pub(super) continues: bool,
 }
 
 impl Comparison<'_> {
@@ -63,7 +64,7 @@ impl Comparison<'_> {
         others.sort_unstable();
         others.dedup();
         if let FieldKind::OneToMany { index, .. } | FieldKind::ManyToMany { links: index, .. } = field.kind
-            && !self.goes_on
+            && !self.continues
         {
             let there = self.view.relatives(IndexRef::new(index, target.id), &[id], others.len() + 1).await?;
             if there.iter().map(Vec::len).sum::<usize>() != others.len() {

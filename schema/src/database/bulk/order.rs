@@ -4,8 +4,8 @@ use crate::Catalog;
 use crate::catalog::{Collection, Field, FieldKind};
 use vivarium_storage::CollectionId;
 
-/// All collections, each after those that it refers to. In a ring the one whose required references are there comes
-/// first; else the one that was declared first.
+/// All collections, each after those that it refers to. A cycle is broken at a collection whose required references are
+/// satisfied, or else at the one declared first.
 pub fn in_import_order(catalog: &Catalog) -> Vec<&Collection> {
     let mut waiting: Vec<&Collection> = catalog.collections.iter().collect();
     let mut ordered: Vec<&Collection> = Vec::with_capacity(waiting.len());

@@ -34,7 +34,7 @@ pub struct BulkReadOptions {
     pub with_ids: bool,
     /// At this version; the newest otherwise.
     pub version: Option<Version>,
-    /// Leave links between many and many to the line at their other end, where that collection is exported too.
+    /// Write many-to-many links only at one end, when both collections are exported.
     pub links_once: bool,
 }
 
@@ -76,7 +76,7 @@ impl Database {
     /// The newest catalog.
     ///
     /// # Errors
-    /// What the node says.
+    /// Those of the node.
     pub async fn catalog(&self) -> Result<Arc<Catalog>, Failure> {
         let begun = self.node().begin(Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
         let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
@@ -89,7 +89,7 @@ impl Database {
     /// Begins to read a collection.
     ///
     /// # Errors
-    /// A collection that is none, a version that is too old to be read, or what the node says.
+    /// An unknown collection, a version that is too old, or an error of the node.
     pub async fn bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Failure> {
         self.try_bulk_read(collection, options).await.map_err(response::failure)
     }
@@ -130,7 +130,7 @@ impl BulkRead {
     /// Writes the next part to `out`, and says whether there may be more. A part may end within a line.
     ///
     /// # Errors
-    /// What the node says.
+    /// Those of the node.
     pub async fn next(&mut self, out: &mut Vec<u8>) -> Result<bool, Failure> {
         self.try_next(out).await.map_err(response::failure)
     }

@@ -1,4 +1,4 @@
-//! What an import remembers: which record was made of what at its source, and which records are not whole yet.
+//! Import metadata: which source row each record came from, and which records still lack relations.
 //!
 //! Sources are kept for records that neither an id nor a unique key names, so that none is written twice, also days later.
 

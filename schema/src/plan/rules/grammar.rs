@@ -1,9 +1,9 @@
 //! The grammar of executable documents, token by token.
 //!
-//! The library's parser passes over what it cannot finish: a name without its value, or a selection of nothing. What is
-//! left then says something else than what was written. Here nothing is passed over.
+//! The library's parser silently skips incomplete constructs, such as a name without a value or an empty selection,
+//! which changes the document's meaning. This check rejects them.
 
-use super::Mistake;
+use super::Violation;
 use crate::suggest::did_you_mean;
 use apollo_parser::{Lexer, Token, TokenKind};
 use std::borrow::Cow;
@@ -12,7 +12,7 @@ use std::borrow::Cow;
 /// the innermost: what it accepts is read to its end.
 const LEVELS_MAX: usize = 140;
 
-/// The document with blanks for its commas, which mean nothing. The parser takes some of them for something.
+/// Replaces commas with spaces. They are insignificant, but the parser misreads some.
 pub(crate) fn without_commas(text: &str) -> Cow<'_, str> {
     if !text.contains(',') {
         return Cow::Borrowed(text);
@@ -29,9 +29,8 @@ pub(crate) fn without_commas(text: &str) -> Cow<'_, str> {
     Cow::Owned(String::from_utf8(bytes).expect("a comma is one byte, and so is a blank"))
 }
 
-/// The first place where a document leaves the grammar. Nothing is said of what is no token, of too many tokens and of
-/// type definitions: the library finds these.
-pub(crate) fn check(text: &str, tokens_max: usize) -> Result<(), Mistake> {
+/// The first grammar violation. Lexical errors, token limits and type definitions are left to the library.
+pub(crate) fn check(text: &str, tokens_max: usize) -> Result<(), Violation> {
     let mut tokens = Vec::new();
     for token in Lexer::new(text).with_limit(tokens_max) {
         let Ok(token) = token else { return Ok(()) };
@@ -41,14 +40,14 @@ pub(crate) fn check(text: &str, tokens_max: usize) -> Result<(), Mistake> {
     }
     let mut grammar = Grammar { tokens, at: 0, level: 0 };
     match grammar.document() {
-        Err(Stop::Mistake(mistake)) => Err(mistake),
+        Err(Stop::Violation(mistake)) => Err(mistake),
         Ok(()) | Err(Stop::NotOurs) => Ok(()),
     }
 }
 
 /// Why reading ends before the document does.
 enum Stop {
-    Mistake(Mistake),
+    Violation(Violation),
     /// The library refuses what is here.
     NotOurs,
 }
@@ -56,7 +55,9 @@ enum Stop {
 impl Stop {
     fn with(self, hint: &str) -> Stop {
         match self {
-            Stop::Mistake(Mistake { offset, message }) => Stop::Mistake(Mistake { offset, message: message + hint }),
+            Stop::Violation(Violation { offset, message }) => {
+                Stop::Violation(Violation { offset, message: message + hint })
+            }
             Stop::NotOurs => Stop::NotOurs,
         }
     }
@@ -275,6 +276,6 @@ impl Grammar<'_> {
         });
         let offset = self.tokens.get(self.at).or(self.tokens.last()).map_or(0, Token::index);
         let message = format!("Syntax error: expected {what}, found {found}.");
-        Err(Stop::Mistake(Mistake { offset: Some(offset), message }))
+        Err(Stop::Violation(Violation { offset: Some(offset), message }))
     }
 }

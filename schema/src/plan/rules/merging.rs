@@ -2,26 +2,26 @@
 //!
 //! The library compares lists only as far as the shorter one goes. Names and types of such fields it compares rightly.
 
-use super::{Mistake, offset};
+use super::{Violation, offset};
 use apollo_compiler::executable::{Field, Selection, SelectionSet, Value};
 use apollo_compiler::schema::ExtendedType;
 use apollo_compiler::{ExecutableDocument, Name, Node, Schema};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Finds fields that cannot be one.
+/// Finds fields that cannot be merged.
 pub(super) struct Merging<'d> {
     schema: &'d Schema,
     document: &'d ExecutableDocument,
-    /// Selections that were merged before, by where they are kept: fragments bring the same ones together often.
+    /// Selections that were already merged, by address: fragments often repeat them.
     seen: BTreeSet<Vec<usize>>,
-    mistakes: Vec<Mistake>,
+    mistakes: Vec<Violation>,
 }
 
 /// A field, and the type that it is selected of.
 type Found<'d> = (&'d Name, &'d Node<Field>);
 
 impl<'d> Merging<'d> {
-    pub(super) fn check(schema: &'d Schema, document: &'d ExecutableDocument) -> Vec<Mistake> {
+    pub(super) fn check(schema: &'d Schema, document: &'d ExecutableDocument) -> Vec<Violation> {
         let mut merging = Merging { schema, document, seen: BTreeSet::new(), mistakes: Vec::new() };
         for operation in document.operations.iter() {
             merging.merge(vec![&operation.selection_set]);
@@ -102,7 +102,7 @@ impl<'d> Merging<'d> {
         }
         let key = other.response_name();
         let message = format!("\"{key}\" is selected twice with different arguments: give one of them an alias.");
-        self.mistakes.push(Mistake { offset, message });
+        self.mistakes.push(Violation { offset, message });
     }
 }
 

@@ -12,23 +12,23 @@ use apollo_compiler::{ExecutableDocument, Schema};
 
 pub(super) use grammar::{check as check_grammar, without_commas};
 
-/// Something that a document does wrong.
+/// A violation of the specification.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Mistake {
+pub(super) struct Violation {
     /// Where in the text, in bytes.
     pub(super) offset: Option<usize>,
     pub(super) message: String,
 }
 
 /// What is wrong with a document that the library finds valid.
-pub(super) fn check(schema: &Schema, document: &ExecutableDocument) -> Vec<Mistake> {
+pub(super) fn check(schema: &Schema, document: &ExecutableDocument) -> Vec<Violation> {
     let mut mistakes = values::check(document);
     mistakes.extend(merging::Merging::check(schema, document));
     mistakes
 }
 
-/// The document as it is to be validated, where that differs: a default of null is none for what is never null (5.8.5),
-/// and the library counts any default.
+/// The document to validate, if it differs. A null default does not satisfy a non-null position (5.8.5), but the
+/// library accepts any default.
 pub(super) fn without_null_defaults(document: &Document) -> Option<Document> {
     let is_null = |default: &Option<apollo_compiler::Node<Value>>| default.as_ref().is_some_and(|it| it.is_null());
     let has_one = |definition: &Definition| match definition {

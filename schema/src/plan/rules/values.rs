@@ -1,7 +1,7 @@
 //! Rules of values that the library does not hold: each field of an object is given once (5.6.3), and each variable is
 //! defined wherever it stands (5.8.3), also in an object that is the value of a scalar.
 
-use super::{Mistake, offset};
+use super::{Violation, offset};
 use crate::suggest::did_you_mean;
 use apollo_compiler::ast::{Argument, Directive};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, Value};
@@ -13,10 +13,10 @@ struct Values<'d> {
     document: &'d ExecutableDocument,
     operation: &'d Operation,
     spread: BTreeSet<&'d str>,
-    mistakes: Vec<Mistake>,
+    mistakes: Vec<Violation>,
 }
 
-pub(super) fn check(document: &ExecutableDocument) -> Vec<Mistake> {
+pub(super) fn check(document: &ExecutableDocument) -> Vec<Violation> {
     let mut mistakes = Vec::new();
     for operation in document.operations.iter() {
         let mut values = Values { document, operation, spread: BTreeSet::new(), mistakes: Vec::new() };
@@ -73,7 +73,7 @@ impl<'d> Values<'d> {
                 let meant = did_you_mean(name, known);
                 let message =
                     format!("The variable ${name} is not defined: name it with its type behind the operation.{meant}");
-                self.mistakes.push(Mistake { offset: offset(value.location()), message });
+                self.mistakes.push(Violation { offset: offset(value.location()), message });
             }
             Value::List(elements) => elements.iter().for_each(|element| self.value(element)),
             Value::Object(fields) => {
@@ -81,7 +81,7 @@ impl<'d> Values<'d> {
                 for (name, value) in fields {
                     if !seen.insert(name) {
                         let message = format!("\"{name}\" is given twice in one object: leave one of them out.");
-                        self.mistakes.push(Mistake { offset: offset(name.location()), message });
+                        self.mistakes.push(Violation { offset: offset(name.location()), message });
                     }
                     self.value(value);
                 }

@@ -1,40 +1,40 @@
-//! Access paths: ways to the records of one list, and what is left to do with what they lead to.
+//! Access paths: how the records of a select are located, and which filter remains to be applied to them.
 
 use crate::filter::Filter;
 use crate::view::IndexRef;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
 
-/// Ranges that one access may fall into: more are no cheaper than reading everything.
+/// The most key ranges of one access. More are no cheaper than a full scan.
 pub(crate) const RANGES_MAX: usize = 2_000;
 
 /// Sorted streams that are merged into one list: each costs a page of its own.
 pub(super) const STREAMS_MAX: usize = 64;
 
-/// Records that merging holds at once: beyond, the best are picked while all are read.
+/// The most records that a merge holds in memory. Beyond that, a top-k sort is used.
 pub(super) const MERGED_MAX: usize = 20_000;
 
-/// How the records of one list are reached, and what is left to do with them.
+/// An access method with its residual filter and its estimates.
 #[derive(Clone, Debug)]
 pub(crate) struct AccessPath {
     pub(crate) collection: CollectionId,
     pub(crate) access: Access,
-    /// What the access does not make sure of.
+    /// The part of the filter that the access does not guarantee.
     pub(crate) residual: Option<Filter>,
-    /// What is left to make sure of where an intersection was not worth its end: all of the filter.
-    pub(crate) wide: Option<Filter>,
-    /// Records come in the order that was asked for: stop when there are enough.
+    /// The whole filter, which replaces `residual` if the reader abandons part of an intersection.
+    pub(crate) full_filter: Option<Filter>,
+    /// Records arrive in the requested order, so reading can stop early.
     pub(crate) ordered: bool,
     /// Every record of the collection is read, because no index serves the filter or the order.
     pub(crate) scans: bool,
     pub(crate) rows: f64,
     pub(crate) cost: f64,
-    /// What to do instead when the access leads to more entries than these: read in order and stop early. With fewer it may
-    /// tell in which order they come.
+    /// An ordered path that is used instead if this one yields more than that many entries. With fewer, its index may
+    /// still supply the order.
     pub(crate) fallback: Option<(usize, Box<AccessPath>)>,
 }
 
-/// A way to records.
+/// An access method.
 #[derive(Clone, Debug)]
 pub(crate) enum Access {
     /// By id, ascending.
@@ -44,9 +44,9 @@ pub(crate) enum Access {
         index: IndexId,
         /// Its entries have no id in their key, unless something is null.
         unique: bool,
-        /// What is known of its first elements.
+        /// The bounds on its leading elements.
         elements: Vec<Element>,
-        /// The directions of the others, and the keys of the order that they serve.
+        /// The directions of the remaining elements, and in `keys` the sort keys that they serve.
         rest: Vec<Direction>,
         keys: Vec<usize>,
         reverse: bool,
@@ -55,14 +55,14 @@ pub(crate) enum Access {
     Links { index: IndexId, reverse: bool },
     /// The whole collection by id.
     Documents { reverse: bool },
-    /// Records that others lead to: select those, then follow the relation back.
+    /// Selects records of another collection, then follows their relation back to this one.
     SemiJoin { relation: SemiJoinRelation, from: Box<AccessPath> },
-    /// Records that every one of these leads to, the narrowest first. Filters of the parts are not asked.
+    /// The intersection of the parts, most selective first. Their own residual filters are not applied.
     Intersection(Vec<AccessPath>),
-    /// Records that one of these leads to.
+    /// The union of the parts.
     Union {
         parts: Vec<AccessPath>,
-        /// Each part comes in order and is filtered by itself: they are merged, and stop early.
+        /// Each part is ordered and has its own filter, so they are merged and can stop early.
         merged: bool,
     },
 }
@@ -76,7 +76,7 @@ pub(crate) enum SemiJoinRelation {
     Links(IndexId),
 }
 
-/// What is known of an element of an index's tuple.
+/// One element of an index's tuple, with its bound.
 #[derive(Clone, Debug)]
 pub(crate) struct Element {
     pub(crate) direction: Direction,
@@ -90,11 +90,11 @@ pub(crate) enum ElementBound {
     Values(Vec<Value>),
     /// The id of the parent.
     Parent,
-    /// The ids of records of another collection.
+    /// The ids that a subquery over another collection returns.
     Selected(Box<AccessPath>),
     /// Between two values; nulls are outside.
     Range { lower: Option<(Value, bool)>, upper: Option<(Value, bool)> },
-    /// Strings that begin so.
+    /// Strings with this prefix.
     Prefix(String),
 }
 
@@ -107,7 +107,7 @@ impl AccessPath {
         IndexRef::new(index, self.collection)
     }
 
-    /// Its rows come as sorted streams, to be read no further than they are needed.
+    /// True if its rows arrive as sorted streams that can be read lazily.
     pub(crate) fn streams(&self) -> bool {
         let streams = match &self.access {
             Access::Index { .. } | Access::Documents { .. } | Access::Links { .. } => true,
@@ -117,9 +117,9 @@ impl AccessPath {
         self.ordered && streams
     }
 
-    /// The filter that is left when the access was followed to its end, or when it was not.
-    pub(crate) fn left(&self, followed: bool) -> Option<&Filter> {
-        if followed { self.residual.as_ref() } else { self.wide.as_ref() }
+    /// The filter that candidates must still pass, depending on whether the access was read completely.
+    pub(crate) fn remaining_filter(&self, followed: bool) -> Option<&Filter> {
+        if followed { self.residual.as_ref() } else { self.full_filter.as_ref() }
     }
 
     /// How many sorted streams an access by an index comes in.
@@ -132,7 +132,7 @@ impl AccessPath {
         elements.iter().map(values).product()
     }
 
-    /// The choices that it is made of.
+    /// Its child access paths.
     pub(crate) fn parts(&self) -> Vec<&AccessPath> {
         match &self.access {
             Access::SemiJoin { from, .. } => vec![from],
@@ -168,7 +168,7 @@ impl Element {
         matches!(self.bound, ElementBound::Values(_) | ElementBound::Parent | ElementBound::Selected(_))
     }
 
-    /// The records of another collection that it is bound to.
+    /// The subquery that it is bound to.
     fn selected(&self) -> Option<&AccessPath> {
         match &self.bound {
             ElementBound::Selected(access_path) => Some(access_path),

@@ -8,25 +8,25 @@ use crate::query::aggregate::{Aggregate, FieldAggregate, GroupKey, Grouping};
 use vivarium_storage::FieldId;
 use vivarium_storage::key::Direction;
 
-/// A fold, ready to be executed.
+/// An aggregate with its access path.
 #[derive(Debug)]
 pub(crate) struct AggregatePlan {
     pub(crate) access_path: AccessPath,
-    /// The entries of the chosen index tell all: for each of its elements what it is good for, no longer than needed.
+    /// For a covering index, the role of each element up to the last one that is needed.
     pub(crate) columns: Option<Vec<Column>>,
     pub(crate) aggregations: Vec<FieldAggregate>,
-    /// What groups have in common; empty where there is one row.
+    /// The group keys; empty if the result is a single row.
     pub(crate) keys: Vec<GroupKey>,
     pub(crate) groups: Option<Grouping>,
 }
 
-/// What an element of a covering index is good for.
+/// The role of one element of a covering index.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Column {
     pub(crate) descending: bool,
     pub(crate) key: Option<usize>,
     pub(crate) aggregation: Option<usize>,
-    /// Values come in order within each group: the same ones stand together.
+    /// Values are sorted within each group, so duplicates are adjacent.
     pub(crate) sorted: bool,
 }
 
@@ -46,12 +46,12 @@ impl AggregatePlan {
     }
 }
 
-/// The fields whose values a fold looks at.
+/// The fields that a covering index must contain.
 fn fields_to_read(keys: &[GroupKey], aggregations: &[FieldAggregate]) -> Vec<FieldId> {
     keys.iter().map(|key| key.field).chain(aggregations.iter().filter_map(FieldAggregate::field_to_read)).collect()
 }
 
-/// What the elements of the chosen index are good for, when its entries tell all that a fold looks at.
+/// Maps the elements of a covering index to group keys and aggregations.
 fn columns(
     collection: &Collection,
     access_path: &AccessPath,
@@ -61,7 +61,7 @@ fn columns(
     let Access::Index { index, elements: bound, .. } = &access_path.access else { return Vec::new() };
     let index = collection.index(*index).expect("a choice is used with its own catalog");
     let mut columns = Vec::with_capacity(index.elements.len());
-    // As long as everything in front is one value, or what groups differ by.
+    // Holds while every earlier element is constant or a group key.
     let mut sorted = true;
     for (at, element) in index.elements.iter().enumerate() {
         let key = keys.iter().position(|key| element.json.is_empty() && element.path == [key.field]);

@@ -1,11 +1,11 @@
-//! Candidates: every way to the records of a list that its filter and its order leave open.
+//! Enumerates the access paths that a filter and an order allow.
 
 use super::Planner;
 use super::access_path::{
     Access, AccessPath, Element, ElementBound, MERGED_MAX, RANGES_MAX, STREAMS_MAX, SemiJoinRelation,
 };
-use super::cost::{self, FILTERED, FIRST_EQUAL, ResidualWork, part};
-use super::filter_to_index_range::{IndexablePredicate, conjuncts, facts_of};
+use super::cost::{self, DEFAULT_SELECTIVITY, FIRST_EQUALITY_SELECTIVITY, ResidualWork, selectivity};
+use super::filter_to_index_range::{IndexablePredicate, conjuncts, extract_indexable};
 use super::key_ranges::key_ranges;
 use super::optimizer::{Requirements, plan_subquery};
 use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
@@ -15,11 +15,11 @@ use crate::view::EntryCount;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{FieldId, Value};
 
-/// One way, and what is thought of it.
+/// A possible access with its estimates.
 #[derive(Clone)]
 pub(super) struct Candidate {
     pub(super) access: Access,
-    /// Conjuncts that need not be looked at any more.
+    /// Conjuncts that the access guarantees.
     pub(super) covered: Vec<usize>,
     /// Conjuncts that it makes use of.
     pub(super) used: Vec<usize>,
@@ -27,15 +27,15 @@ pub(super) struct Candidate {
     /// Sorted streams that are merged.
     pub(super) width: usize,
     pub(super) rows: f64,
-    /// What is read before, or beside, the entries that lead to records.
-    pub(super) before: f64,
+    /// The startup cost: subqueries, and the inputs of an intersection or union.
+    pub(super) startup_cost: f64,
     pub(super) cost: f64,
 }
 
 impl Candidate {
     pub(super) fn new(access: Access, covered: Vec<usize>, rows: f64) -> Candidate {
         let used = covered.clone();
-        Candidate { access, covered, used, ordered: false, width: 1, rows, before: 0.0, cost: 0.0 }
+        Candidate { access, covered, used, ordered: false, width: 1, rows, startup_cost: 0.0, cost: 0.0 }
     }
 
     /// As [`AccessPath::streams`].
@@ -54,34 +54,34 @@ impl Candidate {
     }
 }
 
-/// What is known of the first elements of an index.
+/// The bounds on the leading elements of an index.
 pub(super) struct KnownPrefix {
     pub(super) elements: Vec<Element>,
     pub(super) covered: Vec<usize>,
     pub(super) used: Vec<usize>,
     pub(super) rows: f64,
-    pub(super) before: f64,
+    pub(super) startup_cost: f64,
     ranges: usize,
 }
 
-/// What candidates of one list are made from.
+/// Generates the candidates of one select.
 pub(super) struct PathEnumerator<'a> {
     pub(super) planner: &'a Planner<'a>,
     pub(super) collection: &'a Collection,
     pub(super) requirements: &'a Requirements<'a>,
-    /// What all has to hold.
+    /// The filter, split at its top-level `and`.
     pub(super) conjuncts: Vec<&'a Predicate>,
-    /// Relations are followed of so many of the conjuncts; the others belong to whoever unites this with others.
+    /// Only this many leading conjuncts may become subqueries. The rest belong to the enclosing union.
     pub(super) own: usize,
-    pub(super) facts: Vec<IndexablePredicate>,
-    /// Records that the collection is thought to have.
+    pub(super) indexable: Vec<IndexablePredicate>,
+    /// The estimated size of the collection.
     pub(super) records: f64,
-    /// What was looked up: the conjuncts that an access makes use of, and how much it leads to.
+    /// Row counts from probes and subqueries, each with the conjuncts that it accounts for.
     pub(super) sizes: Vec<(Vec<usize>, f64)>,
 }
 
 impl<'a> PathEnumerator<'a> {
-    /// Of all that is wanted.
+    /// An enumerator for the whole filter.
     pub(super) fn of(
         planner: &'a Planner<'a>,
         collection: &'a Collection,
@@ -89,51 +89,52 @@ impl<'a> PathEnumerator<'a> {
     ) -> PathEnumerator<'a> {
         let conjuncts = requirements.filter.map(|filter| conjuncts(&filter.root)).unwrap_or_default();
         let (own, records) = (conjuncts.len(), planner.statistics.estimated_records(planner.database, collection.id));
-        let mut chooser = PathEnumerator {
+        let mut enumerator = PathEnumerator {
             planner,
             collection,
             requirements,
             conjuncts,
             own,
-            facts: Vec::new(),
+            indexable: Vec::new(),
             records,
             sizes: Vec::new(),
         };
-        chooser.learn();
-        chooser
+        enumerator.extract_predicates();
+        enumerator
     }
 
-    /// Learns the facts of its own conjuncts.
-    pub(super) fn learn(&mut self) {
+    /// Extracts the indexable predicates of its own conjuncts.
+    pub(super) fn extract_predicates(&mut self) {
         let Some(filter) = self.requirements.filter else { return };
         for (at, conjunct) in self.conjuncts.iter().enumerate().take(self.own) {
-            facts_of(self.planner, filter, conjunct, at, &[], &mut self.facts);
+            extract_indexable(self.planner, filter, conjunct, at, &[], &mut self.indexable);
         }
     }
 
-    /// Every single access, priced by guesses.
-    pub(super) fn singles(&mut self) -> Vec<Candidate> {
+    /// All candidates that use a single access, costed with default selectivities.
+    pub(super) fn single_accesses(&mut self) -> Vec<Candidate> {
         let requirements = self.requirements;
         if let Some(RelationPath::Links { index }) = requirements.via {
             let reverse = requirements.order.ids == Direction::Descending;
-            let links = Candidate::new(Access::Links { index, reverse }, Vec::new(), self.records * FIRST_EQUAL);
-            return self.priced(vec![Candidate { ordered: requirements.order.by_id(), ..links }]);
+            let links =
+                Candidate::new(Access::Links { index, reverse }, Vec::new(), self.records * FIRST_EQUALITY_SELECTIVITY);
+            return self.with_costs(vec![Candidate { ordered: requirements.order.by_id(), ..links }]);
         }
         let indexes = self.collection.indexes.iter().filter(|index| index.ready);
         let mut candidates: Vec<Candidate> = indexes.flat_map(|index| self.by_index(index)).collect();
         if requirements.via.is_none() {
             candidates.extend(self.by_ids());
-            let back = self.back();
+            let back = self.semi_join();
             self.sizes.extend(back.iter().map(|back| (back.used.clone(), back.rows)));
             candidates.extend(back);
             let reverse = requirements.order.ids == Direction::Descending;
             let scan = Candidate::new(Access::Documents { reverse }, Vec::new(), self.records);
             candidates.push(Candidate { ordered: requirements.order.by_id(), ..scan });
         }
-        self.priced(candidates)
+        self.with_costs(candidates)
     }
 
-    /// Looks up how much the accesses by an index lead to, and prices all anew.
+    /// Probes the index ranges for their real sizes and recomputes the costs.
     pub(super) fn refine_estimates(&mut self, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
         for candidate in &mut candidates {
             let Access::Index { index, elements, .. } = &candidate.access else { continue };
@@ -149,10 +150,10 @@ impl<'a> PathEnumerator<'a> {
             }
             self.sizes.push((candidate.used.clone(), candidate.rows));
         }
-        self.priced(candidates)
+        self.with_costs(candidates)
     }
 
-    pub(super) fn priced(&self, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
+    pub(super) fn with_costs(&self, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
         for candidate in &mut candidates {
             candidate.cost = self.cost(candidate);
         }
@@ -164,12 +165,12 @@ impl<'a> PathEnumerator<'a> {
         let left = ResidualWork {
             filters: candidate.covered.len() < self.conjuncts.len(),
             follows: left.into_iter().any(|(_, conjunct)| conjunct.follows_relations()),
-            passing: self.passing(&candidate.covered),
+            selectivity: self.selectivity(&candidate.covered),
         };
         cost::cost(candidate, &left, self.requirements)
     }
 
-    /// What a candidate leaves to be done.
+    /// Completes a candidate with its residual filter.
     pub(super) fn access_path(&self, candidate: Candidate) -> AccessPath {
         let Candidate { access, covered, ordered, rows, cost, .. } = candidate;
         let residual = self.residual(&covered);
@@ -180,13 +181,13 @@ impl<'a> PathEnumerator<'a> {
         };
         // An order that an index serves stops early, unless a filter lets too little through.
         let scans = !bound && (residual.is_some() || !ordered);
-        let wide = match &access {
+        let full_filter = match &access {
             Access::Intersection(_) => self.residual(&[]),
-            Access::Union { parts, .. } if parts.iter().any(|part| part.wide.is_some()) => self.residual(&[]),
+            Access::Union { parts, .. } if parts.iter().any(|part| part.full_filter.is_some()) => self.residual(&[]),
             _ => None,
         };
         let collection = self.collection.id;
-        AccessPath { collection, access, residual, wide, ordered, scans, rows, cost, fallback: None }
+        AccessPath { collection, access, residual, full_filter, ordered, scans, rows, cost, fallback: None }
     }
 
     fn by_ids(&self) -> Option<Candidate> {
@@ -199,8 +200,8 @@ impl<'a> PathEnumerator<'a> {
         Some(Candidate { ordered: self.requirements.order.by_id(), ..Candidate::new(Access::Ids(ids), vec![at], rows) })
     }
 
-    /// Through the records at the far end of a to-many relation, when some of them have to match.
-    fn back(&self) -> Option<Candidate> {
+    /// The cheapest semi-join, for a conjunct that needs some related record to match.
+    fn semi_join(&self) -> Option<Candidate> {
         let filter = self.requirements.filter?;
         let candidate = |(at, conjunct): (usize, &&Predicate)| {
             let Predicate::Related(number) = conjunct else { return None };
@@ -220,54 +221,54 @@ impl<'a> PathEnumerator<'a> {
             if from.scans {
                 return None;
             }
-            let (rows, before) = (from.rows * 2.0, from.cost);
+            let (rows, startup_cost) = (from.rows * 2.0, from.cost);
             let access = Access::SemiJoin { relation: relation_back, from: Box::new(from) };
-            let back = Candidate { before, ordered: false, ..Candidate::new(access, vec![at], rows) };
+            let back = Candidate { startup_cost, ordered: false, ..Candidate::new(access, vec![at], rows) };
             Some(Candidate { cost: self.cost(&back), ..back })
         };
         let candidates = self.conjuncts.iter().enumerate().take(self.own).filter_map(candidate);
         candidates.min_by(|one, other| one.cost.total_cmp(&other.cost))
     }
 
-    /// An index whose entries tell the values of `fields` of all that is wanted, and of nothing else.
-    pub(super) fn by_cover(&self, index: &Index, fields: &[FieldId]) -> Option<Candidate> {
+    /// An index-only access, if the index contains `fields` and guarantees the whole filter.
+    pub(super) fn covering_candidate(&self, index: &Index, fields: &[FieldId]) -> Option<Candidate> {
         let has =
             |field: &FieldId| index.elements.iter().any(|element| element.json.is_empty() && element.path == [*field]);
         if index.elements.iter().any(|element| element.each) || !fields.iter().all(has) {
             return None;
         }
-        let KnownPrefix { elements, covered, used, rows, before, .. } = self.known_of(index)?;
+        let KnownPrefix { elements, covered, used, rows, startup_cost, .. } = self.known_prefix(index)?;
         if self.residual(&covered).is_some() {
             return None;
         }
         let (rest, keys) = (Vec::new(), Vec::new());
         let access = Access::Index { index: index.id, unique: index.unique, elements, rest, keys, reverse: false };
-        let cost = before + cost::aggregating(rows, index.elements.len());
-        Some(Candidate { used, before, cost, ..Candidate::new(access, covered, rows) })
+        let cost = startup_cost + cost::aggregating(rows, index.elements.len());
+        Some(Candidate { used, startup_cost, cost, ..Candidate::new(access, covered, rows) })
     }
 
-    /// What is known of the first elements of an index; `None` when it does not lead from a parent to its records.
-    fn known_of(&self, index: &Index) -> Option<KnownPrefix> {
+    /// The bounds on an index's leading elements; `None` if the select has parents and the index is not keyed by them.
+    fn known_prefix(&self, index: &Index) -> Option<KnownPrefix> {
         let mut known = KnownPrefix {
             elements: Vec::new(),
             covered: Vec::new(),
             used: Vec::new(),
             rows: self.records,
-            before: 0.0,
+            startup_cost: 0.0,
             ranges: 1,
         };
         for element in &index.elements {
-            let Some((bound, fact)) = self.bound(element, known.ranges) else { break };
+            let Some((bound, term)) = self.bound(element, known.ranges) else { break };
             match &bound {
                 ElementBound::Values(values) => known.ranges *= values.len().max(1),
-                ElementBound::Selected(access_path) => known.before += access_path.cost,
+                ElementBound::Selected(access_path) => known.startup_cost += access_path.cost,
                 _ => {}
             }
-            known.rows *= part(&bound, known.elements.is_empty());
-            if let Some(fact) = fact {
-                let unknown = |known: &Vec<usize>| !known.contains(&fact.conjunct);
-                known.covered.extend((fact.whole && unknown(&known.covered)).then_some(fact.conjunct));
-                known.used.extend(unknown(&known.used).then_some(fact.conjunct));
+            known.rows *= selectivity(&bound, known.elements.is_empty());
+            if let Some(term) = term {
+                let unknown = |known: &Vec<usize>| !known.contains(&term.conjunct);
+                known.covered.extend((term.whole && unknown(&known.covered)).then_some(term.conjunct));
+                known.used.extend(unknown(&known.used).then_some(term.conjunct));
             }
             let element = Element { direction: element.direction, bound };
             let last = !element.is_equal();
@@ -284,9 +285,9 @@ impl<'a> PathEnumerator<'a> {
         Some(known)
     }
 
-    /// The ways through an index: where several streams can be merged, also the one that gathers all.
+    /// The candidates for one index. One that merges several streams also gets an unordered variant.
     fn by_index(&self, index: &Index) -> Vec<Candidate> {
-        let Some(one) = self.through(index) else { return Vec::new() };
+        let Some(one) = self.index_candidate(index) else { return Vec::new() };
         if one.width == 1 {
             return vec![one];
         }
@@ -297,9 +298,9 @@ impl<'a> PathEnumerator<'a> {
         vec![gathered, one]
     }
 
-    fn through(&self, index: &Index) -> Option<Candidate> {
-        let KnownPrefix { elements, covered, used, mut rows, before, ranges } = self.known_of(index)?;
-        // An entry for each element of a list: the same record several times, or not at all.
+    fn index_candidate(&self, index: &Index) -> Option<Candidate> {
+        let KnownPrefix { elements, covered, used, mut rows, startup_cost, ranges } = self.known_prefix(index)?;
+        // A multi-valued index has any number of entries for a record, so its list element must be bound.
         let each = index.elements.iter().position(|element| element.each);
         if each.is_some_and(|at| at >= elements.len()) {
             return None;
@@ -318,31 +319,31 @@ impl<'a> PathEnumerator<'a> {
         let OrderMatch { reverse, keys, streams } =
             served.unwrap_or(OrderMatch { reverse: false, keys: Vec::new(), streams: 1 });
         let access = Access::Index { index: index.id, unique: index.unique, elements, rest, keys, reverse };
-        Some(Candidate { used, before, ordered, width: streams, ..Candidate::new(access, covered, rows) })
+        Some(Candidate { used, startup_cost, ordered, width: streams, ..Candidate::new(access, covered, rows) })
     }
 
-    /// What is known of an element, and the fact that says so.
+    /// The bound of an element, and the predicate that it comes from.
     fn bound(&self, element: &IndexElement, ranges: usize) -> Option<(ElementBound, Option<&IndexablePredicate>)> {
         if let Some(RelationPath::Reference { field, .. }) = self.requirements.via
             && element.path == [field]
         {
             return Some((ElementBound::Parent, None));
         }
-        let fits = |fact: &&IndexablePredicate| {
-            let few = match &fact.bound {
+        let fits = |term: &&IndexablePredicate| {
+            let few = match &term.bound {
                 ElementBound::Values(values) => ranges * values.len() <= RANGES_MAX,
                 _ => true,
             };
-            fact.path == element.path && fact.json == element.json && fact.each == element.each && few
+            term.path == element.path && term.json == element.json && term.each == element.each && few
         };
-        let equal = |fact: &&IndexablePredicate| {
-            fits(fact) && !matches!(fact.bound, ElementBound::Range { .. } | ElementBound::Prefix(_))
+        let equal = |term: &&IndexablePredicate| {
+            fits(term) && !matches!(term.bound, ElementBound::Range { .. } | ElementBound::Prefix(_))
         };
-        let fact = self.facts.iter().find(equal).or_else(|| self.facts.iter().find(fits))?;
-        Some((fact.bound.clone(), Some(fact)))
+        let term = self.indexable.iter().find(equal).or_else(|| self.indexable.iter().find(fits))?;
+        Some((term.bound.clone(), Some(term)))
     }
 
-    /// Whether the entries come in the order that is wanted, in one stream or for each of several values in one.
+    /// Whether the index yields the requested order, in one stream or in one for each combination of values.
     fn serves_order(&self, index: &Index, elements: &[Element]) -> Option<OrderMatch> {
         let order = self.requirements.order;
         let fixed = elements.iter().take_while(|element| element.is_equal()).count();
@@ -361,7 +362,7 @@ impl<'a> PathEnumerator<'a> {
         let mut keys = Vec::with_capacity(order.keys.len());
         let mut whole = true;
         for (at, key) in order.keys.iter().enumerate() {
-            // What comes behind the last element may be anything, if no two entries are alike.
+            // Sort keys beyond the index's last element do not matter if its entries are distinct.
             let Some(path) = key.own_path() else {
                 whole = false;
                 break;
@@ -387,7 +388,7 @@ impl<'a> PathEnumerator<'a> {
         let distinct =
             index.unique && index.elements.iter().all(|element| element.json.is_empty() && never_null(&element.path));
         if distinct && keys.len() >= rest.len() {
-            // No two entries are alike, so what follows decides nothing.
+            // Entries are distinct, so further sort keys do not matter.
             let reverse = reverse.unwrap_or(order.ids == Direction::Descending);
             return Some(OrderMatch { reverse, keys: serving(), streams });
         }
@@ -398,20 +399,20 @@ impl<'a> PathEnumerator<'a> {
         (reverse.unwrap_or(turned) == turned).then(|| OrderMatch { reverse: turned, keys: serving(), streams })
     }
 
-    /// So many streams are worth being merged: each gives a page, and all of them are in memory.
+    /// Whether merging this many streams is worthwhile: a page of each is held in memory.
     pub(super) fn merges(&self, streams: usize) -> bool {
-        let merged = |enough: usize| streams.saturating_mul(enough) <= MERGED_MAX;
-        streams <= STREAMS_MAX && self.requirements.enough.is_some_and(merged)
+        let merged = |limit: usize| streams.saturating_mul(limit) <= MERGED_MAX;
+        streams <= STREAMS_MAX && self.requirements.limit.is_some_and(merged)
     }
 
-    /// The part of records that what is left of the filter is thought to let through.
-    fn passing(&self, covered: &[usize]) -> f64 {
+    /// The estimated selectivity of the residual filter.
+    fn selectivity(&self, covered: &[usize]) -> f64 {
         let known = |conjunct: usize| self.sizes.iter().any(|(used, _)| *used == [conjunct]);
-        let guesses = |fact: &&IndexablePredicate| !covered.contains(&fact.conjunct) && !known(fact.conjunct);
-        let guessed = self.facts.iter().filter(guesses).map(|fact| part(&fact.bound, true));
+        let guesses = |term: &&IndexablePredicate| !covered.contains(&term.conjunct) && !known(term.conjunct);
+        let guessed = self.indexable.iter().filter(guesses).map(|term| selectivity(&term.bound, true));
         let open = |used: &[usize]| used.iter().any(|conjunct| !covered.contains(conjunct));
         let sizes = self.sizes.iter().filter(|(used, _)| open(used)).map(|(_, rows)| rows / self.records);
-        guessed.chain(sizes).fold(FILTERED, f64::min).max(1.0 / self.records)
+        guessed.chain(sizes).fold(DEFAULT_SELECTIVITY, f64::min).max(1.0 / self.records)
     }
 
     fn residual(&self, covered: &[usize]) -> Option<Filter> {
@@ -430,7 +431,7 @@ impl<'a> PathEnumerator<'a> {
 /// How an index serves an order.
 struct OrderMatch {
     reverse: bool,
-    /// The keys of the order that the elements behind the fixed ones stand for.
+    /// The sort keys that the elements after the equality prefix serve.
     keys: Vec<usize>,
     streams: usize,
 }

@@ -1,4 +1,4 @@
-//! Candidates of several accesses: records that all of them lead to, or that one of them leads to.
+//! Candidates that combine several accesses: index intersections and unions.
 
 use super::access_path::{Access, AccessPath, ElementBound};
 use super::candidate::{Candidate, PathEnumerator};
@@ -11,11 +11,11 @@ use crate::filter::Predicate;
 const PARTS_MAX: usize = 4;
 /// Branches of one `or` that are united, each with an access of its own.
 const BRANCHES_MAX: usize = 16;
-/// Lists of `or` that are tried: what the others say is asked of the records.
+/// The most `or` conjuncts that are considered for a union. The others stay in the residual filter.
 const UNIONS_MAX: usize = 4;
 
 impl<'a> PathEnumerator<'a> {
-    /// Accesses that have nothing in common, each of which leaves out more than reading it costs.
+    /// Intersects accesses over disjoint conjuncts, as long as each saves more fetches than it costs.
     pub(super) fn intersection(&self, candidates: &[Candidate]) -> Option<Candidate> {
         let meets = |candidate: &&Candidate| {
             matches!(candidate.access, Access::Index { .. } | Access::SemiJoin { .. }) && !candidate.used.is_empty()
@@ -24,7 +24,7 @@ impl<'a> PathEnumerator<'a> {
         parts.sort_by(|one, other| cost::gathering(one).total_cmp(&cost::gathering(other)));
         let (first, others) = parts.split_first()?;
         let follows = self.conjuncts.iter().any(|conjunct| conjunct.follows_relations());
-        let mut whole = Candidate { before: cost::gathering(first), ..(*first).clone() };
+        let mut whole = Candidate { startup_cost: cost::gathering(first), ..(*first).clone() };
         let mut chosen = vec![*first];
         for other in others {
             if chosen.len() == PARTS_MAX {
@@ -36,7 +36,7 @@ impl<'a> PathEnumerator<'a> {
             let narrowed = whole.rows * (other.rows / self.records).min(1.0);
             if cost::gathering(other) < cost::fetching(whole.rows - narrowed, follows) {
                 whole.rows = narrowed;
-                whole.before += cost::gathering(other);
+                whole.startup_cost += cost::gathering(other);
                 whole.covered.extend(&other.covered);
                 whole.used.extend(&other.used);
                 chosen.push(other);
@@ -46,7 +46,7 @@ impl<'a> PathEnumerator<'a> {
             return None;
         }
         let parts =
-            chosen.into_iter().map(|part| bare(self.access_path(part.clone()), cost::gathering(part))).collect();
+            chosen.into_iter().map(|part| ids_only(self.access_path(part.clone()), cost::gathering(part))).collect();
         whole.access = Access::Intersection(parts);
         whole.ordered = self.requirements.order.by_id();
         whole.width = 1;
@@ -54,7 +54,7 @@ impl<'a> PathEnumerator<'a> {
         Some(whole)
     }
 
-    /// For each `or`: an access of each branch, to be gathered, and one that is merged where all come in order.
+    /// For each `or`: a union of one access a branch, and a merge if all branches can be read in order.
     pub(super) fn unions(&self) -> Vec<Candidate> {
         let mut candidates = Vec::new();
         let alternatives = |(at, conjunct): (usize, &&'a Predicate)| match conjunct {
@@ -80,14 +80,14 @@ impl<'a> PathEnumerator<'a> {
     }
 
     fn union(&self, at: usize, parts: Vec<(AccessPath, f64)>) -> Candidate {
-        let before = parts.iter().map(|(_, gathering)| gathering).sum();
+        let startup_cost = parts.iter().map(|(_, gathering)| gathering).sum();
         let rows = parts.iter().map(|(part, _)| part.rows).sum();
         let whole = parts.iter().all(|(part, _)| part.residual.is_none());
-        let parts = parts.into_iter().map(|(part, gathering)| bare(part, gathering)).collect();
+        let parts = parts.into_iter().map(|(part, gathering)| ids_only(part, gathering)).collect();
         let access = Access::Union { parts, merged: false };
-        // Each part leads to what fits its branch and all that holds beside it, or the whole filter is asked again.
+        // Unless each part guarantees its branch and all other conjuncts, the whole filter is applied again.
         let covered = if whole { (0..self.conjuncts.len()).collect() } else { Vec::new() };
-        let union = Candidate { before, ..Candidate::new(access, covered, rows) };
+        let union = Candidate { startup_cost, ..Candidate::new(access, covered, rows) };
         let union = Candidate { used: vec![at], ordered: self.requirements.order.by_id(), ..union };
         Candidate { cost: self.cost(&union), ..union }
     }
@@ -100,9 +100,9 @@ impl<'a> PathEnumerator<'a> {
     }
 }
 
-/// One branch of an `or`, with all that holds beside it.
+/// One branch of an `or`, together with the other conjuncts.
 struct Branch<'a> {
-    chooser: PathEnumerator<'a>,
+    enumerator: PathEnumerator<'a>,
     candidates: Vec<Candidate>,
 }
 
@@ -113,40 +113,42 @@ impl<'a> Branch<'a> {
         let beside = whole.conjuncts.iter().enumerate().filter(|(other, _)| *other != at);
         all.extend(beside.map(|(_, conjunct)| *conjunct));
         let (planner, collection, requirements) = (whole.planner, whole.collection, whole.requirements);
-        let (facts, records, sizes) = (Vec::new(), whole.records, Vec::new());
-        let mut chooser =
-            PathEnumerator { planner, collection, requirements, conjuncts: all, own, facts, records, sizes };
-        chooser.learn();
-        // Records that others lead to are selected once, not once for each branch.
-        let plain =
-            whole.facts.iter().filter(|fact| fact.conjunct != at && !matches!(fact.bound, ElementBound::Selected(_)));
-        chooser.facts.extend(plain.cloned().map(|mut fact| {
-            fact.conjunct = own + if fact.conjunct < at { fact.conjunct } else { fact.conjunct - 1 };
-            fact
+        let (indexable, records, sizes) = (Vec::new(), whole.records, Vec::new());
+        let mut enumerator =
+            PathEnumerator { planner, collection, requirements, conjuncts: all, own, indexable, records, sizes };
+        enumerator.extract_predicates();
+        // Subqueries of the other conjuncts are not repeated for each branch.
+        let plain = whole
+            .indexable
+            .iter()
+            .filter(|term| term.conjunct != at && !matches!(term.bound, ElementBound::Selected(_)));
+        enumerator.indexable.extend(plain.cloned().map(|mut term| {
+            term.conjunct = own + if term.conjunct < at { term.conjunct } else { term.conjunct - 1 };
+            term
         }));
-        let candidates = chooser.singles();
-        let mut candidates = chooser.refine_estimates(candidates);
-        candidates.extend(chooser.intersection(&candidates));
+        let candidates = enumerator.single_accesses();
+        let mut candidates = enumerator.refine_estimates(candidates);
+        candidates.extend(enumerator.intersection(&candidates));
         candidates.retain(|candidate| candidate.used.iter().any(|conjunct| *conjunct < own));
-        Branch { chooser, candidates }
+        Branch { enumerator, candidates }
     }
 
-    /// The cheapest access whose records are gathered, and what knowing their ids costs.
+    /// The cheapest access in any order, and the cost of collecting its ids.
     fn gathered(&self) -> Option<(AccessPath, f64)> {
         let price = |candidate: &Candidate| cost::gathering(candidate) + cost::fetching(candidate.rows, false);
         let cheapest = self.candidates.iter().min_by(|one, other| price(one).total_cmp(&price(other)))?;
-        Some((self.chooser.access_path(cheapest.clone()), cost::gathering(cheapest)))
+        Some((self.enumerator.access_path(cheapest.clone()), cost::gathering(cheapest)))
     }
 
     /// The cheapest access whose records come in the order that is wanted.
     fn sorted(&self) -> Option<AccessPath> {
         let at = cheapest(&self.candidates, Candidate::streams)?;
-        Some(self.chooser.access_path(self.candidates[at].clone()))
+        Some(self.enumerator.access_path(self.candidates[at].clone()))
     }
 }
 
-/// A part of which only the ids are asked, in no order: what is left to do is done with the whole.
-fn bare(part: AccessPath, gathering: f64) -> AccessPath {
+/// An input that only supplies ids. Filtering and sorting happen after the inputs are combined.
+fn ids_only(part: AccessPath, gathering: f64) -> AccessPath {
     AccessPath { residual: None, ordered: false, cost: gathering, ..part }
 }
 

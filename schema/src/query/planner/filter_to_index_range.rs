@@ -1,4 +1,5 @@
-//! Facts: what a filter says that an index could serve, and whether that is all it says.
+//! Turns a filter into index ranges: for each field, the values, interval or prefix that its conjuncts allow.
+//! `candidate` matches these bounds to indexes, and `key_ranges` encodes them as keys.
 
 use super::Planner;
 use super::access_path::ElementBound;
@@ -13,13 +14,13 @@ use vivarium_storage::{FieldId, Value};
 #[derive(Clone)]
 pub(super) struct IndexablePredicate {
     pub(super) path: Vec<FieldId>,
-    /// Further into a JSON field.
+    /// The path inside a JSON field.
     pub(super) json: Vec<String>,
     pub(super) each: bool,
     pub(super) bound: ElementBound,
     /// The conjunct that it comes from.
     pub(super) conjunct: usize,
-    /// It says all that the conjunct says.
+    /// The bound is equivalent to the conjunct, which then needs no recheck.
     pub(super) whole: bool,
 }
 
@@ -31,19 +32,19 @@ pub(super) fn conjuncts(root: &Predicate) -> Vec<&Predicate> {
     }
 }
 
-pub(super) fn facts_of(
+pub(super) fn extract_indexable(
     planner: &Planner<'_>,
     filter: &Filter,
     predicate: &Predicate,
     conjunct: usize,
     within: &[FieldId],
-    facts: &mut Vec<IndexablePredicate>,
+    indexable: &mut Vec<IndexablePredicate>,
 ) {
     let path = |field: FieldId| [within, &[field]].concat();
     match predicate {
         Predicate::Value { field, test } => {
             if let Some((bound, whole)) = bound_of(test) {
-                facts.push(IndexablePredicate {
+                indexable.push(IndexablePredicate {
                     path: path(*field),
                     json: Vec::new(),
                     each: false,
@@ -59,7 +60,7 @@ pub(super) fn facts_of(
                 ListTest::HasAny(values) => (values.clone(), true),
                 _ => return,
             };
-            facts.push(IndexablePredicate {
+            indexable.push(IndexablePredicate {
                 path: path(*field),
                 json: Vec::new(),
                 each: true,
@@ -71,7 +72,7 @@ pub(super) fn facts_of(
         // The whole of a JSON field has no index.
         Predicate::Json { field, path: json, test } if !json.is_empty() => {
             if let Some((bound, whole)) = bound_of_json(test) {
-                facts.push(IndexablePredicate {
+                indexable.push(IndexablePredicate {
                     path: path(*field),
                     json: json.clone(),
                     each: false,
@@ -82,26 +83,26 @@ pub(super) fn facts_of(
             }
         }
         Predicate::Embedded { field, predicate } => {
-            let before = facts.len();
-            facts_of(planner, filter, predicate, conjunct, &path(*field), facts);
-            if facts.len() != before + 1 {
-                facts[before..].iter_mut().for_each(|fact| fact.whole = false);
+            let before = indexable.len();
+            extract_indexable(planner, filter, predicate, conjunct, &path(*field), indexable);
+            if indexable.len() != before + 1 {
+                indexable[before..].iter_mut().for_each(|term| term.whole = false);
             }
         }
         Predicate::Elements { field, quantifier: Quantifier::Some, predicate } => {
-            let before = facts.len();
-            facts_of(planner, filter, predicate, conjunct, &path(*field), facts);
-            let alone = facts.len() == before + 1;
-            for fact in &mut facts[before..] {
-                fact.each = true;
-                fact.whole &= alone;
+            let before = indexable.len();
+            extract_indexable(planner, filter, predicate, conjunct, &path(*field), indexable);
+            let alone = indexable.len() == before + 1;
+            for term in &mut indexable[before..] {
+                term.each = true;
+                term.whole &= alone;
             }
         }
         Predicate::All(parts) => {
-            let before = facts.len();
-            parts.iter().for_each(|part| facts_of(planner, filter, part, conjunct, within, facts));
+            let before = indexable.len();
+            parts.iter().for_each(|part| extract_indexable(planner, filter, part, conjunct, within, indexable));
             if parts.len() > 1 {
-                facts[before..].iter_mut().for_each(|fact| fact.whole = false);
+                indexable[before..].iter_mut().for_each(|term| term.whole = false);
             }
         }
         Predicate::Related(number) => {
@@ -117,7 +118,7 @@ pub(super) fn facts_of(
                 },
                 _ => return,
             };
-            facts.push(IndexablePredicate {
+            indexable.push(IndexablePredicate {
                 path: path(field),
                 json: Vec::new(),
                 each: false,
@@ -130,7 +131,7 @@ pub(super) fn facts_of(
     }
 }
 
-/// What a test says that an index can serve, and whether that is all it says.
+/// The bound that a test implies, and whether it is equivalent to the test.
 fn bound_of(test: &Test) -> Option<(ElementBound, bool)> {
     if test.folded {
         return None;
@@ -171,7 +172,7 @@ fn bound_of_json(test: &JsonTest) -> Option<(ElementBound, bool)> {
             else {
                 return None;
             };
-            // Where values of the operand's kind begin and end among all that JSON has.
+            // The limits of the operand's type in the order of all JSON values.
             let (first, last) = match value {
                 Value::Int(_) | Value::Float(_) | Value::Decimal(_) => {
                     ((Value::Bool(true), false), (Value::String(String::new()), false))

@@ -7,7 +7,7 @@ use crate::filter::{JsonTest, ListTest, Operator, Predicate, Quantifier, Test, T
 use crate::query::order::{Order, OrderKey};
 use vivarium_storage::FieldId;
 
-/// Elements of a suggested index: what comes behind them decides little.
+/// The most elements of a suggested index. Further ones add little selectivity.
 const ELEMENTS_MAX: usize = 4;
 
 /// What an index could do for a condition, the best first.
@@ -26,7 +26,7 @@ pub(crate) fn suggestion(
     access_path: &AccessPath,
     order: Option<&Order>,
 ) -> Option<String> {
-    let suggest = Suggest { catalog, collection };
+    let suggest = IndexAdvisor { catalog, collection };
     let Some(filter) = &access_path.residual else { return suggest.of_order(order?) };
     if let Some(fields) = suggest.of_all(&conjuncts(&filter.root)) {
         return (!suggest.has(&fields)).then(|| directive(&fields));
@@ -44,12 +44,12 @@ pub(crate) fn suggestion(
     (!all.is_empty()).then(|| all.join(" and "))
 }
 
-struct Suggest<'a> {
+struct IndexAdvisor<'a> {
     catalog: &'a Catalog,
     collection: &'a Collection,
 }
 
-impl Suggest<'_> {
+impl IndexAdvisor<'_> {
     /// The fields of an index for conditions that all have to hold.
     fn of_all(&self, conjuncts: &[&Predicate]) -> Option<Vec<String>> {
         let mut uses = Vec::new();
@@ -62,7 +62,7 @@ impl Suggest<'_> {
             if !fields.contains(&field) && fields.len() < ELEMENTS_MAX {
                 fields.push(field);
             }
-            // Behind a range, and behind the elements of a list, nothing is sorted as it would have to be.
+            // Elements after a range or a list element cannot narrow the scan.
             if use_of != Use::Equal {
                 break;
             }
@@ -108,7 +108,7 @@ impl Suggest<'_> {
         Some(())
     }
 
-    /// Some index begins so already.
+    /// Whether an existing index starts with these fields.
     fn has(&self, fields: &[String]) -> bool {
         self.collection.indexes.iter().any(|index| self.begins(index, fields))
     }

@@ -1,4 +1,4 @@
-//! The ranges of an index that what is known of its elements allows.
+//! Encodes the bounds on an index's elements as key ranges.
 //!
 //! They are ascending and disjoint, and together hold all entries that fit and no others.
 
@@ -70,7 +70,7 @@ fn bounded(prefix: &[u8], element: &Element) -> KeyRange {
             KeyRange { start, end }
         }
         ElementBound::Prefix(text) => {
-            // The encoding of a string without its end is what all that begin so have in common.
+            // A string's encoding without its terminator is a prefix of all strings that start with it.
             let whole = encoded(&Value::String(text.clone()));
             let end = encoded(&Value::String(String::new())).len() - prefix.len() - 1;
             KeyRange::prefix(&whole[..whole.len() - end])

@@ -57,8 +57,8 @@ impl Planner<'_> {
         );
         let collection = self.catalog.collection(collection).expect("a select is planned with its own catalog");
         // One extra record shows whether there is a next page.
-        let enough = Some(window.offset + window.count + 1);
-        let page = Requirements { filter, order: &order, enough, passed: window.offset, counted: outputs.total, via };
+        let limit = Some(window.offset + window.count + 1);
+        let page = Requirements { filter, order: &order, limit, passed: window.offset, counted: outputs.total, via };
         let access_path = AccessPath::of(self, collection, &page);
         let all = Requirements::unordered(filter, via);
         let aggregates =

@@ -1,4 +1,4 @@
-//! What the values of one field are folded to: counted, told apart, added up, compared.
+//! Accumulators: count, distinct count, sum, minimum and maximum of one field's values.
 
 use super::exact_sum::{DecimalSum, FloatSum};
 use crate::catalog::{Aggregation, Scalar};
@@ -12,16 +12,16 @@ use vivarium_storage::key::{self, Direction};
 use vivarium_storage::value::Decimal;
 use vivarium_storage::{Value, ValueRef};
 
-/// Distinct values that are kept to count them, in all folds of one connection: some 100 MB.
+/// The most distinct values that the aggregates of one select keep: about 100 MB.
 const DISTINCT_MAX: usize = 1_000_000;
-/// Groups that are kept, in all folds of one connection.
+/// The most groups that the aggregates of one select keep.
 const GROUPS_MAX: usize = 100_000;
 /// Bytes of the keys of these groups.
 const GROUP_BYTES_MAX: usize = 64 << 20;
-/// Longer values are told apart by their hash.
+/// Longer values are represented by their hash.
 const DISTINCT_BYTES_MAX: usize = 32;
 
-/// What the folds of one connection may still keep.
+/// The remaining memory budget of one select's aggregates.
 #[derive(Debug)]
 pub(super) struct AggregateBudget {
     distinct: usize,
@@ -60,14 +60,14 @@ pub(super) struct Accumulator {
     pub(super) count: u64,
     distinct: Distinct,
     sum: Sum,
-    /// The least and the greatest, as bytes that sort like them.
+    /// The minimum and maximum, in key encoding.
     extremes: Option<(Vec<u8>, Vec<u8>)>,
 }
 
 #[derive(Debug)]
 enum Distinct {
-    Unasked,
-    /// Equal values stand together: the last one, and how many there were.
+    Unused,
+    /// Duplicates are adjacent, so the last value and a counter suffice.
     Sorted {
         last: Vec<u8>,
         count: u64,
@@ -80,7 +80,7 @@ enum Distinct {
 
 #[derive(Debug)]
 enum Sum {
-    Unasked,
+    Unused,
     Whole(i128),
     Decimal(Box<DecimalSum>),
     Float(FloatSum),
@@ -92,10 +92,10 @@ pub(crate) enum Total {
     /// Of no values, or not asked for.
     Nothing,
     Value(Value),
-    /// The type has no such value; this one is near it.
-    Beyond(Value),
-    /// No Decimal has so many digits: the first of them, and all.
-    BeyondDecimal(Value, Box<DecimalSum>),
+    /// Overflowed its type; this is an approximation.
+    Overflow(Value),
+    /// Overflowed a Decimal: an approximation, and the exact sum.
+    DecimalOverflow(Value, Box<DecimalSum>),
 }
 
 impl Total {
@@ -108,26 +108,26 @@ impl Total {
     pub(crate) fn compared(&self) -> ValueRef<'_> {
         match self {
             Total::Nothing => ValueRef::Null,
-            Total::Value(value) | Total::Beyond(value) | Total::BeyondDecimal(value, _) => {
+            Total::Value(value) | Total::Overflow(value) | Total::DecimalOverflow(value, _) => {
                 value.scalar().expect("totals are numbers")
             }
         }
     }
 
-    /// Which of two that are there is greater.
+    /// Compares two totals that are not null.
     pub(super) fn compare(&self, other: &Total) -> Ordering {
         match (self, other) {
-            (Total::BeyondDecimal(_, one), other) => one.compare(&other.digits()),
-            (one, Total::BeyondDecimal(_, other)) => one.digits().compare(other),
+            (Total::DecimalOverflow(_, one), other) => one.compare(&other.digits()),
+            (one, Total::DecimalOverflow(_, other)) => one.digits().compare(other),
             (one, other) => one.compared().compare(&other.compared()),
         }
     }
 
-    /// All digits of what is a Decimal, or has more of them.
+    /// The exact value of a decimal sum.
     fn digits(&self) -> DecimalSum {
         let mut sum = DecimalSum::new();
         match self {
-            Total::BeyondDecimal(_, digits) => return (**digits).clone(),
+            Total::DecimalOverflow(_, digits) => return (**digits).clone(),
             Total::Value(Value::Decimal(value)) => sum.add(*value),
             other => unreachable!("{other:?} is no sum of Decimals"),
         }
@@ -138,12 +138,12 @@ impl Total {
 impl Accumulator {
     pub(super) fn new(plan: &FieldAggregate, sorted: bool) -> Accumulator {
         let distinct = match (plan.wants.distinct, sorted) {
-            (false, _) => Distinct::Unasked,
+            (false, _) => Distinct::Unused,
             (true, true) => Distinct::Sorted { last: Vec::new(), count: 0 },
             (true, false) => Distinct::Kept { last: Vec::new(), seen: BTreeSet::new() },
         };
         let sum = match plan.aggregation {
-            _ if !plan.wants.sum => Sum::Unasked,
+            _ if !plan.wants.sum => Sum::Unused,
             Aggregation::Decimal => Sum::Decimal(Box::new(DecimalSum::new())),
             Aggregation::Float => Sum::Float(FloatSum::new()),
             _ => Sum::Whole(0),
@@ -151,10 +151,10 @@ impl Accumulator {
         Accumulator { count: 0, distinct, sum, extremes: None }
     }
 
-    /// Counts a value by its encoding, which is not null.
-    pub(super) fn tell_apart(&mut self, encoded: &[u8], room: &mut AggregateBudget) -> Result<(), Abort> {
+    /// Adds an encoded, non-null value to the distinct count.
+    pub(super) fn count_distinct(&mut self, encoded: &[u8], budget: &mut AggregateBudget) -> Result<(), Abort> {
         match &mut self.distinct {
-            Distinct::Unasked => {}
+            Distinct::Unused => {}
             Distinct::Sorted { last, count } => {
                 if *last != encoded {
                     *count += 1;
@@ -170,14 +170,14 @@ impl Accumulator {
                 last.extend_from_slice(encoded);
                 let hash;
                 let kept = if encoded.len() > DISTINCT_BYTES_MAX {
-                    // One byte longer than what is kept as it is, so that the two never meet.
+                    // One byte longer than any unhashed value, so that the two cannot collide.
                     hash = [&[0], Sha256::digest(encoded).as_slice()].concat();
                     hash.as_slice()
                 } else {
                     encoded
                 };
                 if !seen.contains(kept) {
-                    room.take_distinct()?;
+                    budget.take_distinct()?;
                     seen.insert(kept.into());
                 }
             }
@@ -216,7 +216,7 @@ impl Accumulator {
     /// Adds a value that is not null.
     pub(super) fn add(&mut self, value: &ValueRef<'_>) {
         match (&mut self.sum, value) {
-            (Sum::Unasked, _) => {}
+            (Sum::Unused, _) => {}
             (Sum::Whole(sum), ValueRef::Int(value) | ValueRef::Duration(value)) => *sum += i128::from(*value),
             (Sum::Decimal(sum), ValueRef::Decimal(value)) => sum.add(*value),
             (Sum::Decimal(sum), ValueRef::Int(value)) => sum.add(Decimal::from(*value)),
@@ -228,7 +228,7 @@ impl Accumulator {
     /// How many different values there were.
     pub(super) fn distinct(&self) -> u64 {
         match &self.distinct {
-            Distinct::Unasked => 0,
+            Distinct::Unused => 0,
             Distinct::Sorted { count, .. } => *count,
             Distinct::Kept { seen, .. } => seen.len() as u64,
         }
@@ -252,15 +252,15 @@ impl Accumulator {
     pub(super) fn sum(&self, plan: &FieldAggregate) -> Total {
         match &self.sum {
             _ if self.count == 0 => Total::Nothing,
-            Sum::Unasked => Total::Nothing,
+            Sum::Unused => Total::Nothing,
             Sum::Whole(sum) => match (i64::try_from(*sum), plan.aggregation) {
                 (Ok(sum), Aggregation::Duration) => Total::Value(Value::Duration(sum)),
                 (Ok(sum), _) => Total::Value(Value::Int(sum)),
-                (Err(_), _) => Total::Beyond(wide(*sum)),
+                (Err(_), _) => Total::Overflow(wide(*sum)),
             },
             Sum::Decimal(sum) => match sum.total() {
                 Some(total) => Total::Value(typed(Scalar::Decimal, plan.scale, &Value::Decimal(total))),
-                None => Total::BeyondDecimal(sum.nearly(), sum.clone()),
+                None => Total::DecimalOverflow(sum.nearly(), sum.clone()),
             },
             Sum::Float(sum) => finite(sum.total()),
         }
@@ -270,27 +270,27 @@ impl Accumulator {
         #[allow(clippy::cast_precision_loss, reason = "an average of whole numbers is the nearest double")]
         match &self.sum {
             _ if self.count == 0 => Total::Nothing,
-            Sum::Unasked => Total::Nothing,
+            Sum::Unused => Total::Nothing,
             Sum::Whole(sum) => Total::Value(Value::Float(*sum as f64 / self.count as f64)),
             Sum::Decimal(sum) => match sum.average(self.count) {
                 Some(average) => Total::Value(Value::Decimal(average)),
-                None => Total::Beyond(Value::Float(sum.double() / self.count as f64)),
+                None => Total::Overflow(Value::Float(sum.double() / self.count as f64)),
             },
             Sum::Float(sum) => finite(sum.total() / self.count as f64),
         }
     }
 }
 
-/// A double, with one zero only.
+/// Normalizes negative zero, and treats infinity as overflow.
 fn finite(value: f64) -> Total {
     if value.is_finite() {
         Total::Value(Value::Float(if value == 0.0 { 0.0 } else { value }))
     } else {
-        Total::Beyond(Value::Float(if value > 0.0 { f64::MAX } else { f64::MIN }))
+        Total::Overflow(Value::Float(if value > 0.0 { f64::MAX } else { f64::MIN }))
     }
 }
 
-/// A whole number that is no `i64`, as something that compares like it.
+/// An integer beyond `i64` as a value that compares like it.
 fn wide(sum: i128) -> Value {
     #[allow(clippy::cast_precision_loss, reason = "only compared")]
     let nearly = sum as f64;
@@ -309,8 +309,8 @@ fn float(value: &ValueRef<'_>) -> f64 {
     }
 }
 
-/// A value that was read from a key, as its field's type has it. A Decimal has as many digits behind the point as its
-/// field declares, else no zero at its end: its key does not know how it was written.
+/// Restores the field's type of a value that was decoded from a key. Keys do not keep a Decimal's scale, so it gets the
+/// declared one, or else no trailing zeros.
 pub(super) fn typed(scalar: Scalar, scale: Option<u32>, value: &Value) -> Value {
     use Representation as R;
     match scalar.representation() {

@@ -1,5 +1,4 @@
-//! Folding the records of a connection, for each parent: from the entries of an index that tells all, else from
-//! the records themselves.
+//! Feeds a select's aggregators: from a covering index, or else from the records.
 
 use super::accumulator::AggregateBudget;
 use super::groups::Aggregator;
@@ -17,7 +16,7 @@ use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{Document, DocumentId, KeyRange};
 
-/// Entries that are folded between two looks at the clock: about two milliseconds of work.
+/// Entries that are aggregated between deadline checks: about two milliseconds of work.
 const ENTRIES: usize = 5_000;
 /// Entries of all parents that are read at once.
 const ENTRIES_AT_ONCE: usize = 1_000_000;
@@ -41,11 +40,11 @@ impl Reader<'_> {
         let width = distinct.as_ref().map_or(1, Vec::len);
         let mut aggregators: Vec<Vec<Aggregator<'_>>> =
             plans.iter().map(|plan| (0..width).map(|_| Aggregator::new(plan)).collect()).collect();
-        let mut room = AggregateBudget::new();
+        let mut budget = AggregateBudget::new();
         for (plan, aggregators) in plans.iter().zip(&mut aggregators) {
             if plan.columns.is_some() {
                 let began = self.start_step();
-                self.aggregate_entries(&plan.access_path, distinct.as_deref(), aggregators, &mut room).await?;
+                self.aggregate_entries(&plan.access_path, distinct.as_deref(), aggregators, &mut budget).await?;
                 self.record_step(&plan.access_path, 0, began);
             }
         }
@@ -53,7 +52,7 @@ impl Reader<'_> {
         if let Some(first) = plans.iter().find(|plan| plan.columns.is_none()) {
             sometimes("records are read to be added up");
             let began = self.start_step();
-            self.aggregate_records(&first.access_path, distinct.as_deref(), &mut aggregators, &mut room).await?;
+            self.aggregate_records(&first.access_path, distinct.as_deref(), &mut aggregators, &mut budget).await?;
             self.record_step(&first.access_path, 0, began);
         }
         let of: Vec<usize> = match parents.zip(distinct) {
@@ -69,26 +68,27 @@ impl Reader<'_> {
         aggregators.into_iter().map(finish).collect()
     }
 
-    /// Folds the entries of an index that tells all.
+    /// Aggregates the entries of a covering index.
     async fn aggregate_entries(
         &mut self,
         access_path: &AccessPath,
         parents: Option<&[DocumentId]>,
         aggregates: &mut [Aggregator<'_>],
-        room: &mut AggregateBudget,
+        budget: &mut AggregateBudget,
     ) -> Result<(), Abort> {
         let elements = match &access_path.access {
-            Access::Index { elements, .. } => self.resolved(elements).await?,
+            Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
             _ => Vec::new(),
         };
         sometimes("an index tells what records add up to");
         let Some(parents) = parents else {
             for range in self.aggregate_ranges(access_path, &elements, None) {
-                self.aggregate_range(access_path, range, &mut aggregates[0], room).await?;
+                self.aggregate_range(access_path, range, &mut aggregates[0], budget).await?;
             }
             return Ok(());
         };
-        // Some of each parent at once: mostly that is all there is. Then what is left of the others.
+        // One batch reads the first entries of every parent, which is usually all. Longer ranges are finished one by
+        // one.
         let mut scans = Vec::with_capacity(parents.len());
         let mut of = Vec::with_capacity(parents.len());
         let at_once = (ENTRIES_AT_ONCE / parents.len().max(1)).clamp(100, ENTRIES);
@@ -101,10 +101,10 @@ impl Reader<'_> {
         let found = self.view.entries(access_path.index(), &scans).await?;
         for ((rows, scan), at) in found.iter().zip(&scans).zip(of) {
             self.record_step(access_path, rows.len(), None);
-            rows.iter().try_for_each(|entry| aggregates[at].entry(entry.key(), room))?;
+            rows.iter().try_for_each(|entry| aggregates[at].entry(entry.key(), budget))?;
             if let Some(last) = rows.last().filter(|_| rows.len() == scan.limit) {
                 let rest = KeyRange { start: successor(last.key()), end: scan.range.end.clone() };
-                self.aggregate_range(access_path, rest, &mut aggregates[at], room).await?;
+                self.aggregate_range(access_path, rest, &mut aggregates[at], budget).await?;
             }
         }
         Ok(())
@@ -130,7 +130,7 @@ impl Reader<'_> {
         access_path: &AccessPath,
         range: KeyRange,
         aggregate: &mut Aggregator<'_>,
-        room: &mut AggregateBudget,
+        budget: &mut AggregateBudget,
     ) -> Result<(), Abort> {
         let mut scan = self.view.scan(ScanSource::Index(access_path.index()), range, false);
         while !scan.has_ended() {
@@ -139,7 +139,7 @@ impl Reader<'_> {
             let mut visit = |key: &[u8]| {
                 rows += 1;
                 if aggregated.is_ok() {
-                    aggregated = aggregate.entry(key, room);
+                    aggregated = aggregate.entry(key, budget);
                 }
             };
             scan.visit_keys(&mut self.view, ENTRIES, &mut visit).await?;
@@ -149,30 +149,30 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Folds records, all folds that no index covers at once.
+    /// Feeds the matching records to all aggregators without a covering index.
     async fn aggregate_records(
         &mut self,
         access_path: &AccessPath,
         parents: Option<&[DocumentId]>,
         aggregates: &mut [Vec<Aggregator<'_>>],
-        room: &mut AggregateBudget,
+        budget: &mut AggregateBudget,
     ) -> Result<(), Abort> {
         fn add(
             aggregates: &mut [Vec<Aggregator<'_>>],
             at: usize,
             document: Document<'_>,
-            room: &mut AggregateBudget,
+            budget: &mut AggregateBudget,
         ) -> Result<(), Abort> {
             let mut aggregates =
                 aggregates.iter_mut().map(|aggregates| &mut aggregates[at]).filter(|aggregate| !aggregate.is_covered());
-            aggregates.try_for_each(|aggregate| aggregate.document(document, room))
+            aggregates.try_for_each(|aggregate| aggregate.document(document, budget))
         }
         if let Some(parents) = parents {
             let elements = match &access_path.access {
-                Access::Index { elements, .. } => self.resolved(elements).await?,
+                Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
                 _ => Vec::new(),
             };
-            let pairs = self.pairs_under(access_path, &elements, parents).await?;
+            let pairs = self.related_pairs(access_path, &elements, parents).await?;
             for pairs in pairs.chunks(BATCH) {
                 self.check_deadline()?;
                 let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
@@ -181,7 +181,7 @@ impl Reader<'_> {
                 let matched = self.matching(access_path.residual.as_ref(), found).await?;
                 for (id, parent) in pairs {
                     if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
-                        add(aggregates, *parent, matched[at].document(), room)?;
+                        add(aggregates, *parent, matched[at].document(), budget)?;
                     }
                 }
             }
@@ -197,16 +197,16 @@ impl Reader<'_> {
                 }
                 let found = rows.records(&mut self.view).await?;
                 for record in self.matching(access_path.residual.as_ref(), found).await? {
-                    add(aggregates, 0, record.document(), room)?;
+                    add(aggregates, 0, record.document(), budget)?;
                 }
             }
         }
-        let CandidateIds { ids, followed } = self.all_reached(access_path).await?;
+        let CandidateIds { ids, complete } = self.all_candidate_ids(access_path).await?;
         for ids in ids.chunks(BATCH) {
             self.check_deadline()?;
             let found = self.records(access_path.collection, ids).await?;
-            for record in self.matching(access_path.left(followed), found).await? {
-                add(aggregates, 0, record.document(), room)?;
+            for record in self.matching(access_path.remaining_filter(complete), found).await? {
+                add(aggregates, 0, record.document(), budget)?;
             }
         }
         Ok(())

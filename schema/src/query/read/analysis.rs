@@ -1,4 +1,4 @@
-//! What reading a plan came to: rows and time of its nodes, told apart by where they lie while the plan is executed.
+//! Actual rows and times for `EXPLAIN ANALYZE`. Plan nodes are identified by their address during execution.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -10,12 +10,12 @@ pub(crate) struct Analysis {
     nodes: Mutex<BTreeMap<usize, Actual>>,
 }
 
-/// What one node came to.
+/// The measurements of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Actual {
-    /// Entries or records that it led to, before filters that follow it.
+    /// Entries or records that it produced, before any residual filter.
     pub(crate) rows: u64,
-    /// With everything below it, as the batches are.
+    /// Includes its children, as `batches` does.
     pub(crate) micros: u64,
     /// Batches that were read, whatever their width.
     pub(crate) batches: u64,
@@ -29,7 +29,7 @@ pub(crate) struct StepStart {
 }
 
 impl Analysis {
-    /// Adds to what is known of a node of the plan, or of a choice in its bound slots.
+    /// Adds to the measurements of a plan node or an access path.
     pub(crate) fn add<T>(&self, node: &T, rows: usize, began: Option<StepStart>, batches: u64) {
         let mut nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let actual = nodes.entry(std::ptr::from_ref(node).addr()).or_default();
@@ -39,13 +39,13 @@ impl Analysis {
         actual.batches += batches - began.batches;
     }
 
-    /// What became of a node; `None` when nothing was read for it.
+    /// A node's measurements; `None` if it read nothing.
     pub(crate) fn of<T>(&self, node: &T) -> Option<Actual> {
         let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         nodes.get(&std::ptr::from_ref(node).addr()).copied()
     }
 
-    /// Forgets what was read in vain.
+    /// Discards the measurements of an earlier attempt.
     pub(crate) fn clear(&self) {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }

@@ -1,4 +1,4 @@
-//! Where a cursor stands among the rows of an index or a collection.
+//! Translates a cursor into a key of an index or a collection.
 //!
 //! Its record need not have a row there: the filter of this page may leave it out.
 
@@ -12,19 +12,19 @@ use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, DocumentId, FieldId, Key, KeyRange, Value, key};
 
-/// Where a cursor stands among rows, in the order of their keys.
+/// A cursor's position in key order.
 #[derive(Clone, Debug)]
 pub(super) struct CursorPosition {
-    /// The first key that is not in front of it.
+    /// The first key at or after it.
     pub(super) at: Key,
-    /// The first key behind it.
+    /// The first key after it.
     pub(super) behind: Key,
     /// The row at this place may be that of another record with the same key.
     shared: bool,
 }
 
 impl Reader<'_> {
-    /// Keys of the order that all rows of an index access have one value of.
+    /// The sort keys that are constant over an index access, with their values.
     pub(super) fn fixed_keys(
         &self,
         access_path: &AccessPath,
@@ -49,8 +49,8 @@ impl Reader<'_> {
         keys.filter_map(|(at, path)| Some((at, value(&path)?))).collect()
     }
 
-    /// Where a cursor stands among the rows.
-    pub(super) async fn place(
+    /// Finds a cursor's position in a range.
+    pub(super) async fn seek(
         &mut self,
         ordered: &OrderedRange,
         access_path: &AccessPath,
@@ -58,11 +58,11 @@ impl Reader<'_> {
         order: &Order,
         position: &[u8],
     ) -> Result<CursorPosition, Abort> {
-        let place = ordered.place(self.view.database(), access_path, fixed, order, position);
+        let place = ordered.seek(self.view.database(), access_path, fixed, order, position);
         if !place.shared {
             return Ok(place);
         }
-        // A unique entry is one record's, which need not be the one that the cursor came from.
+        // The unique key may by now belong to another record than the cursor's.
         let found = self.view.unique(access_path.index(), std::slice::from_ref(&place.at)).await?;
         let ids: Vec<DocumentId> = found.into_iter().flatten().collect();
         let records = self.records(access_path.collection, &ids).await?;
@@ -75,8 +75,8 @@ impl Reader<'_> {
 }
 
 impl OrderedRange {
-    /// Where a position of the order lies among the rows. It may be that of a record that has no row here.
-    fn place(
+    /// Maps a sort key to a position in the range. Its record need not have a row there.
+    fn seek(
         &self,
         database: DatabaseId,
         access_path: &AccessPath,
@@ -118,7 +118,7 @@ impl OrderedRange {
             _ => {}
         }
         if with_id && mutant("idx-03") {
-            // Behind all that have the same values, not behind this one.
+            // A planted bug: all rows with the same values are skipped.
             return CursorPosition::beside(&bytes, !self.reverse);
         }
         if with_id {
@@ -133,14 +133,14 @@ impl CursorPosition {
         CursorPosition { behind: successor(&key), at: key, shared: false }
     }
 
-    /// Behind all rows that begin so, or in front of them.
+    /// The position after, or before, all rows with a prefix.
     fn beside(prefix: &[u8], behind: bool) -> CursorPosition {
         let range = KeyRange::prefix(prefix);
         let key = if behind { range.end } else { range.start };
         CursorPosition { at: key.clone(), behind: key, shared: false }
     }
 
-    /// The same place when the row there belongs to a record behind it, or in front of it.
+    /// The position just after, or just before, the row at this key.
     fn beside_row(&self, behind: bool) -> CursorPosition {
         let key = if behind { &self.behind } else { &self.at };
         CursorPosition { at: key.clone(), behind: key.clone(), shared: false }

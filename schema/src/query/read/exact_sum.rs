@@ -1,23 +1,23 @@
-//! Sums without rounding: the order in which values come never shows in what they add up to.
+//! Exact sums, whose result does not depend on the order of the values.
 
 use std::cmp::Ordering;
 use vivarium_storage::Value;
 use vivarium_storage::value::Decimal;
 
-/// Digits that a Decimal has behind the point at most.
+/// The maximum scale of a Decimal.
 const SCALE_MAX: usize = 28;
 /// One more than the greatest mantissa of a Decimal.
 const MANTISSA_PAST: u128 = 1 << 96;
-/// Digits behind the point that an average is worked out to, if the sum has no more.
+/// The scale of an average, unless the sum has a greater one.
 const AVERAGE_SCALE: u32 = 10;
 
-/// A sum of Decimals, as one whole number for each number of digits behind the point.
+/// A sum of Decimals, as one integer for each scale.
 #[derive(Clone, Debug)]
 pub(crate) struct DecimalSum {
     mantissas: [i128; SCALE_MAX + 1],
 }
 
-/// The size of a sum: a whole part and 28 digits behind the point.
+/// The magnitude of a sum: an integer part and 28 decimal places.
 struct Parts {
     negative: bool,
     whole: u128,
@@ -70,7 +70,7 @@ impl DecimalSum {
             (mantissa, rest) = (longer, dividend % count);
             places += 1;
         }
-        // What is left decides by its next digit, and by whether anything follows that.
+        // Round by the next digit of the remainder, and by whether any follow.
         let dividend = rest * 10 + digit_at(places);
         let (next, left) = (dividend / count, dividend % count);
         let more = left != 0 || digits.iter().skip(places + 1).any(|digit| *digit != 0);
@@ -131,7 +131,7 @@ impl DecimalSum {
         if whole >= 0 {
             return Parts { negative: false, whole: whole.unsigned_abs(), digits: carried };
         }
-        // Below zero the digits were counted up from the whole number beneath: turn them round.
+        // The fraction of a negative sum counts up from its floor: complement it.
         let mut digits = [0; SCALE_MAX];
         let mut borrowed = false;
         for place in (0..SCALE_MAX).rev() {
@@ -170,7 +170,7 @@ impl FloatSum {
         let bits = value.to_bits();
         let exponent = usize::try_from((bits >> 52) & 0x7FF).expect("eleven bits");
         let fraction = bits & ((1 << 52) - 1);
-        // Without a leading one below the least exponent.
+        // Subnormal numbers have no implicit leading one.
         let (mantissa, shift) = if exponent == 0 { (fraction, 0) } else { (fraction | 1 << 52, exponent - 1) };
         let mut wide = u128::from(mantissa) << (shift % PLACE_BITS);
         let mut place = shift / PLACE_BITS;
@@ -182,7 +182,7 @@ impl FloatSum {
         }
     }
 
-    /// The double nearest to the sum, of two that are equally near the even one; infinite past the greatest.
+    /// The nearest double, ties to even; infinite on overflow.
     pub(super) fn total(&self) -> f64 {
         let mut carried = [0i64; PLACES];
         let negative = self.carry(1, &mut carried) < 0;

@@ -1,4 +1,4 @@
-//! A fold under way: which group a record belongs to, what each group has come to, and which are answered.
+//! The aggregator: assigns records to groups, accumulates them, then filters, sorts and pages the groups.
 
 use super::accumulator::{Accumulator, AggregateBudget, Total, typed};
 use crate::Abort;
@@ -66,13 +66,13 @@ impl GroupValues for AggregateRow {
         match part {
             Statistic::Sum => result.sum.compared(),
             Statistic::Average => result.average.compared(),
-            Statistic::Least => extreme(|(least, _)| least),
-            Statistic::Greatest => extreme(|(_, greatest)| greatest),
+            Statistic::Min => extreme(|(least, _)| least),
+            Statistic::Max => extreme(|(_, greatest)| greatest),
         }
     }
 }
 
-/// One fold under way.
+/// The running state of one aggregate.
 pub(super) struct Aggregator<'b> {
     bound: &'b AggregatePlan,
     groups: Vec<Group>,
@@ -80,9 +80,9 @@ pub(super) struct Aggregator<'b> {
     places: BTreeMap<Box<[u8]>, usize>,
     /// The group that the last record belonged to.
     last: usize,
-    /// The keys of the record in hand, encoded.
+    /// The encoded group key of the current record.
     key: Vec<u8>,
-    /// Where the bucket of each key lies that was met last, and its encoding.
+    /// For each key, the range and the encoding of the most recent time bucket.
     buckets: Vec<Option<(Range<i64>, Vec<u8>)>>,
     encoded: Vec<u8>,
     sorted: Vec<bool>,
@@ -126,7 +126,7 @@ impl<'b> Aggregator<'b> {
         aggregate
     }
 
-    /// True where the entries of an index tell all.
+    /// True if it is fed from a covering index.
     pub(super) fn is_covered(&self) -> bool {
         self.bound.columns.is_some()
     }
@@ -137,14 +137,14 @@ impl<'b> Aggregator<'b> {
         Group { key: self.key.as_slice().into(), count: 0, accumulators }
     }
 
-    /// Counts the record whose keys are at hand, in its group.
-    fn place(&mut self, room: &mut AggregateBudget) -> Result<usize, Abort> {
+    /// Counts the current record in its group and returns the group's position.
+    fn assign_group(&mut self, budget: &mut AggregateBudget) -> Result<usize, Abort> {
         if self.bound.groups.is_some() && self.groups.get(self.last).is_none_or(|group| *group.key != *self.key) {
             // A planted bug: a group whose keys come again after those of another one begins anew.
             self.last = match self.places.get(self.key.as_slice()) {
                 Some(place) if !mutant("agg-01") => *place,
                 _ => {
-                    room.take_group(self.key.len())?;
+                    budget.take_group(self.key.len())?;
                     self.groups.push(self.group());
                     self.places.insert(self.key.as_slice().into(), self.groups.len() - 1);
                     self.groups.len() - 1
@@ -156,13 +156,13 @@ impl<'b> Aggregator<'b> {
     }
 
     /// Adds a record.
-    pub(super) fn document(&mut self, document: Document<'_>, room: &mut AggregateBudget) -> Result<(), Abort> {
+    pub(super) fn document(&mut self, document: Document<'_>, budget: &mut AggregateBudget) -> Result<(), Abort> {
         let bound = self.bound;
         self.key.clear();
         for (at, key) in bound.keys.iter().enumerate() {
             self.push_key(at, key, document.field(key.field));
         }
-        let place = self.place(room)?;
+        let place = self.assign_group(budget)?;
         for (plan, accumulator) in bound.aggregations.iter().zip(&mut self.groups[place].accumulators) {
             let Some(field) = plan.field_to_read() else { continue };
             let value = document.field(field);
@@ -176,7 +176,7 @@ impl<'b> Aggregator<'b> {
             if plan.wants.distinct || plan.wants.extremes {
                 self.encoded.clear();
                 key::encode(value, Direction::Ascending, &mut self.encoded);
-                accumulator.tell_apart(&self.encoded, room)?;
+                accumulator.count_distinct(&self.encoded, budget)?;
             }
             if plan.wants.extremes {
                 accumulator.compare(&self.encoded);
@@ -185,11 +185,11 @@ impl<'b> Aggregator<'b> {
         Ok(())
     }
 
-    /// Adds an entry of the index that tells all.
-    pub(super) fn entry(&mut self, entry: &[u8], room: &mut AggregateBudget) -> Result<(), Abort> {
+    /// Adds an entry of the covering index.
+    pub(super) fn entry(&mut self, entry: &[u8], budget: &mut AggregateBudget) -> Result<(), Abort> {
         let bound = self.bound;
         let columns = bound.columns.as_deref().unwrap_or_default();
-        // Where each element ends that counts.
+        // The end offset of each needed element.
         let mut ends = std::mem::take(&mut self.ends);
         ends.clear();
         let mut rest = &entry[INDEX_BYTES..];
@@ -211,19 +211,19 @@ impl<'b> Aggregator<'b> {
                 self.key.extend_from_slice(element(column));
             }
         }
-        let place = self.place(room)?;
+        let place = self.assign_group(budget)?;
         for (at, column) in columns.iter().enumerate() {
             let (Some(aggregation), found) = (column.aggregation, element(at)) else { continue };
             let (plan, accumulator) =
                 (&bound.aggregations[aggregation], &mut self.groups[place].accumulators[aggregation]);
             if column.is_null(found) {
-                // A planted bug: where an index tells all, nulls are values.
+                // A planted bug: nulls in a covering index are counted as values.
                 accumulator.count += u64::from(mutant("agg-02"));
                 continue;
             }
             accumulator.count += 1;
-            // Bytes of one direction tell values apart as well as those of the other.
-            accumulator.tell_apart(found, room)?;
+            // Distinctness does not depend on the direction of the encoding.
+            accumulator.count_distinct(found, budget)?;
             if plan.wants.extremes {
                 accumulator.compare(found);
             }
@@ -263,7 +263,7 @@ impl<'b> Aggregator<'b> {
         self.key.extend_from_slice(encoded);
     }
 
-    /// What came out, in its order: the one row, or the page of groups.
+    /// The result: the single row, or the page of groups in order.
     pub(super) fn finish(self) -> Result<Vec<AggregateRow>, Abort> {
         let bound = self.bound;
         let mut rows = Vec::with_capacity(self.groups.len());

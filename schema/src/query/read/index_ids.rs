@@ -1,7 +1,6 @@
-//! The ids that an access leads to, gathered: of one index, of several that meet or are united, or back along a
-//! relation.
+//! Collects candidate ids: from one index, an intersection, a union or a semi-join.
 //!
-//! What is gathered is ascending, each id once, and at least all that match: filters are asked of the records.
+//! The ids are sorted, distinct and a superset of the matches. The residual filter is applied to their records.
 
 use super::{BATCH, Reader};
 use crate::Abort;
@@ -15,21 +14,21 @@ use vivarium_storage::{CollectionId, DocumentId, Key, KeyRange, Value, ValueRef,
 
 /// Entries that are collected at once.
 const ENTRIES: usize = 10_000;
-/// Entries of a further index that are read for each id that they may leave out: fetching its document costs as much.
+/// Entries that an intersection reads for each id that it might eliminate: the cost of fetching that document.
 const NARROWING: usize = 4;
 /// Entries of a further index that are read however few ids there are.
 const NARROWING_MIN: usize = 16;
 
-/// What an access leads to.
+/// The ids that an access yields.
 pub(super) struct CandidateIds {
     pub(super) ids: Vec<DocumentId>,
-    /// Everything that the access stands for was looked at: otherwise the whole filter is asked of the records.
-    pub(super) followed: bool,
+    /// The access was read completely. Otherwise the records must pass the whole filter.
+    pub(super) complete: bool,
 }
 
 impl Reader<'_> {
-    /// Elements with the ids of selected records in place of the selection.
-    pub(super) async fn resolved(&mut self, elements: &[Element]) -> Result<Vec<Element>, Abort> {
+    /// Runs the subqueries among the bounds and replaces them with their ids.
+    pub(super) async fn resolve_subqueries(&mut self, elements: &[Element]) -> Result<Vec<Element>, Abort> {
         let mut resolved = Vec::with_capacity(elements.len());
         for element in elements {
             let bound = match &element.bound {
@@ -44,7 +43,7 @@ impl Reader<'_> {
         Ok(resolved)
     }
 
-    /// The ids of all records that a choice leads to, ascending.
+    /// The sorted ids of all records that match an access path and its filter.
     pub(super) async fn matching_ids(&mut self, access_path: &AccessPath) -> Result<Vec<DocumentId>, Abort> {
         if let (Access::Documents { .. }, filter) = (&access_path.access, &access_path.residual) {
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
@@ -62,9 +61,9 @@ impl Reader<'_> {
             }
         }
         let began = self.start_step();
-        let CandidateIds { ids, followed } = self.all_reached(access_path).await?;
+        let CandidateIds { ids, complete } = self.all_candidate_ids(access_path).await?;
         self.record_step(access_path, 0, began);
-        let Some(filter) = access_path.left(followed) else { return Ok(ids) };
+        let Some(filter) = access_path.remaining_filter(complete) else { return Ok(ids) };
         let mut matching = Vec::new();
         for ids in ids.chunks(BATCH) {
             self.check_deadline()?;
@@ -76,29 +75,29 @@ impl Reader<'_> {
     }
 
     /// All ids that an access leads to, before any filter.
-    pub(super) async fn all_reached(&mut self, access_path: &AccessPath) -> Result<CandidateIds, Abort> {
-        Ok(self.reached(access_path, usize::MAX).await?.expect("nothing is more than the most"))
+    pub(super) async fn all_candidate_ids(&mut self, access_path: &AccessPath) -> Result<CandidateIds, Abort> {
+        Ok(self.candidate_ids(access_path, usize::MAX).await?.expect("nothing is more than the most"))
     }
 
-    /// The ids that an access leads to, before any filter, ascending and each once. `None` when there are more
-    /// than `most`, or more entries of an index.
-    pub(super) async fn reached(
+    /// The sorted, distinct ids that an access yields before filtering. `None` if there are more than `most` ids or
+    /// index entries.
+    pub(super) async fn candidate_ids(
         &mut self,
         access_path: &AccessPath,
         most: usize,
     ) -> Result<Option<CandidateIds>, Abort> {
-        let mut followed = true;
+        let mut complete = true;
         let mut ids = match &access_path.access {
             Access::Ids(ids) => ids.clone(),
             Access::Index { index, unique, elements, rest, .. } => {
-                let elements = self.resolved(elements).await?;
+                let elements = self.resolve_subqueries(elements).await?;
                 let ranges = key_ranges(key::index(self.view.database(), *index), &elements, None);
                 let ids = if *unique && rest.is_empty() {
                     self.points_and_ranges(access_path.index(), ranges, &elements, most).await?
                 } else {
                     self.entries(access_path.index(), ranges, most).await?
                 };
-                // Not all were read, and a record may have several: how many records they are says nothing.
+                // The scan was cut short, so the result is incomplete even if few distinct ids remain.
                 if ids.len() > most {
                     self.record_step(access_path, ids.len(), None);
                     return Ok(None);
@@ -107,19 +106,19 @@ impl Reader<'_> {
             }
             Access::SemiJoin { relation, from } => {
                 let selected = Box::pin(self.matching_ids(from)).await?;
-                self.back(*relation, from.collection, &selected, access_path.collection).await?
+                self.semi_join(*relation, from.collection, &selected, access_path.collection).await?
             }
             Access::Intersection(parts) => {
-                let Some(reached) = Box::pin(self.intersect(parts, most)).await? else { return Ok(None) };
-                followed = reached.followed;
-                reached.ids
+                let Some(candidates) = Box::pin(self.intersect(parts, most)).await? else { return Ok(None) };
+                complete = candidates.complete;
+                candidates.ids
             }
             Access::Union { parts, .. } => {
                 let mut ids = Vec::new();
                 for part in parts {
-                    let Some(reached) = Box::pin(self.reached(part, most)).await? else { return Ok(None) };
-                    ids.extend(reached.ids);
-                    followed &= reached.followed;
+                    let Some(candidates) = Box::pin(self.candidate_ids(part, most)).await? else { return Ok(None) };
+                    ids.extend(candidates.ids);
+                    complete &= candidates.complete;
                 }
                 ids
             }
@@ -130,47 +129,47 @@ impl Reader<'_> {
         ids.sort_unstable();
         ids.dedup();
         self.record_step(access_path, ids.len(), None);
-        Ok((ids.len() <= most).then_some(CandidateIds { ids, followed }))
+        Ok((ids.len() <= most).then_some(CandidateIds { ids, complete }))
     }
 
-    /// The ids that every part leads to. A part that leads to too many is left to the filter.
+    /// Intersects the ids of the parts. A part that is too large is left to the filter.
     async fn intersect(&mut self, parts: &[AccessPath], most: usize) -> Result<Option<CandidateIds>, Abort> {
         let (first, others) = parts.split_first().expect("an intersection has parts");
-        let Some(mut reached) = self.reached(first, most).await? else { return Ok(None) };
+        let Some(mut candidates) = self.candidate_ids(first, most).await? else { return Ok(None) };
         for part in others {
-            let (Some(least), Some(greatest)) = (reached.ids.first(), reached.ids.last()) else { break };
-            let most = reached.ids.len() * NARROWING + NARROWING_MIN;
+            let (Some(least), Some(greatest)) = (candidates.ids.first(), candidates.ids.last()) else { break };
+            let most = candidates.ids.len() * NARROWING + NARROWING_MIN;
             let found = match self.between(part, *least, *greatest) {
-                // They come by id: no further than the ids that they are to be found among.
+                // The entries are ordered by id, so only the span of the candidates is read.
                 Some(range) => {
                     let ids = self.entries(part.index(), vec![range], most).await?;
                     self.record_step(part, ids.len(), None);
-                    (ids.len() <= most).then_some(CandidateIds { ids, followed: true })
+                    (ids.len() <= most).then_some(CandidateIds { ids, complete: true })
                 }
-                None => self.reached(part, most).await?,
+                None => self.candidate_ids(part, most).await?,
             };
             let Some(found) = found else {
-                reached.followed = false;
+                candidates.complete = false;
                 continue;
             };
-            reached.followed &= found.followed;
+            candidates.complete &= found.complete;
             // A planted bug: what only one of the indexes leads to counts.
             if mutant("idx-11") {
-                reached.ids.extend(found.ids);
-                reached.ids.sort_unstable();
-                reached.ids.dedup();
+                candidates.ids.extend(found.ids);
+                candidates.ids.sort_unstable();
+                candidates.ids.dedup();
                 continue;
             }
             let mut others = found.ids.into_iter().peekable();
-            reached.ids.retain(|id| {
+            candidates.ids.retain(|id| {
                 while others.next_if(|other| other < id).is_some() {}
                 others.peek() == Some(id)
             });
         }
-        Ok(Some(reached))
+        Ok(Some(candidates))
     }
 
-    /// The range of an index's entries that lead to ids between two, where they come by id.
+    /// The key range for ids between two bounds, if the access's entries are ordered by id.
     fn between(&self, access_path: &AccessPath, least: DocumentId, greatest: DocumentId) -> Option<KeyRange> {
         let Access::Index { index, unique: false, elements, rest, .. } = &access_path.access else { return None };
         let one = |element: &Element| matches!(&element.bound, ElementBound::Values(values) if values.len() == 1);
@@ -198,7 +197,7 @@ impl Reader<'_> {
             ElementBound::Range { .. } | ElementBound::Prefix(_) => true,
             ElementBound::Parent | ElementBound::Selected(_) => false,
         };
-        // While a mutation runs, records may share a unique key: all but one stand behind its entry.
+        // During a mutation records may share a unique key, and all but one have entries after it.
         if elements.iter().any(has_null) || self.view.has_writes() {
             return self.entries(index, ranges, most).await;
         }
@@ -207,7 +206,7 @@ impl Reader<'_> {
         Ok(self.view.unique(index, &keys).await?.into_iter().flatten().collect())
     }
 
-    /// The ids that all entries in the ranges lead to, one for each; no further than to know that there are more than `most`.
+    /// The id of each entry in the ranges. Stops once there are more than `most`.
     async fn entries(&mut self, index: IndexRef, ranges: Vec<KeyRange>, most: usize) -> Result<Vec<DocumentId>, Abort> {
         let mut ids = Vec::new();
         let enough = most.saturating_add(1);
@@ -236,7 +235,7 @@ impl Reader<'_> {
         Ok(ids)
     }
 
-    async fn back(
+    async fn semi_join(
         &mut self,
         relation: SemiJoinRelation,
         collection: CollectionId,

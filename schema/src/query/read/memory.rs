@@ -1,21 +1,21 @@
-//! Bytes that an operation holds of what it read: what stays until the answer is written, and what it gathers on the way.
+//! The memory budget of an operation: results that are kept until the response is written, and temporary buffers.
 
 use crate::view::Record;
 use crate::{Code, Failure};
 
-/// Bytes of documents from which on it is worth finding out which of them are the same.
+/// The total size of documents above which shared buffers are detected.
 const SHARED_MIN: usize = 1 << 20;
 
-/// What is held, and how much that may be.
+/// Bytes in use, and their limit.
 #[derive(Debug)]
-pub(crate) struct Memory {
+pub(crate) struct MemoryBudget {
     kept: usize,
     bytes_max: usize,
 }
 
-impl Memory {
-    pub(crate) fn new(bytes_max: usize) -> Memory {
-        Memory { kept: 0, bytes_max }
+impl MemoryBudget {
+    pub(crate) fn new(bytes_max: usize) -> MemoryBudget {
+        MemoryBudget { kept: 0, bytes_max }
     }
 
     /// Records and sort keys that stay until the answer is written.
@@ -28,7 +28,7 @@ impl Memory {
         self.check(0)
     }
 
-    /// Whether so many bytes fit beside what stays.
+    /// Checks that a temporary buffer fits in addition to the results.
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not.
@@ -71,7 +71,7 @@ mod tests {
     #[test]
     fn a_document_that_records_share_counts_once() {
         let value = Bytes::from(&[7; 600_000][..]);
-        let mut memory = Memory::new(1_700_000);
+        let mut memory = MemoryBudget::new(1_700_000);
         memory.keep(&records(&value, 100), &[]).unwrap();
         memory.keep(&records(&value, 2), &[]).unwrap();
         assert!(memory.check(600_000).is_err());

@@ -1,5 +1,4 @@
-//! Sorted parts of one list, merged by the bytes that all of them sort by: of a family's members, of several values
-//! of an index, of several indexes.
+//! Merges sorted pages by their sort keys: those of several collections, index values or indexes.
 
 use super::Reader;
 use super::page::Pages;
@@ -34,15 +33,15 @@ impl Reader<'_> {
     }
 }
 
-/// What each part has to give, for a page of all.
+/// The window that each input must supply.
 pub(crate) fn input_window(window: &Window) -> Window {
-    // Whether there is more behind the page is told by one record more.
+    // One extra record shows whether there is a next page.
     Window { count: window.offset.saturating_add(window.count).saturating_add(1), offset: 0, ..window.clone() }
 }
 
-/// What has to be known of each part.
+/// The outputs that each input must supply.
 pub(super) fn input_outputs(outputs: Outputs) -> Outputs {
-    // All that is merged is needed with its key.
+    // Merging needs the records and their sort keys.
     let reads = outputs.records || outputs.next || outputs.previous;
     Outputs { records: reads, cursors: reads, ..outputs }
 }
@@ -60,7 +59,7 @@ pub(super) fn merge(parts: Vec<Pages>, distinct: bool, window: &Window) -> Merge
         let records = part.keys.into_iter().zip(part.records);
         rows.extend(records.map(|(key, record)| (key, member, record)));
     }
-    // A planted bug: equal records of a family follow each other by collection, though cursors tell them apart by their ids.
+    // A planted bug: ties between collections are broken by collection, although cursors break them by id.
     let ignored = if !distinct && mutant("family-01") { ID_BYTES } else { 0 };
     rows.sort_by(|(one, one_member, _), (other, other_member, _)| {
         let (one, other) = (&one[..one.len() - ignored], &other[..other.len() - ignored]);

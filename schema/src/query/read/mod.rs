@@ -22,7 +22,7 @@ use crate::Abort;
 use crate::filter::Filter;
 use crate::view::{Record, View};
 use analysis::{Analysis, StepStart};
-use memory::Memory;
+use memory::MemoryBudget;
 use vivarium_storage::runtime::{self, Instant};
 use vivarium_storage::{CollectionId, DocumentId};
 
@@ -32,19 +32,19 @@ pub use selection::{Page, Selection};
 /// Documents that are read and filtered at once.
 pub(crate) const BATCH: usize = 1_000;
 
-/// Reads for one operation.
+/// Executes select plans for one operation.
 pub struct Reader<'a> {
     pub(crate) view: View<'a>,
     /// Collects rows and times for `EXPLAIN ANALYZE`.
     pub(crate) analysis: Option<&'a Analysis>,
     pub(crate) deadline: Instant,
-    pub(crate) memory: Memory,
+    pub(crate) memory: MemoryBudget,
 }
 
 impl<'a> Reader<'a> {
     /// A reader whose results together may take `memory_bytes_max`.
     pub fn new(view: View<'a>, deadline: Instant, memory_bytes_max: usize) -> Reader<'a> {
-        Reader { view, analysis: None, deadline, memory: Memory::new(memory_bytes_max) }
+        Reader { view, analysis: None, deadline, memory: MemoryBudget::new(memory_bytes_max) }
     }
 
     /// Reads a select without `via`. The selection has one page.
@@ -64,12 +64,12 @@ impl<'a> Reader<'a> {
     /// As [`Reader::read`].
     pub async fn read_related(&mut self, plan: &SelectPlan, parents: &[DocumentId]) -> Result<Selection, Abort> {
         assert!(plan.via.is_some(), "only a select over a relation has parents");
-        let pages = self.child_pages(plan, plan.outputs, parents).await?;
+        let pages = self.related_pages(plan, plan.outputs, parents).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
         Ok(Selection { pages, aggregates: self.aggregates(&plan.aggregates, Some(parents)).await? })
     }
 
-    /// Ends the operation when its time is up. Asked between batches.
+    /// Fails if the deadline has passed. Called between batches.
     pub(crate) fn check_deadline(&self) -> Result<(), Abort> {
         if runtime::now() > self.deadline {
             return Err(vivarium_consensus::Error::DeadlineExceeded.into());
@@ -77,20 +77,20 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// When the reading of a part of the plan begins, if that is measured.
+    /// Starts timing a plan node, if the plan is being analyzed.
     pub(crate) fn start_step(&self) -> Option<StepStart> {
         let now = |_| StepStart { at: runtime::now(), batches: self.view.batches() };
         self.analysis.map(now)
     }
 
-    /// What a part of the plan came to, if that is measured.
+    /// Records the rows and time of a plan node, if the plan is being analyzed.
     pub(crate) fn record_step<T>(&self, part: &T, rows: usize, began: Option<StepStart>) {
         if let Some(analysis) = self.analysis {
             analysis.add(part, rows, began, self.view.batches());
         }
     }
 
-    /// The records with these ids that are there, in their order.
+    /// The existing records among `ids`, in that order.
     pub(crate) async fn records(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
         let found = self.view.records(collection, ids).await?;
         Ok(found.into_iter().flatten().collect())

@@ -1,7 +1,7 @@
-//! The page of records that are known by id, found by an index that has them in order: no document is read but those of
-//! the page, however many records match.
+//! Pages a known set of ids by walking an index that has the requested order. Only the page's documents are read,
+//! however many records match.
 
-use super::page::{PageRequest, Part, Slice, whole};
+use super::page::{PageRequest, Slice, SliceRecords, require_all};
 use super::selection::Page;
 use super::{BATCH, Reader};
 use crate::Abort;
@@ -10,12 +10,12 @@ use crate::view::{RangeScan, Record};
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{CollectionId, DocumentId};
 
-/// Entries of an index that are passed in the time that it takes to read and sort by one document that is somewhere.
-const PASSED: usize = 16;
+/// Index entries that can be skipped in the time of fetching and sorting one document.
+const ENTRIES_PER_FETCH: usize = 16;
 /// Entries that are read at once at least.
 const BATCH_MIN: usize = 64;
 
-/// Records that are met in the order of an index.
+/// A set of ids that is looked for along an ordered index.
 pub(super) struct OrderedIdScan<'a> {
     /// Ascending.
     ids: &'a [DocumentId],
@@ -25,8 +25,8 @@ pub(super) struct OrderedIdScan<'a> {
 }
 
 impl Reader<'_> {
-    /// The page of the records with these ids, by an index that is in order. `None` when that takes longer than to sort them.
-    pub(super) async fn page_among(
+    /// The page of the records with these ids; `None` if sorting them is quicker.
+    pub(super) async fn page_of_ids(
         &mut self,
         request: PageRequest<'_>,
         index: &AccessPath,
@@ -35,16 +35,16 @@ impl Reader<'_> {
         let Access::Index { elements, .. } = &index.access else { return Ok(None) };
         let selects = elements.iter().any(|element| matches!(element.bound, ElementBound::Selected(_)));
         let wanted = (request.window.offset + request.window.count + 1) as f64;
-        let left = ids.len() * PASSED;
-        // They are thought to lie anywhere in the index, which has an entry for each record, and may all lie at its end.
+        let left = ids.len() * ENTRIES_PER_FETCH;
+        // The estimate assumes that the ids are spread over the index. In fact they may all be at its end.
         let entries = self.view.estimated_count(index.collection) as f64;
-        let thought = 2.0 * wanted * entries / ids.len().max(1) as f64;
-        if selects || index.width() != 1 || thought > left as f64 {
+        let expected = 2.0 * wanted * entries / ids.len().max(1) as f64;
+        if selects || index.width() != 1 || expected > left as f64 {
             return Ok(None);
         }
-        let mut among = OrderedIdScan { ids, left, gave_up: false };
-        let (records, mut page) = self.ordered_page(request, index, elements, Some(&mut among)).await?;
-        if among.gave_up {
+        let mut id_scan = OrderedIdScan { ids, left, gave_up: false };
+        let (records, mut page) = self.ordered_page(request, index, elements, Some(&mut id_scan)).await?;
+        if id_scan.gave_up {
             sometimes("records that are wanted in order lie too far apart in an index");
             return Ok(None);
         }
@@ -54,26 +54,26 @@ impl Reader<'_> {
     }
 
     /// Reads on until there are enough of the records.
-    pub(super) async fn part_among(
+    pub(super) async fn slice_of_ids(
         &mut self,
         stream: &mut RangeScan,
         collection: CollectionId,
-        among: &mut OrderedIdScan<'_>,
+        id_scan: &mut OrderedIdScan<'_>,
         slice: Slice,
-    ) -> Result<Part, Abort> {
+    ) -> Result<SliceRecords, Abort> {
         let (mut found, mut skipped, mut more) = (Vec::new(), 0, false);
         let mut batch = (4 * (slice.offset + slice.count + 1)).clamp(BATCH_MIN, BATCH);
-        while !more && (slice.more || found.len() < slice.count) && skipped + found.len() < among.ids.len() {
-            let rows = stream.next(&mut self.view, batch.min(among.left)).await?;
+        while !more && (slice.more || found.len() < slice.count) && skipped + found.len() < id_scan.ids.len() {
+            let rows = stream.next(&mut self.view, batch.min(id_scan.left)).await?;
             if rows.is_empty() {
-                among.gave_up |= !stream.has_ended();
+                id_scan.gave_up |= !stream.has_ended();
                 break;
             }
-            among.left -= rows.len();
+            id_scan.left -= rows.len();
             batch = (2 * batch).min(BATCH);
             for id in rows.ids() {
                 let id = id?;
-                if among.ids.binary_search(&id).is_err() {
+                if id_scan.ids.binary_search(&id).is_err() {
                     continue;
                 }
                 if skipped < slice.offset {
@@ -87,6 +87,6 @@ impl Reader<'_> {
             }
         }
         let records = self.view.records(collection, &found).await?;
-        Ok(Part { records: whole(records)?, skipped, more })
+        Ok(SliceRecords { records: require_all(records)?, skipped, more })
     }
 }

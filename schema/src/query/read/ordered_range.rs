@@ -5,7 +5,7 @@ use crate::query::planner::key_ranges::key_ranges;
 use crate::view::{ScanSource, relation_prefix};
 use vivarium_storage::{DatabaseId, DocumentId, KeyRange, Value, key};
 
-/// The one range of an access whose rows come in order, and what all its keys begin with.
+/// The single key range of an ordered access, and the common prefix of its keys.
 pub(super) struct OrderedRange {
     pub(super) source: ScanSource,
     pub(super) prefix: Vec<u8>,
@@ -16,7 +16,7 @@ pub(super) struct OrderedRange {
 }
 
 impl OrderedRange {
-    /// `elements` are those of the access, resolved. `None` when nothing can be there.
+    /// `elements` are those of the access with subqueries resolved. `None` if the range is empty.
     pub(super) fn of(
         database: DatabaseId,
         access_path: &AccessPath,

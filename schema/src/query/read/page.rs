@@ -19,7 +19,7 @@ use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, KeyRange};
 
-/// The pages of one connection: one at the root, else one for each parent.
+/// The pages of one select: one for each parent, or a single one.
 #[derive(Debug, Default)]
 pub(crate) struct Pages {
     /// Records of all pages.
@@ -30,25 +30,25 @@ pub(crate) struct Pages {
     pub(crate) pages: Vec<Page>,
 }
 
-/// A part of a list, before it is known to be a page.
-pub(super) struct Part {
+/// The records of a slice.
+pub(super) struct SliceRecords {
     pub(super) records: Vec<Record>,
-    /// Records that the offset passed.
+    /// Records that the offset skipped.
     pub(super) skipped: usize,
-    /// There are further ones behind.
+    /// More records follow.
     pub(super) more: bool,
 }
 
-/// Which part of a list is wanted.
+/// An offset and a limit within one scan.
 #[derive(Clone, Copy)]
 pub(super) struct Slice {
     pub(super) offset: usize,
     pub(super) count: usize,
-    /// Whether there are further ones has to be known.
+    /// Whether to find out if more records follow.
     pub(super) more: bool,
 }
 
-/// What is asked of a list beside its filter.
+/// The order, window and outputs of a page.
 #[derive(Clone, Copy)]
 pub(super) struct PageRequest<'a> {
     pub(super) order: &'a Order,
@@ -57,7 +57,7 @@ pub(super) struct PageRequest<'a> {
 }
 
 impl Reader<'_> {
-    /// The page of a root connection.
+    /// The page of a select without parents. Its records are not charged to the memory budget.
     pub(crate) async fn root_page(&mut self, list: &SelectPlan, outputs: Outputs) -> Result<Pages, Abort> {
         if outputs == Outputs::default() {
             return Ok(Pages { pages: vec![Page::default()], ..Pages::default() });
@@ -95,7 +95,7 @@ impl Reader<'_> {
                 }
             }
             Access::Index { elements, .. } => {
-                let elements = self.resolved(elements).await?;
+                let elements = self.resolve_subqueries(elements).await?;
                 let streams = streams(elements);
                 if let [elements] = streams.as_slice() {
                     return self.ordered_page(request, access_path, elements, None).await;
@@ -111,21 +111,20 @@ impl Reader<'_> {
         Ok((merged.rows.into_iter().map(|(_, _, record)| record).collect(), merged.page))
     }
 
-    /// A part of a list with the keys that it is merged by.
+    /// Adds sort keys to a page, so that it can be merged.
     async fn sorted(&mut self, order: &Order, records: Vec<Record>, page: Page) -> Result<Pages, Abort> {
         let keys = self.sort_keys(order, &records).await?;
         Ok(Pages { records, keys, pages: vec![page] })
     }
 
-    /// A page of rows that come in order: read from where it begins, and no further than it goes. `elements`: those of
-    /// the access, each with one value as far as the order is not theirs. With `among`, what is wanted is not what the choice
-    /// lets through but those records.
+    /// Seeks to the start of the page in an ordered range and reads only as far as needed. Each equality among
+    /// `elements` has a single value. With `id_scan`, membership in that set replaces the residual filter.
     pub(super) async fn ordered_page(
         &mut self,
         request: PageRequest<'_>,
         access_path: &AccessPath,
         elements: &[Element],
-        mut among: Option<&mut OrderedIdScan<'_>>,
+        mut id_scan: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<(Vec<Record>, Page), Abort> {
         let PageRequest { order, window, outputs } = request;
         let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, None) else {
@@ -135,7 +134,7 @@ impl Reader<'_> {
         let mut places = [None, None];
         for (place, cursor) in places.iter_mut().zip([&window.after, &window.before]) {
             if let Some(cursor) = cursor {
-                *place = Some(self.place(&ordered, access_path, &fixed, order, &cursor.position).await?);
+                *place = Some(self.seek(&ordered, access_path, &fixed, order, &cursor.position).await?);
             }
         }
         let [after, before] = places;
@@ -152,15 +151,15 @@ impl Reader<'_> {
         let more = if window.backward { outputs.previous } else { outputs.next };
         let part = if outputs.records || outputs.next || outputs.previous {
             let slice = Slice { offset: window.offset, count: window.count, more };
-            self.part(&mut stream, access_path, among.as_deref_mut(), slice).await?
+            self.read_slice(&mut stream, access_path, id_scan.as_deref_mut(), slice).await?
         } else {
-            Part { records: Vec::new(), skipped: 0, more: false }
+            SliceRecords { records: Vec::new(), skipped: 0, more: false }
         };
-        // Behind the page in the direction of reading, and in front of it.
+        // The ranges above and below the cursors, in key order.
         let mut behind = high.as_ref().map_or_else(|| ordered.range.end.clone(), |high| high.at.clone());
         let mut in_front = low.as_ref().map_or_else(|| ordered.range.start.clone(), |low| low.behind.clone());
         if low.is_some() && high.is_some() && in_front > behind {
-            // The cursors have passed each other: the page is empty and lies where `after` stands.
+            // The cursors cross: the page is empty and positioned at `after`.
             if ordered.reverse { in_front.clone_from(&behind) } else { behind.clone_from(&in_front) }
         }
         let behind = KeyRange { start: behind.max(ordered.range.start.clone()), end: ordered.range.end.clone() };
@@ -169,13 +168,13 @@ impl Reader<'_> {
         let mut page = Page::default();
         if outputs.previous {
             let known = if window.backward { part.more } else { part.skipped > 0 };
-            page.previous = known || self.any(ordered.source, earlier, access_path, among.as_deref_mut()).await?;
+            page.previous = known || self.any(ordered.source, earlier, access_path, id_scan.as_deref_mut()).await?;
         }
         if outputs.next {
             let known = if window.backward { part.skipped > 0 } else { part.more };
-            page.next = known || self.any(ordered.source, later, access_path, among.as_deref_mut()).await?;
+            page.next = known || self.any(ordered.source, later, access_path, id_scan.as_deref_mut()).await?;
         }
-        if outputs.total && among.is_none() {
+        if outputs.total && id_scan.is_none() {
             page.total = match &access_path.access {
                 Access::Documents { .. } => self.view.count(access_path.collection).await?,
                 Access::Index { elements, .. } if elements.is_empty() => {
@@ -192,15 +191,15 @@ impl Reader<'_> {
     }
 
     /// Reads on until there are enough matching records.
-    async fn part(
+    async fn read_slice(
         &mut self,
         stream: &mut RangeScan,
         access_path: &AccessPath,
-        among: Option<&mut OrderedIdScan<'_>>,
+        id_scan: Option<&mut OrderedIdScan<'_>>,
         slice: Slice,
-    ) -> Result<Part, Abort> {
-        if let Some(among) = among {
-            return self.part_among(stream, access_path.collection, among, slice).await;
+    ) -> Result<SliceRecords, Abort> {
+        if let Some(id_scan) = id_scan {
+            return self.slice_of_ids(stream, access_path.collection, id_scan, slice).await;
         }
         let Slice { offset, count, more: more_wanted } = slice;
         let Some(filter) = &access_path.residual else {
@@ -210,7 +209,7 @@ impl Reader<'_> {
             let more = rows.len() > count;
             rows.truncate(count);
             let records = rows.records(&mut self.view).await?;
-            return Ok(Part { records, skipped, more });
+            return Ok(SliceRecords { records, skipped, more });
         };
         let (mut records, mut skipped) = (Vec::new(), 0);
         let mut batch = (2 * (count + 1)).clamp(16, BATCH);
@@ -220,13 +219,13 @@ impl Reader<'_> {
             let found = rows.records(&mut self.view).await?;
             let mut records = self.matching(Some(filter), found).await?;
             records.truncate(count);
-            return Ok(Part { records, skipped: offset, more });
+            return Ok(SliceRecords { records, skipped: offset, more });
         }
         loop {
             let rows = stream.next(&mut self.view, batch).await?;
             self.record_step(access_path, rows.len(), None);
             if rows.is_empty() {
-                return Ok(Part { records, skipped, more: false });
+                return Ok(SliceRecords { records, skipped, more: false });
             }
             let mut found = rows.records(&mut self.view).await?;
             if mutant("idx-04") && found.len() == batch {
@@ -238,11 +237,11 @@ impl Reader<'_> {
                 } else if records.len() < count {
                     records.push(record);
                 } else {
-                    return Ok(Part { records, skipped, more: true });
+                    return Ok(SliceRecords { records, skipped, more: true });
                 }
             }
             if skipped == offset && records.len() == count && !more_wanted {
-                return Ok(Part { records, skipped, more: false });
+                return Ok(SliceRecords { records, skipped, more: false });
             }
             batch = (batch * 2).min(BATCH);
         }
@@ -254,17 +253,17 @@ impl Reader<'_> {
         source: ScanSource,
         range: KeyRange,
         access_path: &AccessPath,
-        among: Option<&mut OrderedIdScan<'_>>,
+        id_scan: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<bool, Abort> {
         let mut stream = self.view.scan(source, range, false);
         let slice = Slice { offset: 0, count: 0, more: true };
-        Ok(self.part(&mut stream, access_path, among, slice).await?.more)
+        Ok(self.read_slice(&mut stream, access_path, id_scan, slice).await?.more)
     }
 
-    /// A page of records that have to be sorted: all are read, the best are kept.
+    /// The page of an unordered access: reads all matches and keeps the top k.
     async fn sorted_page(&mut self, list: &SelectPlan, outputs: Outputs) -> Result<(Vec<Record>, Page), Abort> {
         let access_path = &list.access_path;
-        let mut best = TopK::new(list);
+        let mut top_k = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             loop {
@@ -276,20 +275,20 @@ impl Reader<'_> {
                 let found = rows.records(&mut self.view).await?;
                 let records = self.matching(access_path.residual.as_ref(), found).await?;
                 let keys = self.sort_keys(&list.order, &records).await?;
-                best.add(records, keys);
-                self.memory.check(best.bytes())?;
+                top_k.add(records, keys);
+                self.memory.check(top_k.bytes())?;
             }
         } else {
             let request = PageRequest { order: &list.order, window: &list.window, outputs };
             let most = access_path.fallback.as_ref().map_or(usize::MAX, |(most, _)| *most);
-            let reached = match (self.reached(access_path, most).await?, &access_path.fallback) {
-                (Some(reached), _) => reached,
+            let candidates = match (self.candidate_ids(access_path, most).await?, &access_path.fallback) {
+                (Some(candidates), _) => candidates,
                 (None, Some((_, fallback))) => return self.streamed_page(request, fallback).await,
                 (None, None) => unreachable!("nothing is more than the most"),
             };
-            let CandidateIds { mut ids, followed } = reached;
-            if let (Some((_, fallback)), None) = (&access_path.fallback, access_path.left(followed))
-                && let Some(found) = self.page_among(request, fallback, &ids).await?
+            let CandidateIds { mut ids, complete } = candidates;
+            if let (Some((_, fallback)), None) = (&access_path.fallback, access_path.remaining_filter(complete))
+                && let Some(found) = self.page_of_ids(request, fallback, &ids).await?
             {
                 return Ok(found);
             }
@@ -297,27 +296,27 @@ impl Reader<'_> {
             if access_path.ordered && backward {
                 ids.reverse();
             }
-            // In the order of their ids no more are fetched than the page takes.
-            let mut batch = if access_path.ordered { (2 * (best.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
+            // In id order, fetching can stop when the page is full.
+            let mut batch = if access_path.ordered { (2 * (top_k.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
             let mut left = ids.as_slice();
             while let Some((ids, rest)) = left.split_at_checked(batch.min(left.len())).filter(|_| !left.is_empty()) {
                 (left, batch) = (rest, (2 * batch).min(BATCH));
                 self.check_deadline()?;
                 let found = self.records(access_path.collection, ids).await?;
-                let records = self.matching(access_path.left(followed), found).await?;
+                let records = self.matching(access_path.remaining_filter(complete), found).await?;
                 let keys = self.sort_keys(&list.order, &records).await?;
-                best.add(records, keys);
-                self.memory.check(best.bytes())?;
-                if access_path.ordered && !outputs.total && best.within > best.wanted() {
+                top_k.add(records, keys);
+                self.memory.check(top_k.bytes())?;
+                if access_path.ordered && !outputs.total && top_k.within > top_k.wanted() {
                     break;
                 }
             }
         }
-        let (records, page) = best.page();
+        let (records, page) = top_k.page();
         Ok((self.with_documents(access_path.collection, records).await?, page))
     }
 
-    /// Records with their documents, where these were let go.
+    /// Fetches the documents again if the top-k sort discarded them.
     pub(super) async fn with_documents(
         &mut self,
         collection: CollectionId,
@@ -327,11 +326,11 @@ impl Reader<'_> {
             return Ok(records);
         }
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-        whole(self.view.records(collection, &ids).await?)
+        require_all(self.view.records(collection, &ids).await?)
     }
 }
 
-/// The elements of an access for each of the streams that it comes in: one value of each element that has several.
+/// Expands multi-valued bounds into one list of single-valued bounds for each stream.
 fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
     let mut streams = vec![Vec::with_capacity(elements.len())];
     for element in elements {
@@ -353,8 +352,8 @@ fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
     streams
 }
 
-/// Entries lead to documents: one that does not is damage, not an answer.
-pub(super) fn whole(found: Vec<Option<Record>>) -> Result<Vec<Record>, Abort> {
+/// Unwraps the records of index entries. A missing one means that the data is corrupt.
+pub(super) fn require_all(found: Vec<Option<Record>>) -> Result<Vec<Record>, Abort> {
     let dangling = || {
         let message = "an index entry leads to a document that is not there";
         Abort::from(crate::Failure::new(crate::Code::InternalServerError, message))

@@ -1,7 +1,7 @@
 //! The pages of a select over a relation: one for each parent, all read in the same batches.
 
 use super::ordered_range::OrderedRange;
-use super::page::{Pages, whole};
+use super::page::{Pages, require_all};
 use super::selection::Page;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
@@ -15,12 +15,12 @@ use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DocumentId, KeyRange, key};
 
-/// Entries under one parent that are read to count them, before the rest is counted without being kept.
-const TOTAL: usize = 1_000;
+/// Entries of a parent that the shared batch reads for a count. The rest is counted separately.
+const COUNT_BATCH: usize = 1_000;
 
 impl Reader<'_> {
     /// The pages of a nested connection, one for each of `parents`, which may repeat.
-    pub(super) async fn child_pages(
+    pub(super) async fn related_pages(
         &mut self,
         list: &SelectPlan,
         outputs: Outputs,
@@ -35,15 +35,15 @@ impl Reader<'_> {
         distinct.sort_unstable();
         distinct.dedup();
         let elements = match &list.access_path.access {
-            Access::Index { elements, .. } => self.resolved(elements).await?,
+            Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
             _ => Vec::new(),
         };
         let window = &list.window;
         let plain = list.access_path.residual.is_none() && window.after.is_none() && window.before.is_none();
         let mut pages = if list.access_path.ordered && plain {
-            self.plain_pages(list, outputs, &elements, &distinct).await?
+            self.index_order_pages(list, outputs, &elements, &distinct).await?
         } else {
-            self.picked_pages(list, &elements, &distinct).await?
+            self.top_k_pages(list, &elements, &distinct).await?
         };
         self.record_step(&list.access_path, 0, began);
         if outputs.cursors {
@@ -59,7 +59,7 @@ impl Reader<'_> {
     }
 
     /// Pages that are the first or last entries under each parent.
-    async fn plain_pages(
+    async fn index_order_pages(
         &mut self,
         list: &SelectPlan,
         outputs: Outputs,
@@ -67,9 +67,9 @@ impl Reader<'_> {
         parents: &[DocumentId],
     ) -> Result<Pages, Abort> {
         let (access_path, window) = (&list.access_path, &list.window);
-        // One more tells whether there is another page. A total is mostly small: then it is known at once.
+        // One extra entry shows whether there is another page. Most totals are small enough for the same batch.
         let shown = window.offset + window.count + 1;
-        let limit = if outputs.total { shown.max(TOTAL) } else { shown };
+        let limit = if outputs.total { shown.max(COUNT_BATCH) } else { shown };
         let nothing = KeyRange { start: Box::default(), end: Box::default() };
         let scan =
             |parent: &DocumentId| match OrderedRange::of(self.view.database(), access_path, elements, Some(*parent)) {
@@ -101,24 +101,24 @@ impl Reader<'_> {
         }
         let records = if outputs.records {
             let found = self.view.records(access_path.collection, &ids).await?;
-            whole(found)?
+            require_all(found)?
         } else {
             Vec::new()
         };
         Ok(Pages { records, keys: Vec::new(), pages })
     }
 
-    /// Pages that take filtering, sorting or a cursor: all under each parent is read.
-    async fn picked_pages(
+    /// Pages that need a filter, a sort or a cursor: all related records are read.
+    async fn top_k_pages(
         &mut self,
         list: &SelectPlan,
         elements: &[Element],
         parents: &[DocumentId],
     ) -> Result<Pages, Abort> {
         let access_path = &list.access_path;
-        let pairs = self.pairs_under(access_path, elements, parents).await?;
-        let mut best: Vec<TopK<'_>> = parents.iter().map(|_| TopK::new(list)).collect();
-        let most = best.first().map_or(0, TopK::most).saturating_mul(parents.len());
+        let pairs = self.related_pairs(access_path, elements, parents).await?;
+        let mut top_k: Vec<TopK<'_>> = parents.iter().map(|_| TopK::new(list)).collect();
+        let most = top_k.first().map_or(0, TopK::most).saturating_mul(parents.len());
         self.memory.check(pairs.len().min(most) * size_of::<(Vec<u8>, Record)>())?;
         for pairs in pairs.chunks(BATCH) {
             self.check_deadline()?;
@@ -129,13 +129,13 @@ impl Reader<'_> {
             let keys = self.sort_keys(&list.order, &matched).await?;
             for (id, parent) in pairs {
                 if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
-                    best[*parent].offer(keys[at].clone(), || matched[at].clone());
+                    top_k[*parent].offer(keys[at].clone(), || matched[at].clone());
                 }
             }
         }
         let mut pages = Pages::default();
-        for best in best {
-            let (records, mut page) = best.page();
+        for top_k in top_k {
+            let (records, mut page) = top_k.page();
             page.start = pages.records.len();
             page.count = records.len();
             pages.records.extend(records);
@@ -145,8 +145,8 @@ impl Reader<'_> {
         Ok(pages)
     }
 
-    /// The records under each parent, by number, ascending and each pair once.
-    pub(super) async fn pairs_under(
+    /// Sorted, distinct pairs of a related record's id and its parent's position.
+    pub(super) async fn related_pairs(
         &mut self,
         access_path: &AccessPath,
         elements: &[Element],

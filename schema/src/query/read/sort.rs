@@ -22,7 +22,7 @@ impl Reader<'_> {
                         key.encode(own_value(record.document(), &embedded, key.leaf), bytes);
                     }
                 }
-                None => self.followed(key, records, &mut keys).await?,
+                None => self.append_related_key(key, records, &mut keys).await?,
             }
         }
         for (record, bytes) in records.iter().zip(&mut keys) {
@@ -32,8 +32,13 @@ impl Reader<'_> {
     }
 
     /// Appends a key that leads through relations.
-    async fn followed(&mut self, key: &OrderKey, records: &[Record], keys: &mut SortKeys) -> Result<(), Abort> {
-        // Where each record's way has led so far: documents that were fetched, or nowhere.
+    async fn append_related_key(
+        &mut self,
+        key: &OrderKey,
+        records: &[Record],
+        keys: &mut SortKeys,
+    ) -> Result<(), Abort> {
+        // The record that the path has reached so far, for each input record.
         let mut at: Vec<Option<Record>> = records.iter().cloned().map(Some).collect();
         let mut embedded: Vec<FieldId> = Vec::new();
         for step in &key.steps {
@@ -49,12 +54,12 @@ impl Reader<'_> {
                         }
                     };
                     let ids: Vec<Option<DocumentId>> = at.iter().map(reference).collect();
-                    at = self.each(target, &ids).await?;
+                    at = self.fetch_each(target, &ids).await?;
                 }
                 Step::OneToOne { index, target } => {
                     let ids: Vec<Option<DocumentId>> = at.iter().map(|record| Some(record.as_ref()?.id)).collect();
                     let ids = self.referring(IndexRef::new(index, target), &ids).await?;
-                    at = self.each(target, &ids).await?;
+                    at = self.fetch_each(target, &ids).await?;
                 }
             }
         }
@@ -76,7 +81,11 @@ impl Reader<'_> {
     }
 
     /// The record of each id; every one is read once.
-    async fn each(&mut self, target: CollectionId, ids: &[Option<DocumentId>]) -> Result<Vec<Option<Record>>, Abort> {
+    async fn fetch_each(
+        &mut self,
+        target: CollectionId,
+        ids: &[Option<DocumentId>],
+    ) -> Result<Vec<Option<Record>>, Abort> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
         let found = self.view.records(target, &distinct).await?;
         let record = |id: &Option<DocumentId>| found[distinct.binary_search(&(*id)?).ok()?].clone();

@@ -1,24 +1,24 @@
-//! The best records of a list that nothing brings into order, picked while all are read.
+//! Top-k selection, for orders that no index provides.
 
 use super::selection::Page;
 use super::sort::SortKeys;
 use crate::query::planner::SelectPlan;
 use crate::view::Record;
 
-/// Records that are kept beside the best before these are selected.
+/// Extra records that are buffered before the buffer is pruned.
 const SLACK: usize = 64;
-/// Records that are kept with their documents. Of more, most are passed by an offset: those of the page are read again.
+/// Above this k the documents are discarded: the offset skips most of them, and those of the page are fetched again.
 const WHOLE_MAX: usize = 10_000;
 
-/// The best records of many, by their sort keys, and how many there were around them.
+/// The first k records by sort key, and counts of the others.
 pub(super) struct TopK<'a> {
     list: &'a SelectPlan,
     kept: Vec<(Vec<u8>, Record)>,
-    /// Of what is kept.
+    /// The size of `kept`.
     bytes: usize,
-    /// The last of the best so far, when there are enough: what is no better is only counted.
-    bar: Option<Vec<u8>>,
-    /// Of those in the window between the cursors.
+    /// The k-th sort key so far. Records beyond it are only counted.
+    threshold: Option<Vec<u8>>,
+    /// The number of records between the cursors.
     pub(super) within: usize,
     earlier: usize,
     later: usize,
@@ -26,7 +26,7 @@ pub(super) struct TopK<'a> {
 
 impl<'a> TopK<'a> {
     pub(super) fn new(list: &'a SelectPlan) -> TopK<'a> {
-        TopK { list, kept: Vec::new(), bytes: 0, bar: None, within: 0, earlier: 0, later: 0 }
+        TopK { list, kept: Vec::new(), bytes: 0, threshold: None, within: 0, earlier: 0, later: 0 }
     }
 
     pub(super) fn wanted(&self) -> usize {
@@ -59,8 +59,8 @@ impl<'a> TopK<'a> {
         }
         self.within += 1;
         let wanted = self.wanted();
-        let beyond = |bar: &Vec<u8>| if window.backward { key <= *bar } else { key >= *bar };
-        if wanted == 0 || self.bar.as_ref().is_some_and(beyond) {
+        let beyond = |threshold: &Vec<u8>| if window.backward { key <= *threshold } else { key >= *threshold };
+        if wanted == 0 || self.threshold.as_ref().is_some_and(beyond) {
             return;
         }
         let mut record = record();
@@ -69,13 +69,13 @@ impl<'a> TopK<'a> {
         }
         self.bytes += bytes_of(&key, &record);
         self.kept.push((key, record));
-        // Selecting costs as much as it drops: wait until that is half.
+        // Pruning takes linear time, so wait until it drops half of the buffer.
         if self.kept.len() > self.most() {
             self.select(wanted);
         }
     }
 
-    /// Keeps the best, in no order.
+    /// Prunes the buffer to the top k, unsorted.
     fn select(&mut self, wanted: usize) {
         if self.kept.len() <= wanted || wanted == 0 {
             return;
@@ -87,7 +87,7 @@ impl<'a> TopK<'a> {
         self.kept.select_nth_unstable_by(wanted - 1, compare);
         self.kept.truncate(wanted);
         self.bytes = self.kept.iter().map(|(key, record)| bytes_of(key, record)).sum();
-        self.bar = self.kept.last().map(|(key, _)| key.clone());
+        self.threshold = self.kept.last().map(|(key, _)| key.clone());
     }
 
     pub(super) fn page(mut self) -> (Vec<Record>, Page) {

@@ -1,40 +1,33 @@
 //! Input to predicate: every name resolved, every operand given its stored type, every mistake located.
 
-use super::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
-use super::json::JsonTest;
+mod operators;
+
+use super::Filter;
+use super::comparison::{Operator, Test};
 use super::predicate::{Condition, ListTest, Predicate, Quantifier, Relation, RelationKind};
-use super::{Filter, json};
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind, Scalar};
-use crate::{Code, Failure, GlobalId, Input, PathItem, scalar};
-use regex::RegexBuilder;
-use vivarium_storage::{CollectionId, FieldId, Value};
+use crate::{Code, Failure, Input, PathItem};
+use operators::Operand;
+use vivarium_storage::{CollectionId, Value};
 
-/// Objects within objects. Deeper ones would cost stack for nothing that a person writes.
+/// The maximum nesting depth, which bounds the stack.
 const DEPTH_MAX: usize = 32;
-/// Bytes that a compiled regex may take: linear in its text unless repetitions are nested.
-const REGEX_BYTES_MAX: usize = 1 << 20;
-/// Characters of a regex.
-const REGEX_LENGTH_MAX: usize = 1000;
-/// Regexes of one filter: together they take no more than some megabytes.
-const REGEXES_MAX: usize = 16;
-/// What who compares with null is told.
+/// The hint for a comparison with null.
 const TEST_FOR_NULL: &str = ", or test for null with { isNull: true }";
-/// Operands of one list.
-const OPERANDS_MAX: usize = 10_000;
 
-/// What is done with a condition that says nothing: an empty object, a null, a list of none.
+/// The policy for empty conditions: `{}`, null or `[]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Gaps {
-    /// It is refused: where a filter says what is changed, one that is left out by mistake would change too much.
+pub(super) enum EmptyConditions {
+    /// An error: in the filter of a write, a condition that is dropped by mistake would change too much.
     Refused,
-    /// It is as if it was not written: forms send what was not filled in.
+    /// Dropped: forms send their unfilled fields.
     Ignored,
 }
 
 /// Compiles one predicate, and remembers where in the input it is.
 pub(super) struct Compiler<'a> {
     catalog: &'a Catalog,
-    gaps: Gaps,
+    empty: EmptyConditions,
     path: Vec<PathItem>,
     /// Places of the input whose values came in variables.
     supplied: &'a [Vec<PathItem>],
@@ -46,22 +39,22 @@ pub(super) struct Compiler<'a> {
 }
 
 type Compiled<T> = Result<T, Failure>;
-/// A part of a filter; `None` where it says nothing.
+/// A compiled condition; `None` if it is empty.
 type Part = Compiled<Option<Predicate>>;
 type Fields = [(String, Input)];
 
 impl<'a> Compiler<'a> {
-    pub(super) fn new(catalog: &'a Catalog, gaps: Gaps, path: &[PathItem]) -> Compiler<'a> {
+    pub(super) fn new(catalog: &'a Catalog, empty: EmptyConditions, path: &[PathItem]) -> Compiler<'a> {
         let (relations, path) = (Vec::new(), path.to_vec());
-        Compiler { catalog, gaps, path, supplied: &[], negated: false, relations, depth: 0, regexes: 0 }
+        Compiler { catalog, empty, path, supplied: &[], negated: false, relations, depth: 0, regexes: 0 }
     }
 
-    /// The same, of an input some of whose values came in variables.
+    /// Sets the paths whose values came from variables.
     pub(super) fn supplied(self, supplied: &'a [Vec<PathItem>]) -> Compiler<'a> {
         Compiler { supplied, ..self }
     }
 
-    /// A filter of a collection, with relations of its own; `None` where it says nothing.
+    /// Compiles a filter with its own list of relations; `None` if it is empty.
     pub(super) fn filter(&mut self, collection: &Collection, input: &Input) -> Compiled<Option<Filter>> {
         let outer = std::mem::take(&mut self.relations);
         let root = self.predicate(&Owner::Collection(collection), input);
@@ -114,17 +107,17 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    /// The conditions of a list that say something; `None` where there are none.
+    /// The non-empty conditions of a list, if there are any.
     fn predicates(&mut self, owner: &Owner<'_>, input: &Input) -> Compiled<Option<Vec<Predicate>>> {
         let one = std::slice::from_ref(input);
         let list = if let Input::List(list) = input { list.as_slice() } else { one };
         let or = self.path.last() == Some(&PathItem::Name("or".to_owned()));
-        if list.is_empty() && (or || self.gaps == Gaps::Refused) {
+        if list.is_empty() && (or || self.empty == EmptyConditions::Refused) {
             return Err(self.failure("The list is empty: give at least one condition, or leave it out."));
         }
         let mut parts = Vec::with_capacity(list.len());
         for (at, element) in list.iter().enumerate() {
-            if *element == Input::Null && self.gaps == Gaps::Ignored {
+            if *element == Input::Null && self.empty == EmptyConditions::Ignored {
                 continue;
             }
             parts.extend(self.within(PathItem::Index(at), |compiler| compiler.predicate(owner, element))?);
@@ -162,142 +155,12 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    fn id(&mut self, collection: CollectionId, input: &Input) -> Part {
-        // An id of something else is an id that no record here has.
-        let own = |text: &str| GlobalId::parse(text).filter(|id| id.collection == collection).map(|id| id.document);
-        let parts = self.each_field(input, |compiler, name, value| {
-            let among = matches!(name, "eq" | "in");
-            let values = match name {
-                "eq" | "ne" => std::slice::from_ref(value),
-                "in" | "notIn" => {
-                    compiler.refuse_all(name, value)?;
-                    compiler.operands(value)?
-                }
-                "isNull" => {
-                    let wanted = compiler.boolean(value)?;
-                    return Ok(Some(if wanted { Predicate::Any(Vec::new()) } else { Predicate::All(Vec::new()) }));
-                }
-                _ => return Err(compiler.unknown_operator(name)),
-            };
-            let mut ids = Vec::with_capacity(values.len());
-            for value in values {
-                let text = match value {
-                    Input::String(text) => own(text),
-                    Input::Int(_) => None,
-                    other => return Err(compiler.failure(format!("Expected an ID, found {}.", kind(other)))),
-                };
-                ids.extend(text);
-            }
-            ids.sort_unstable();
-            ids.dedup();
-            Ok(Some(Predicate::Id { ids, among }))
-        })?;
-        Ok(all(parts))
-    }
-
-    /// The operators of a scalar's or an enum's filter; `None` where it has none.
-    fn test(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Option<Test>> {
-        let fold = match input.field("ignoreCase") {
-            None => false,
-            Some(Input::Null) if self.gaps == Gaps::Ignored => false,
-            Some(Input::Bool(fold)) => *fold,
-            Some(_) => {
-                return self
-                    .within_name("ignoreCase", |compiler| Err(compiler.failure("ignoreCase is true or false.")));
-            }
-        };
-        let mut operators = self.each_field(input, |compiler, name, value| {
-            if name == "ignoreCase" { Ok(None) } else { compiler.operator(operand, name, value, fold).map(Some) }
-        })?;
-        operators.retain(Option::is_some);
-        if operators.is_empty() {
-            return self.says_nothing("The filter has no operator: give one, or leave the filter out.");
+    /// Applies the policy for an empty condition.
+    fn empty_condition<T>(&self, message: &str) -> Compiled<Option<T>> {
+        match self.empty {
+            EmptyConditions::Refused => Err(self.failure(message)),
+            EmptyConditions::Ignored => Ok(None),
         }
-        Ok(Some(Test { operators: operators.into_iter().flatten().collect(), folded: fold }))
-    }
-
-    /// What a part that has no condition is.
-    fn says_nothing<T>(&self, message: &str) -> Compiled<Option<T>> {
-        match self.gaps {
-            Gaps::Refused => Err(self.failure(message)),
-            Gaps::Ignored => Ok(None),
-        }
-    }
-
-    fn operator(&mut self, operand: &Operand<'_>, name: &str, value: &Input, fold: bool) -> Compiled<Operator> {
-        let one = |compiler: &Self| Ok::<_, Failure>(folded(compiler.operand(operand, value)?, fold));
-        Ok(match name {
-            "eq" => Operator::Equal(one(self)?),
-            "ne" => Operator::NotEqual(one(self)?),
-            "lt" => Operator::Less(one(self)?),
-            "lte" => Operator::LessOrEqual(one(self)?),
-            "gt" => Operator::Greater(one(self)?),
-            "gte" => Operator::GreaterOrEqual(one(self)?),
-            "in" | "notIn" => {
-                self.refuse_all(name, value)?;
-                let values = self.values(operand, value)?;
-                let values = sorted(values.into_iter().map(|value| folded(value, fold)).collect());
-                if name == "in" { Operator::In(values) } else { Operator::NotIn(values) }
-            }
-            "isNull" => Operator::IsNull(self.boolean(value)?),
-            "contains" | "startsWith" | "endsWith" | "regex" => Operator::Text(self.text(name, value, fold)?),
-            _ => return Err(self.unknown_operator(name)),
-        })
-    }
-
-    fn text(&mut self, name: &str, value: &Input, fold: bool) -> Compiled<TextOperator> {
-        let Input::String(text) = value.source() else {
-            return Err(self.failure(format!("Expected a String, found {}.", kind(value))));
-        };
-        self.refuse_all(name, value)?;
-        let part = folded_text(text, fold).into_owned();
-        Ok(match name {
-            "contains" => TextOperator::Contains(part),
-            "startsWith" => TextOperator::StartsWith(part),
-            "endsWith" => TextOperator::EndsWith(part),
-            _ => {
-                if text.chars().count() > REGEX_LENGTH_MAX {
-                    return Err(self.failure(format!("The regex is longer than {REGEX_LENGTH_MAX} characters.")));
-                }
-                self.regexes += 1;
-                if self.regexes > REGEXES_MAX {
-                    return Err(self.failure(format!("The filter has more than {REGEXES_MAX} regexes.")));
-                }
-                let mut builder = RegexBuilder::new(text);
-                let limited = builder.size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_BYTES_MAX);
-                let regex = limited.case_insensitive(fold).build();
-                TextOperator::Matches(
-                    regex.map_err(|error| self.failure(format!("The regex cannot be compiled: {error}")))?,
-                )
-            }
-        })
-    }
-
-    fn list(&mut self, field: &Field, input: &Input) -> Part {
-        let operand = Operand::Field(field);
-        let id = field.id;
-        let parts = self.each_field(input, |compiler, name, value| {
-            if matches!(name, "hasAny" | "hasAll") {
-                compiler.refuse_all(name, value)?;
-            }
-            let test = match name {
-                "has" => ListTest::HasAll(vec![compiler.operand(&operand, value)?]),
-                "hasAny" => ListTest::HasAny(compiler.values(&operand, value)?),
-                "hasAll" => ListTest::HasAll(compiler.values(&operand, value)?),
-                "containedIn" => ListTest::ContainedIn(sorted(compiler.values(&operand, value)?)),
-                "isEmpty" => ListTest::IsEmpty(compiler.boolean(value)?),
-                "length" => return compiler.length(id, value),
-                "isNull" => ListTest::IsNull(compiler.boolean(value)?),
-                _ => return Err(compiler.unknown_operator(name)),
-            };
-            Ok(Some(Predicate::List { field: id, test }))
-        })?;
-        Ok(all(parts))
-    }
-
-    fn length(&mut self, field: FieldId, input: &Input) -> Part {
-        let test = self.test(&Operand::Scalar(Scalar::Int), input)?;
-        Ok(test.map(|test| Predicate::List { field, test: ListTest::Length(test) }))
     }
 
     fn embedded_value(&mut self, field: &Field, embedded: &Embedded, input: &Input) -> Part {
@@ -328,52 +191,11 @@ impl<'a> Compiler<'a> {
                 (Some(predicate), _) => Predicate::Elements { field: id, quantifier, predicate: Box::new(predicate) },
                 (None, Quantifier::Every) => return Ok(None),
                 (None, _) if !is_empty(value) => return Ok(None),
-                // Some of whatever kind are there, or none.
+                // `some: {}` and `none: {}` test for existence.
                 (None, _) => Predicate::List { field: id, test: ListTest::IsEmpty(none) },
             }))
         })?;
         Ok(all(parts))
-    }
-
-    fn json(&mut self, field: &Field, input: &Input) -> Part {
-        let path = match input.field("path") {
-            None => Vec::new(),
-            Some(Input::Null) if self.gaps == Gaps::Ignored => Vec::new(),
-            Some(path) => self.within_name("path", |compiler| compiler.names(path))?,
-        };
-        let operand = Operand::Scalar(Scalar::Json);
-        let id = field.id;
-        let mut parts = self.each_field(input, |compiler, name, value| {
-            let compare = |operator| JsonTest::Compare(Test::of(operator));
-            let test = match name {
-                "path" => return Ok(None),
-                "eq" => JsonTest::Equal(compiler.operand(&operand, value)?),
-                "ne" => JsonTest::NotEqual(compiler.operand(&operand, value)?),
-                "contains" => {
-                    if !matches!(value.source(), Input::String(_)) {
-                        compiler.refuse_all(name, value)?;
-                    }
-                    JsonTest::Contains(compiler.operand(&operand, value)?)
-                }
-                "hasKey" => match value {
-                    Input::String(key) => JsonTest::HasKey(key.clone()),
-                    other => return Err(compiler.failure(format!("Expected a String, found {}.", kind(other)))),
-                },
-                "lt" => compare(Operator::Less(compiler.operand(&operand, value)?)),
-                "lte" => compare(Operator::LessOrEqual(compiler.operand(&operand, value)?)),
-                "gt" => compare(Operator::Greater(compiler.operand(&operand, value)?)),
-                "gte" => compare(Operator::GreaterOrEqual(compiler.operand(&operand, value)?)),
-                "isNull" => JsonTest::IsNull(compiler.boolean(value)?),
-                _ => return Err(compiler.unknown_operator(name)),
-            };
-            Ok(Some(test))
-        })?;
-        parts.retain(Option::is_some);
-        if parts.is_empty() {
-            return self.says_nothing("The filter has no operator: give one, or leave the filter out.");
-        }
-        let part = |test: json::JsonTest| Some(Predicate::Json { field: id, path: path.clone(), test });
-        Ok(all(parts.into_iter().flatten().map(part).collect()))
     }
 
     fn one_related(&mut self, relation: RelationKind, target: CollectionId, input: &Input) -> Part {
@@ -383,7 +205,7 @@ impl<'a> Compiler<'a> {
         let mut rest: Vec<(String, Input)> = Vec::new();
         for (name, value) in fields {
             if name == "isNull" && collection.field_named(name).is_none() {
-                if *value == Input::Null && self.gaps == Gaps::Ignored {
+                if *value == Input::Null && self.empty == EmptyConditions::Ignored {
                     continue;
                 }
                 let absent = self.within_name(name, |compiler| compiler.boolean(value))?;
@@ -419,7 +241,7 @@ impl<'a> Compiler<'a> {
                 (Some(filter), _) => Condition::Quantified(quantifier, Box::new(filter)),
                 (None, Quantifier::Every) => return Ok(None),
                 (None, _) if !is_empty(value) => return Ok(None),
-                // Some of whatever kind are there, or none.
+                // `some: {}` and `none: {}` test for existence.
                 (None, Quantifier::Some) => Condition::Count(Test::of(Operator::Greater(none))),
                 (None, Quantifier::None) => Condition::Count(Test::of(Operator::Equal(none))),
             };
@@ -446,62 +268,6 @@ impl<'a> Compiler<'a> {
         result
     }
 
-    /// Refuses an empty operand that lets every value through, where the filter says what is changed and the operand came in a
-    /// variable: an empty text box does not mean all records. One that stands in the document was written as it is meant.
-    fn refuse_all(&self, name: &str, operand: &Input) -> Compiled<()> {
-        let (is_empty, shown) = match operand.source() {
-            Input::String(text) => (text.is_empty(), "\"\""),
-            Input::List(list) => (list.is_empty(), "[]"),
-            Input::Object(fields) => (fields.is_empty(), "{}"),
-            _ => (false, ""),
-        };
-        let is_all = matches!(name, "in" | "hasAny") == self.negated;
-        let is_supplied = || self.supplied.iter().any(|place| self.path.starts_with(place));
-        if !is_empty || !is_all || self.gaps == Gaps::Ignored || !is_supplied() {
-            return Ok(());
-        }
-        let message = format!(
-            "A variable gives \"{name}\" the value {shown}, which lets every record through: give it something, or leave the \
-             condition out. To mean all, write {name}: {shown} in the document itself."
-        );
-        Err(self.failure(message))
-    }
-
-    fn operand(&self, operand: &Operand<'_>, input: &Input) -> Compiled<Value> {
-        operand.coerce(self.catalog, input).map_err(|message| self.failure(message))
-    }
-
-    fn values(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Vec<Value>> {
-        let list = self.operands(input)?;
-        let mut values = Vec::with_capacity(list.len());
-        for (at, element) in list.iter().enumerate() {
-            let one = |compiler: &mut Self| match element {
-                Input::Null => Err(compiler.failure("An operand cannot be null.")),
-                element => compiler.operand(operand, element),
-            };
-            values.push(self.within(PathItem::Index(at), one)?);
-        }
-        Ok(values)
-    }
-
-    fn operands<'i>(&self, input: &'i Input) -> Compiled<&'i [Input]> {
-        match input {
-            Input::List(list) if list.len() > OPERANDS_MAX => {
-                Err(self.failure(format!("The list has more than {OPERANDS_MAX} values.")))
-            }
-            Input::List(list) => Ok(list),
-            one => Ok(std::slice::from_ref(one)),
-        }
-    }
-
-    fn names(&self, input: &Input) -> Compiled<Vec<String>> {
-        let name = |step: &Input| match step {
-            Input::String(name) => Ok(name.clone()),
-            other => Err(self.failure(format!("Expected a String, found {}.", kind(other)))),
-        };
-        self.operands(input)?.iter().map(name).collect()
-    }
-
     fn boolean(&self, input: &Input) -> Compiled<bool> {
         match input {
             Input::Bool(value) => Ok(*value),
@@ -519,7 +285,7 @@ impl<'a> Compiler<'a> {
         self.each_field_but(input, instead, each)
     }
 
-    /// Compiles each field of an object. `instead` says what helps who gives null.
+    /// Compiles each field of an object. `instead` supplies the hint for a null.
     fn each_field_but<T>(
         &mut self,
         input: &Input,
@@ -528,14 +294,14 @@ impl<'a> Compiler<'a> {
     ) -> Compiled<Vec<T>> {
         let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
         let fields: &Fields = fields;
-        if fields.is_empty() && self.gaps == Gaps::Refused {
+        if fields.is_empty() && self.empty == EmptyConditions::Refused {
             return Err(self.failure("The filter is empty: give a condition, or leave the filter out."));
         }
         let mut compiled = Vec::with_capacity(fields.len());
         for (name, value) in fields {
-            // What is compared with null may be meant as a test for it, which is written otherwise.
+            // A comparison with null is probably meant as `isNull`, so it is reported rather than dropped.
             let meant = matches!(name.as_str(), "eq" | "ne" | "has");
-            if *value == Input::Null && !meant && self.gaps == Gaps::Ignored {
+            if *value == Input::Null && !meant && self.empty == EmptyConditions::Ignored {
                 continue;
             }
             let one = |compiler: &mut Self| match value {
@@ -583,11 +349,11 @@ impl Test {
         input: &Input,
         path: &[PathItem],
     ) -> Compiled<Option<Test>> {
-        Compiler::new(catalog, Gaps::Ignored, path).test(&Operand::Scalar(scalar), input)
+        Compiler::new(catalog, EmptyConditions::Ignored, path).test(&Operand::Scalar(scalar), input)
     }
 }
 
-/// What a Where object speaks of.
+/// The type that a Where object filters.
 enum Owner<'a> {
     Collection(&'a Collection),
     Embedded(&'a Embedded),
@@ -600,7 +366,7 @@ impl<'a> Owner<'a> {
             Owner::Embedded(embedded) => &embedded.name,
         }
     }
-    /// What helps who gives null for one of its fields.
+    /// The hint for a null in place of a field's condition.
     fn instead_of_null(&self, name: &str) -> &'static str {
         match self.field(name).map(|field| field.kind) {
             Some(FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. }) => {
@@ -618,42 +384,12 @@ impl<'a> Owner<'a> {
     }
 }
 
-/// What type an operand has.
-enum Operand<'a> {
-    Field(&'a Field),
-    Scalar(Scalar),
-}
-
-impl Operand<'_> {
-    fn coerce(&self, catalog: &Catalog, input: &Input) -> Result<Value, String> {
-        let kind = match self {
-            Operand::Field(field) => field.kind,
-            Operand::Scalar(scalar) => FieldKind::Scalar(*scalar),
-        };
-        match kind {
-            // An operand may have more digits than the field stores, and need not have its restricted form.
-            FieldKind::Scalar(scalar) => scalar::coerce(scalar.filtered_as(), None, input),
-            FieldKind::Enum(type_id) => {
-                let enum_type = catalog.enum_type(type_id).expect("a catalog resolves its own types");
-                let (Input::Enum(name) | Input::String(name)) = input else {
-                    return Err(format!("Expected a value of {}, found {}.", enum_type.name, self::kind(input)));
-                };
-                let found = enum_type.values.iter().find(|value| value.name == *name);
-                found
-                    .map(|value| Value::Int(value.number))
-                    .ok_or_else(|| format!("{} has no value {name}.", enum_type.name))
-            }
-            _ => unreachable!("operands are scalars and enums"),
-        }
-    }
-}
-
-/// `{}`, as it is written: what holds conditions without a value is none.
+/// True for a literal `{}`, as opposed to an object whose conditions were dropped.
 fn is_empty(input: &Input) -> bool {
     matches!(input, Input::Object(fields) if fields.is_empty())
 }
 
-/// What all parts say together; `None` where they say nothing.
+/// The conjunction of the non-empty parts, if there are any.
 fn all(parts: Vec<Option<Predicate>>) -> Option<Predicate> {
     let mut parts: Vec<Predicate> = parts.into_iter().flatten().collect();
     match parts.len() {

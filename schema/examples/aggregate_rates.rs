@@ -1,6 +1,6 @@
-//! How many records a second are folded: from covering indexes, and from documents.
+//! Aggregation throughput in records a second: from covering indexes, and from documents.
 //!
-//! `cargo run --release -p vivarium-schema --example fold_rates [records]`
+//! `cargo run --release -p vivarium-schema --example aggregate_rates [records]`
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::disallowed_methods)]
 

@@ -1,7 +1,7 @@
 //! Aggregates and groups as JSON.
 
 use super::aggregate::AggregateLevel;
-use super::write::{Null, Writing, Written};
+use super::json::{JsonWriter, Null, Written};
 use crate::catalog::Scalar;
 use crate::plan::aggregate::{AggregateField, AggregateNode, AggregationField, GroupField, KeyField};
 use crate::plan::tree::Selected;
@@ -10,7 +10,7 @@ use crate::query::read::accumulator::Total;
 use crate::{Code, Failure, scalar};
 use vivarium_storage::Value;
 
-impl Writing<'_> {
+impl JsonWriter<'_> {
     /// Writes the one row of the parent at `parent`.
     pub(super) fn aggregate(
         &mut self,
@@ -32,15 +32,15 @@ impl Writing<'_> {
         parent: usize,
     ) -> Written {
         let rows = level.aggregated[level.of[parent]].iter();
-        self.list(rows, |writing, row| {
-            if writing.answer.data.len() > writing.bytes_max {
-                writing.too_large = true;
+        self.list(rows, |out, row| {
+            if out.answer.data.len() > out.bytes_max {
+                out.too_large = true;
                 return Err(Null);
             }
-            writing.object(fields, |writing, _, field| match &field.kind {
-                GroupField::Typename(name) => writing.raw(name),
-                GroupField::Key(fields) => writing.key(plan, fields, level, row),
-                GroupField::Aggregate(fields) => writing.aggregated(plan, fields, row),
+            out.object(fields, |out, _, field| match &field.kind {
+                GroupField::Typename(name) => out.raw(name),
+                GroupField::Key(fields) => out.key(plan, fields, level, row),
+                GroupField::Aggregate(fields) => out.aggregated(plan, fields, row),
             })
         })
     }
@@ -54,12 +54,12 @@ impl Writing<'_> {
     ) -> Written {
         let bound = self.bound.aggregate(plan.slot);
         let value = |field| bound.keys.iter().position(|key| key.field == field).map(|key| &row.keys[key]);
-        self.object(fields, |writing, _, field| match &field.kind {
-            KeyField::Typename(name) => writing.raw(name),
+        self.object(fields, |out, _, field| match &field.kind {
+            KeyField::Typename(name) => out.raw(name),
             KeyField::Value { field, leaf } => match value(*field) {
-                None | Some(Value::Null) => writing.null(),
+                None | Some(Value::Null) => out.null(),
                 Some(value) => {
-                    writing.leaf(leaf, value.scalar().expect("keys are scalars"));
+                    out.leaf(leaf, value.scalar().expect("keys are scalars"));
                     Ok(())
                 }
             },
@@ -69,35 +69,33 @@ impl Writing<'_> {
                     Some(Value::Uuid(id)) => level.place(*id),
                     _ => None,
                 };
-                let Some(at) = place else { return writing.null() };
+                let Some(at) = place else { return out.null() };
                 let record = &plan.relations[*relation].record;
-                writing.nullable(|writing| writing.record(record, &level.records[at], &level.children, at))
+                out.nullable(|out| out.record(record, &level.records[at], &level.children, at))
             }
         })
     }
 
     fn aggregated(&mut self, plan: &AggregateNode, fields: &[Selected<AggregateField>], row: &AggregateRow) -> Written {
         let bound = self.bound;
-        self.object(fields, |writing, _, field| match &field.kind {
-            AggregateField::Typename(name) => writing.raw(name),
-            AggregateField::Count => writing.number(row.count),
+        self.object(fields, |out, _, field| match &field.kind {
+            AggregateField::Typename(name) => out.raw(name),
+            AggregateField::Count => out.number(row.count),
             AggregateField::Aggregation { aggregation, fields } => {
                 let (plan, result) =
                     (&bound.aggregate(plan.slot).aggregations[*aggregation], &row.aggregations[*aggregation]);
                 let aggregation = plan.aggregation;
-                writing.object(fields, |writing, _, field| match field.kind {
-                    AggregationField::Typename => writing.raw(format!("\"{}\"", aggregation.type_name()).as_bytes()),
-                    AggregationField::Count => writing.number(result.count),
-                    AggregationField::CountDistinct => writing.number(result.distinct),
-                    AggregationField::Sum => writing.total("sum", aggregation.sum(), &result.sum, field),
-                    AggregationField::Average => {
-                        writing.total("average", aggregation.average(), &result.average, field)
+                out.object(fields, |out, _, field| match field.kind {
+                    AggregationField::Typename => out.raw(format!("\"{}\"", aggregation.type_name()).as_bytes()),
+                    AggregationField::Count => out.number(result.count),
+                    AggregationField::CountDistinct => out.number(result.distinct),
+                    AggregationField::Sum => out.total("sum", aggregation.sum(), &result.sum, field),
+                    AggregationField::Average => out.total("average", aggregation.average(), &result.average, field),
+                    AggregationField::Min => {
+                        out.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.0))
                     }
-                    AggregationField::Least => {
-                        writing.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.0))
-                    }
-                    AggregationField::Greatest => {
-                        writing.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.1))
+                    AggregationField::Max => {
+                        out.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.1))
                     }
                 })
             }
@@ -108,7 +106,7 @@ impl Writing<'_> {
         self.raw(number.to_string().as_bytes())
     }
 
-    /// A sum or an average; what its type does not hold is null, and an error that says so.
+    /// Writes a sum or an average. An overflow becomes null with an error.
     fn total(
         &mut self,
         what: &str,
@@ -119,8 +117,8 @@ impl Writing<'_> {
         match total {
             Total::Nothing => self.null(),
             Total::Value(value) => self.scalar(scalar, Some(value)),
-            Total::Beyond(_) | Total::BeyondDecimal(..) => {
-                let mut failure = beyond(what, scalar.map_or("number", Scalar::name));
+            Total::Overflow(_) | Total::DecimalOverflow(..) => {
+                let mut failure = overflow(what, scalar.map_or("number", Scalar::name));
                 failure.locations = vec![field.location];
                 self.answer.failures.push(failure);
                 self.null()
@@ -139,8 +137,8 @@ impl Writing<'_> {
     }
 }
 
-/// What is said of a sum or an average that its type does not hold.
-fn beyond(what: &str, scalar: &str) -> Failure {
+/// The error for a sum or an average that overflows its type.
+fn overflow(what: &str, scalar: &str) -> Failure {
     let message = format!("The {what} is no {scalar}: it has too many digits. Filter to fewer records.");
     Failure::new(Code::BadUserInput, message)
 }

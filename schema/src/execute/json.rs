@@ -1,6 +1,6 @@
 //! The answer's JSON, in one pass over what was read.
 //!
-//! A null where the type allows none takes its nearest nullable ancestor with it, exactly as the specification says.
+//! A null in a non-null position propagates to the nearest nullable ancestor, as the specification says.
 
 use super::abstract_type::AbstractTypeLevel;
 use super::level::{Child, ConnectionLevel, Level};
@@ -14,34 +14,34 @@ use crate::{Code, Failure, GlobalId, PathItem, filter, scalar};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef, Version, runtime};
 
-/// What is known only after the commit, at a place of the answer.
+/// A placeholder for a value that is known only after the commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Patch {
+pub(crate) enum Placeholder {
     Version,
     Time,
 }
 
 /// An answer's data, perhaps with places that the commit fills in.
 #[derive(Debug, Default)]
-pub(crate) struct Answer {
+pub(crate) struct ResponseData {
     pub(crate) data: Vec<u8>,
-    /// Ascending places, each with what belongs there.
-    pub(crate) patches: Vec<(usize, Patch)>,
+    /// Placeholders by ascending byte offset.
+    pub(crate) patches: Vec<(usize, Placeholder)>,
     pub(crate) failures: Vec<Failure>,
 }
 
-/// Bytes of a root field after which others have their turn: less than a millisecond of writing.
+/// Output bytes after which the writer yields: less than a millisecond of work.
 const BYTES_AT_ONCE: usize = 256 << 10;
 
-/// A null that its parent has to take the place of.
+/// A null that propagates to the parent.
 #[derive(Debug)]
 pub(crate) struct Null;
 
 pub(super) type Written = Result<(), Null>;
 
 /// Writes one answer.
-pub(crate) struct Writing<'a> {
-    pub(crate) answer: Answer,
+pub(crate) struct JsonWriter<'a> {
+    pub(crate) answer: ResponseData,
     pub(crate) bound: &'a Bound,
     /// The snapshot that was read, for cursors.
     pub(crate) version: Version,
@@ -86,18 +86,18 @@ impl<'a> Scope<'a> {
     }
 }
 
-impl Writing<'_> {
+impl JsonWriter<'_> {
     /// Writes the fields of `Query` within a mutation's payload.
     pub(crate) fn query(&mut self, roots: &[Selected<Root>], levels: &[RootLevel]) -> Written {
-        self.object(roots, |writing, at, root| writing.root(root, &levels[at]))
+        self.object(roots, |out, at, root| out.root(root, &levels[at]))
     }
 
-    /// Writes the fields of `Query`, and lets others have their turn between them.
+    /// Writes the fields of `Query`, yielding between them.
     pub(crate) async fn whole_query(&mut self, roots: &[Selected<Root>], levels: &[RootLevel]) -> Written {
         self.answer.data.push(b'{');
         for (root, level) in roots.iter().zip(levels) {
             let before = self.answer.data.len();
-            self.named(root, |writing| writing.root(root, level))?;
+            self.named(root, |out| out.root(root, level))?;
             if self.answer.data.len() - before > BYTES_AT_ONCE {
                 tokio::task::yield_now().await;
             }
@@ -123,7 +123,7 @@ impl Writing<'_> {
             }
             (Root::AbstractType(plan), RootLevel::AbstractType(level)) => self.abstract_type(plan, level),
             (Root::Get { record, .. }, RootLevel::Get(level)) => match level.records.first() {
-                Some(found) => self.nullable(|writing| writing.record(record, found, &level.children, 0)),
+                Some(found) => self.nullable(|out| out.record(record, found, &level.children, 0)),
                 None => self.null(),
             },
             (Root::List(connection), RootLevel::List(level)) => self.connection(connection, level, 0),
@@ -131,7 +131,7 @@ impl Writing<'_> {
                 self.node(variants, levels, places.first().copied().flatten())
             }
             (Root::Nodes { variants, .. }, RootLevel::Nodes { places, variants: levels }) => {
-                self.list(places.iter(), |writing, place| writing.node(variants, levels, *place))
+                self.list(places.iter(), |out, place| out.node(variants, levels, *place))
             }
             _ => unreachable!("each root has its own level"),
         }
@@ -140,7 +140,7 @@ impl Writing<'_> {
     fn node(&mut self, variants: &[RecordPlan], levels: &[Level], place: Option<(usize, usize)>) -> Written {
         let Some((variant, at)) = place else { return self.null() };
         let level = &levels[variant];
-        self.nullable(|writing| writing.record(&variants[variant], &level.records[at], &level.children, at))
+        self.nullable(|out| out.record(&variants[variant], &level.records[at], &level.children, at))
     }
 
     /// Writes a record as an object. `at` is its place in its level.
@@ -151,7 +151,7 @@ impl Writing<'_> {
         }
         let source = Source::Record { record, document: record.document(), at, collection: plan.collection };
         let scope = Scope { source, plans: &plan.children, children };
-        self.object(&plan.fields, |writing, _, field| writing.field(field, &scope))
+        self.object(&plan.fields, |out, _, field| out.field(field, &scope))
     }
 
     fn field(&mut self, selected: &Selected<RecordField>, scope: &Scope<'_>) -> Written {
@@ -171,11 +171,11 @@ impl Writing<'_> {
             }
             RecordField::Typename(name) => self.raw(name),
             RecordField::Leaves { field, leaf, required, element_required } => match scope.field(*field) {
-                ValueRef::List(list) => self.nullable_unless(*required, |writing| {
-                    writing.list(list.iter(), |writing, value| match value {
-                        ValueRef::Null => writing.absent(*element_required, selected),
+                ValueRef::List(list) => self.nullable_unless(*required, |out| {
+                    out.list(list.iter(), |out, value| match value {
+                        ValueRef::Null => out.absent(*element_required, selected),
                         value => {
-                            writing.leaf(leaf, value);
+                            out.leaf(leaf, value);
                             Ok(())
                         }
                     })
@@ -195,22 +195,20 @@ impl Writing<'_> {
             RecordField::Embedded { field, fields, required } => match scope.field(*field) {
                 ValueRef::Record(value) => {
                     let inner = scope.within(value);
-                    self.nullable_unless(*required, |writing| {
-                        writing.object(fields, |writing, _, field| writing.field(field, &inner))
-                    })
+                    self.nullable_unless(*required, |out| out.object(fields, |out, _, field| out.field(field, &inner)))
                 }
                 _ => self.absent(*required, selected),
             },
             RecordField::Elements { field, fields, required, element_required } => match scope.field(*field) {
-                ValueRef::List(list) => self.nullable_unless(*required, |writing| {
-                    writing.list(list.iter(), |writing, value| match value {
+                ValueRef::List(list) => self.nullable_unless(*required, |out| {
+                    out.list(list.iter(), |out, value| match value {
                         ValueRef::Record(value) => {
                             let inner = scope.within(value);
-                            writing.nullable_unless(*element_required, |writing| {
-                                writing.object(fields, |writing, _, field| writing.field(field, &inner))
+                            out.nullable_unless(*element_required, |out| {
+                                out.object(fields, |out, _, field| out.field(field, &inner))
                             })
                         }
-                        _ => writing.absent(*element_required, selected),
+                        _ => out.absent(*element_required, selected),
                     })
                 }),
                 _ => self.absent(*required, selected),
@@ -268,36 +266,36 @@ impl Writing<'_> {
         place: Option<usize>,
     ) -> Written {
         let Some(at) = place else { return self.absent(required, selected) };
-        self.nullable_unless(required, |writing| writing.record(plan, &level.records[at], &level.children, at))
+        self.nullable_unless(required, |out| out.record(plan, &level.records[at], &level.children, at))
     }
 
     /// Writes the page of the parent at `parent`.
     fn connection(&mut self, plan: &ConnectionPlan, level: &ConnectionLevel, parent: usize) -> Written {
         let page = level.pages[parent];
-        self.object(&plan.fields, |writing, _, field| match &field.kind {
-            ConnectionField::Typename(name) => writing.raw(name),
-            ConnectionField::Nodes { view } => writing.list(page.start..page.start + page.count, |writing, at| {
-                writing.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
+        self.object(&plan.fields, |out, _, field| match &field.kind {
+            ConnectionField::Typename(name) => out.raw(name),
+            ConnectionField::Nodes { view } => out.list(page.start..page.start + page.count, |out, at| {
+                out.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
             }),
-            ConnectionField::Edges(fields) => writing.list(page.start..page.start + page.count, |writing, at| {
-                writing.object(fields, |writing, _, field| match &field.kind {
-                    EdgeField::Typename(name) => writing.raw(name),
-                    EdgeField::Cursor => writing.cursor(&writing.bound.list(plan.slot).order, &level.keys[at]),
-                    EdgeField::Score => writing.null(),
+            ConnectionField::Edges(fields) => out.list(page.start..page.start + page.count, |out, at| {
+                out.object(fields, |out, _, field| match &field.kind {
+                    EdgeField::Typename(name) => out.raw(name),
+                    EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),
+                    EdgeField::Score => out.null(),
                     EdgeField::Node { view } => {
-                        writing.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
+                        out.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
                     }
                 })
             }),
             ConnectionField::PageInfo(fields) => {
-                writing.page_info(fields, &writing.bound.list(plan.slot).order, &level.keys, page)
+                out.page_info(fields, &out.bound.list(plan.slot).order, &level.keys, page)
             }
-            ConnectionField::TotalCount => writing.raw(page.total.to_string().as_bytes()),
+            ConnectionField::TotalCount => out.raw(page.total.to_string().as_bytes()),
             ConnectionField::Aggregate { aggregate, fields } => {
-                writing.aggregate(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
+                out.aggregate(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
             ConnectionField::Groups { aggregate, fields } => {
-                writing.groups(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
+                out.groups(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
         })
     }
@@ -306,24 +304,24 @@ impl Writing<'_> {
     fn abstract_type(&mut self, plan: &AbstractTypePlan, level: &AbstractTypeLevel) -> Written {
         let order = &self.bound.abstract_type(plan.slot).lists[0].order;
         let all = 0..level.order.len();
-        let node = |writing: &mut Self, view: usize, at: usize| {
+        let node = |out: &mut Self, view: usize, at: usize| {
             let (member, place) = level.order[at];
             let record = &level.records[member][place];
-            writing.record(&plan.views[view][member], record, &level.views[view][member], place)
+            out.record(&plan.views[view][member], record, &level.views[view][member], place)
         };
-        self.object(&plan.fields, |writing, _, field| match &field.kind {
-            ConnectionField::Typename(name) => writing.raw(name),
-            ConnectionField::Nodes { view } => writing.list(all.clone(), |writing, at| node(writing, *view, at)),
-            ConnectionField::Edges(fields) => writing.list(all.clone(), |writing, at| {
-                writing.object(fields, |writing, _, field| match &field.kind {
-                    EdgeField::Typename(name) => writing.raw(name),
-                    EdgeField::Cursor => writing.cursor(order, &level.keys[at]),
-                    EdgeField::Score => writing.null(),
-                    EdgeField::Node { view } => node(writing, *view, at),
+        self.object(&plan.fields, |out, _, field| match &field.kind {
+            ConnectionField::Typename(name) => out.raw(name),
+            ConnectionField::Nodes { view } => out.list(all.clone(), |out, at| node(out, *view, at)),
+            ConnectionField::Edges(fields) => out.list(all.clone(), |out, at| {
+                out.object(fields, |out, _, field| match &field.kind {
+                    EdgeField::Typename(name) => out.raw(name),
+                    EdgeField::Cursor => out.cursor(order, &level.keys[at]),
+                    EdgeField::Score => out.null(),
+                    EdgeField::Node { view } => node(out, *view, at),
                 })
             }),
-            ConnectionField::PageInfo(fields) => writing.page_info(fields, order, &level.keys, level.page),
-            ConnectionField::TotalCount => writing.raw(level.page.total.to_string().as_bytes()),
+            ConnectionField::PageInfo(fields) => out.page_info(fields, order, &level.keys, level.page),
+            ConnectionField::TotalCount => out.raw(level.page.total.to_string().as_bytes()),
             ConnectionField::Aggregate { .. } | ConnectionField::Groups { .. } => {
                 unreachable!("a family's records are not folded")
             }
@@ -331,13 +329,13 @@ impl Writing<'_> {
     }
 
     fn page_info(&mut self, fields: &[Selected<PageInfoField>], order: &Order, keys: &SortKeys, page: Page) -> Written {
-        self.object(fields, |writing, _, field| match field.kind {
-            PageInfoField::Typename => writing.raw(b"\"PageInfo\""),
-            PageInfoField::HasNextPage => writing.boolean(page.next),
-            PageInfoField::HasPreviousPage => writing.boolean(page.previous),
-            PageInfoField::StartCursor | PageInfoField::EndCursor if page.count == 0 => writing.null(),
-            PageInfoField::StartCursor => writing.cursor(order, &keys[page.start]),
-            PageInfoField::EndCursor => writing.cursor(order, &keys[page.start + page.count - 1]),
+        self.object(fields, |out, _, field| match field.kind {
+            PageInfoField::Typename => out.raw(b"\"PageInfo\""),
+            PageInfoField::HasNextPage => out.boolean(page.next),
+            PageInfoField::HasPreviousPage => out.boolean(page.previous),
+            PageInfoField::StartCursor | PageInfoField::EndCursor if page.count == 0 => out.null(),
+            PageInfoField::StartCursor => out.cursor(order, &keys[page.start]),
+            PageInfoField::EndCursor => out.cursor(order, &keys[page.start + page.count - 1]),
         })
     }
 
@@ -352,20 +350,20 @@ impl Writing<'_> {
     fn meta(&mut self, fields: &[Selected<MetaField>], record: &Record) -> Written {
         let version = record.version();
         let created = record.document().created().unwrap_or(version);
-        self.object(fields, |writing, _, field| match field.kind {
-            MetaField::Typename => writing.raw(b"\"RecordMeta\""),
-            MetaField::Version => writing.commit_version(version),
-            MetaField::ReadVersion => writing.commit_version(writing.shown),
-            MetaField::CreatedAt => writing.commit_time(created),
-            MetaField::UpdatedAt => writing.commit_time(version),
+        self.object(fields, |out, _, field| match field.kind {
+            MetaField::Typename => out.raw(b"\"RecordMeta\""),
+            MetaField::Version => out.commit_version(version),
+            MetaField::ReadVersion => out.commit_version(out.shown),
+            MetaField::CreatedAt => out.commit_time(created),
+            MetaField::UpdatedAt => out.commit_time(version),
         })
     }
 
-    /// A version as a string; of this transaction's own commit, a place for it.
+    /// Writes a version, or a placeholder for that of this transaction's commit.
     pub(super) fn commit_version(&mut self, version: Version) -> Written {
         self.answer.data.push(b'"');
         if version == UNCOMMITTED {
-            self.answer.patches.push((self.answer.data.len(), Patch::Version));
+            self.answer.patches.push((self.answer.data.len(), Placeholder::Version));
         } else {
             scalar::write_version(version, &mut self.answer.data);
         }
@@ -373,11 +371,11 @@ impl Writing<'_> {
         Ok(())
     }
 
-    /// A version's time as a string; of this transaction's own commit, a place for it.
+    /// Writes a version's time, or a placeholder for that of this transaction's commit.
     pub(super) fn commit_time(&mut self, version: Version) -> Written {
         self.answer.data.push(b'"');
         if version == UNCOMMITTED {
-            self.answer.patches.push((self.answer.data.len(), Patch::Time));
+            self.answer.patches.push((self.answer.data.len(), Placeholder::Time));
         } else {
             scalar::write_date_time(runtime::micros(version), &mut self.answer.data);
         }
@@ -419,7 +417,7 @@ impl Writing<'_> {
         Err(Null)
     }
 
-    /// Writes what may be null: a null that would have to go further up ends here.
+    /// Writes a nullable value, which stops null propagation.
     pub(super) fn nullable(&mut self, write: impl FnOnce(&mut Self) -> Written) -> Written {
         let mark = self.answer.data.len();
         match write(self) {
@@ -445,7 +443,7 @@ impl Writing<'_> {
     ) -> Written {
         self.answer.data.push(b'{');
         for (at, field) in fields.iter().enumerate() {
-            self.named(field, |writing| write(writing, at, field))?;
+            self.named(field, |out| write(out, at, field))?;
         }
         self.answer.data.push(b'}');
         Ok(())

@@ -1,0 +1,189 @@
+//! Matches imported rows to existing records: by id, by unique key, or by source.
+
+use super::batch::BulkRow;
+use super::write::BatchImport;
+use super::{row, source};
+use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement};
+use crate::input_path::InputPath;
+use crate::record_key::RecordKey;
+use crate::{Abort, Failure, GlobalId, Input};
+use std::collections::BTreeMap;
+use vivarium_storage::{Cell, DocumentId, Key, Space, key};
+
+/// A row that was read.
+pub(super) struct Row<'b> {
+    pub(super) at: usize,
+    pub(super) given: &'b BulkRow,
+    pub(super) input: Input,
+    /// Its id and unique keys, in order of precedence.
+    pub(super) names: Vec<RecordKey>,
+    /// The source keys to look it up by.
+    pub(super) sources: Vec<Key>,
+    /// The source keys to store it under.
+    pub(super) kept: Vec<Key>,
+}
+
+/// An existing record that a row matches.
+#[derive(Clone, Copy)]
+pub(super) struct Found {
+    pub(super) id: DocumentId,
+    /// It was matched by source, so later edits win unless the batch asks for updates.
+    pub(super) by_source: bool,
+    /// An interrupted import created it without some of its relations.
+    pub(super) begun: bool,
+}
+
+impl<'a> BatchImport<'a> {
+    pub(super) fn read(&self, at: usize, given: &'a BulkRow) -> Result<Row<'a>, Failure> {
+        let input = row::create(self.catalog, self.collection, &given.record, &InputPath::Root(&[]))?;
+        let mut names = Vec::new();
+        if let Some(id) = input.field("id") {
+            let key = Input::Object(vec![("id".to_owned(), id.clone())]);
+            names.push(RecordKey::read(self.catalog, self.database, self.collection, &key, &InputPath::Root(&[]))?);
+        }
+        for fields in row::identities(self.collection) {
+            let values = fields.iter().map(|field| input.field(&field.name).filter(|value| **value != Input::Null));
+            let Some(values) = values.collect::<Option<Vec<&Input>>>() else { continue };
+            let key = self.unique_key(&fields, &values)?;
+            names.push(key);
+        }
+        let keys = |sources: [&Option<String>; 2]| {
+            let sources = sources.into_iter().flatten().filter(|_| names.is_empty());
+            sources.map(|source| source::key(self.database, self.collection.id, source)).collect()
+        };
+        let (sources, kept) = (keys([&given.source, &given.seen_as]), keys([&given.source, &given.kept_as]));
+        Ok(Row { at, given, input, names, sources, kept })
+    }
+
+    /// The key of a unique index that is made of these fields.
+    fn unique_key(&self, fields: &[&crate::catalog::Field], values: &[&Input]) -> Result<RecordKey, Failure> {
+        let ids: Vec<_> = fields.iter().map(|field| field.id).collect();
+        let is_over = |index: &&Index| {
+            index.elements.len() == ids.len() && index.elements.iter().zip(&ids).all(|(one, id)| one.path == [*id])
+        };
+        let index = self.collection.keys().find(is_over).expect("the fields are those of a unique key");
+        let name = self.collection.key_field(self.catalog, index);
+        let place = InputPath::Root(&[]);
+        let read = |name: &str, value: &Input, place: &InputPath<'_>| {
+            RecordKey::of(self.catalog, self.database, (self.collection, index), (name, value), place)
+        };
+        match (fields, values) {
+            ([field], [value]) => read(&name, value, &place.name(&field.name)),
+            _ => {
+                let parts = self.collection.key_parts(self.catalog, index).into_iter();
+                let parts = parts.zip(values).map(|(part, value)| (part, (*value).clone()));
+                read(&name, &Input::Object(parts.collect()), &place)
+            }
+        }
+    }
+
+    /// The existing record of each row.
+    pub(super) async fn find(&mut self, rows: &[Row<'_>]) -> Result<Vec<Option<Found>>, Abort> {
+        let cells = |row: &Row<'_>| {
+            let named = row.names.iter().filter_map(|name| name.cell(self.database, self.collection));
+            named.chain(row.sources.iter().map(|key| (Space::Meta, key.clone()))).collect::<Vec<_>>()
+        };
+        let wanted: Vec<(Space, Key)> = rows.iter().flat_map(cells).collect();
+        let mut there = BTreeMap::new();
+        for space in [Space::Document, Space::Index, Space::Meta] {
+            let keys = wanted.iter().filter(|(of, _)| *of == space).map(|(_, key)| key.clone()).collect();
+            there.extend(self.cells(space, keys).await?.into_iter().map(|(key, cell)| ((space as u8, key), cell)));
+        }
+        let mut found: Vec<Option<Found>> = Vec::with_capacity(rows.len());
+        let mut made: Vec<Vec<DocumentId>> = Vec::with_capacity(rows.len());
+        for row in rows {
+            let mut one = None;
+            for name in &row.names {
+                let Some((space, key)) = name.cell(self.database, self.collection) else { continue };
+                if let Some(id) = name.found(there.get(&(space as u8, key)))? {
+                    one = Some(Found { id, by_source: false, begun: false });
+                    break;
+                }
+            }
+            found.push(one);
+            let sources = row.sources.iter().filter_map(|key| there.get(&(Space::Meta as u8, key.clone())));
+            made.push(sources.map(|cell| source::record(&cell.value)).collect::<Result<_, _>>()?);
+        }
+        // A record that was deleted since is no longer there.
+        let database = (self.database, self.collection.id);
+        let document = |id: &DocumentId| key::document(database.0, database.1, *id);
+        let documents = self.cells(Space::Document, made.iter().flatten().map(document).collect()).await?;
+        for (one, made) in found.iter_mut().zip(made) {
+            let id = made.into_iter().find(|id| documents.contains_key(&document(id)));
+            *one = one.or(id.map(|id| Found { id, by_source: true, begun: false }));
+        }
+        if self.collection.fields.iter().any(can_wait) {
+            let mark = |found: &Found| source::begun_key(database.0, database.1, found.id);
+            let begun = self.cells(Space::Meta, found.iter().flatten().map(mark).collect()).await?;
+            found.iter_mut().flatten().for_each(|found| found.begun = begun.contains_key(&mark(found)));
+        }
+        Ok(found)
+    }
+
+    /// Matches a row by a unique key that includes relations.
+    pub(super) async fn find_by_relations(&mut self, row: &Row<'_>) -> Result<Option<Found>, Abort> {
+        let (catalog, collection) = (self.catalog, self.collection);
+        let leads_on = |element: &IndexElement| {
+            let field = collection.field_at(catalog, &element.path);
+            field.is_some_and(|field| field.relation().is_some())
+        };
+        // A one-to-one reference identifies a row only if it has no other key. A row with a key may displace another
+        // record.
+        let counts = |index: &&Index| index.unique && index.ready && (!index.relation || row.names.is_empty());
+        let keys = collection.indexes.iter().filter(counts);
+        'keys: for index in keys.filter(|index| index.elements.iter().any(leads_on)) {
+            let mut parts = Vec::with_capacity(index.elements.len());
+            for (element, part) in index.elements.iter().zip(collection.key_parts(catalog, index)) {
+                let field = collection.field_at(catalog, &element.path).filter(|_| element.path.len() == 1);
+                let given = field.and_then(|field| Some((field, row.input.field(&field.name)?)));
+                let value = match given {
+                    Some((Field { kind: FieldKind::ToOne { target, .. }, .. }, given)) => {
+                        let target = catalog.collection(*target).expect("a relation leads to a collection");
+                        let Some(key) = given.field("connect") else { continue 'keys };
+                        let Some(document) = self.look_up(target, key).await? else { continue 'keys };
+                        Input::String(GlobalId { collection: target.id, document }.to_string())
+                    }
+                    Some((_, given)) => given.clone(),
+                    None => continue 'keys,
+                };
+                parts.push((part, value));
+            }
+            let name = collection.key_field(catalog, index);
+            let value = if let [(_, value)] = parts.as_slice() { value.clone() } else { Input::Object(parts) };
+            let key =
+                RecordKey::of(catalog, self.database, (collection, index), (&name, &value), &InputPath::Root(&[]));
+            let Ok(key) = key else { continue };
+            let Some((space, cell)) = key.cell(self.database, collection) else { continue };
+            let found = self.cells(space, vec![cell]).await?;
+            if let Some(id) = key.found(found.values().next())? {
+                let mark = source::begun_key(self.database, collection.id, id);
+                let begun = !self.cells(Space::Meta, vec![mark]).await?.is_empty();
+                return Ok(Some(Found { id, by_source: false, begun }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The record with a key. A malformed key matches nothing, and is reported when the row is written.
+    async fn look_up(&mut self, collection: &Collection, key: &Input) -> Result<Option<DocumentId>, Abort> {
+        match self.view().find(collection, key, &[]).await {
+            Err(Abort::Failed(_)) => Ok(None),
+            found => found,
+        }
+    }
+
+    pub(super) async fn cells(&mut self, space: Space, mut keys: Vec<Key>) -> Result<BTreeMap<Key, Cell>, Abort> {
+        if keys.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        let cells = self.transaction.get_many(space, &keys).await?;
+        Ok(keys.into_iter().zip(cells).filter_map(|(key, cell)| Some((key, cell?))).collect())
+    }
+}
+
+/// Whether a field is a relation that can be written after its record.
+pub(super) fn can_wait(field: &Field) -> bool {
+    field.relation().is_some() && (!field.required || field.is_to_many())
+}

@@ -1,0 +1,281 @@
+//! Compiles the operators on ids, scalars, lists and JSON, and coerces their operands.
+
+use super::{Compiled, Compiler, EmptyConditions, Part, all, kind};
+use crate::catalog::{Catalog, Field, FieldKind, Scalar};
+use crate::filter::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
+use crate::filter::json::JsonTest;
+use crate::filter::predicate::{ListTest, Predicate};
+use crate::{Failure, GlobalId, Input, PathItem, scalar};
+use regex::RegexBuilder;
+use vivarium_storage::{CollectionId, FieldId, Value};
+
+/// Bytes that a compiled regex may take: linear in its text unless repetitions are nested.
+const REGEX_BYTES_MAX: usize = 1 << 20;
+
+/// Characters of a regex.
+const REGEX_LENGTH_MAX: usize = 1000;
+
+/// Regexes of one filter: together they take no more than some megabytes.
+const REGEXES_MAX: usize = 16;
+
+/// Operands of one list.
+const OPERANDS_MAX: usize = 10_000;
+
+impl Compiler<'_> {
+    pub(super) fn id(&mut self, collection: CollectionId, input: &Input) -> Part {
+        // An id of another collection matches no record.
+        let own = |text: &str| GlobalId::parse(text).filter(|id| id.collection == collection).map(|id| id.document);
+        let parts = self.each_field(input, |compiler, name, value| {
+            let among = matches!(name, "eq" | "in");
+            let values = match name {
+                "eq" | "ne" => std::slice::from_ref(value),
+                "in" | "notIn" => {
+                    compiler.refuse_match_all(name, value)?;
+                    compiler.operands(value)?
+                }
+                "isNull" => {
+                    let wanted = compiler.boolean(value)?;
+                    return Ok(Some(if wanted { Predicate::Any(Vec::new()) } else { Predicate::All(Vec::new()) }));
+                }
+                _ => return Err(compiler.unknown_operator(name)),
+            };
+            let mut ids = Vec::with_capacity(values.len());
+            for value in values {
+                let text = match value {
+                    Input::String(text) => own(text),
+                    Input::Int(_) => None,
+                    other => return Err(compiler.failure(format!("Expected an ID, found {}.", kind(other)))),
+                };
+                ids.extend(text);
+            }
+            ids.sort_unstable();
+            ids.dedup();
+            Ok(Some(Predicate::Id { ids, among }))
+        })?;
+        Ok(all(parts))
+    }
+
+    /// The operators of a scalar's or an enum's filter; `None` where it has none.
+    pub(super) fn test(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Option<Test>> {
+        let fold = match input.field("ignoreCase") {
+            None => false,
+            Some(Input::Null) if self.empty == EmptyConditions::Ignored => false,
+            Some(Input::Bool(fold)) => *fold,
+            Some(_) => {
+                return self
+                    .within_name("ignoreCase", |compiler| Err(compiler.failure("ignoreCase is true or false.")));
+            }
+        };
+        let mut operators = self.each_field(input, |compiler, name, value| {
+            if name == "ignoreCase" { Ok(None) } else { compiler.operator(operand, name, value, fold).map(Some) }
+        })?;
+        operators.retain(Option::is_some);
+        if operators.is_empty() {
+            return self.empty_condition("The filter has no operator: give one, or leave the filter out.");
+        }
+        Ok(Some(Test { operators: operators.into_iter().flatten().collect(), folded: fold }))
+    }
+
+    pub(super) fn list(&mut self, field: &Field, input: &Input) -> Part {
+        let operand = Operand::Field(field);
+        let id = field.id;
+        let parts = self.each_field(input, |compiler, name, value| {
+            if matches!(name, "hasAny" | "hasAll") {
+                compiler.refuse_match_all(name, value)?;
+            }
+            let test = match name {
+                "has" => ListTest::HasAll(vec![compiler.operand(&operand, value)?]),
+                "hasAny" => ListTest::HasAny(compiler.values(&operand, value)?),
+                "hasAll" => ListTest::HasAll(compiler.values(&operand, value)?),
+                "containedIn" => ListTest::ContainedIn(sorted(compiler.values(&operand, value)?)),
+                "isEmpty" => ListTest::IsEmpty(compiler.boolean(value)?),
+                "length" => return compiler.length(id, value),
+                "isNull" => ListTest::IsNull(compiler.boolean(value)?),
+                _ => return Err(compiler.unknown_operator(name)),
+            };
+            Ok(Some(Predicate::List { field: id, test }))
+        })?;
+        Ok(all(parts))
+    }
+
+    pub(super) fn length(&mut self, field: FieldId, input: &Input) -> Part {
+        let test = self.test(&Operand::Scalar(Scalar::Int), input)?;
+        Ok(test.map(|test| Predicate::List { field, test: ListTest::Length(test) }))
+    }
+
+    pub(super) fn json(&mut self, field: &Field, input: &Input) -> Part {
+        let path = match input.field("path") {
+            None => Vec::new(),
+            Some(Input::Null) if self.empty == EmptyConditions::Ignored => Vec::new(),
+            Some(path) => self.within_name("path", |compiler| compiler.names(path))?,
+        };
+        let operand = Operand::Scalar(Scalar::Json);
+        let id = field.id;
+        let mut parts = self.each_field(input, |compiler, name, value| {
+            let compare = |operator| JsonTest::Compare(Test::of(operator));
+            let test = match name {
+                "path" => return Ok(None),
+                "eq" => JsonTest::Equal(compiler.operand(&operand, value)?),
+                "ne" => JsonTest::NotEqual(compiler.operand(&operand, value)?),
+                "contains" => {
+                    if !matches!(value.source(), Input::String(_)) {
+                        compiler.refuse_match_all(name, value)?;
+                    }
+                    JsonTest::Contains(compiler.operand(&operand, value)?)
+                }
+                "hasKey" => match value {
+                    Input::String(key) => JsonTest::HasKey(key.clone()),
+                    other => return Err(compiler.failure(format!("Expected a String, found {}.", kind(other)))),
+                },
+                "lt" => compare(Operator::Less(compiler.operand(&operand, value)?)),
+                "lte" => compare(Operator::LessOrEqual(compiler.operand(&operand, value)?)),
+                "gt" => compare(Operator::Greater(compiler.operand(&operand, value)?)),
+                "gte" => compare(Operator::GreaterOrEqual(compiler.operand(&operand, value)?)),
+                "isNull" => JsonTest::IsNull(compiler.boolean(value)?),
+                _ => return Err(compiler.unknown_operator(name)),
+            };
+            Ok(Some(test))
+        })?;
+        parts.retain(Option::is_some);
+        if parts.is_empty() {
+            return self.empty_condition("The filter has no operator: give one, or leave the filter out.");
+        }
+        let part = |test: JsonTest| Some(Predicate::Json { field: id, path: path.clone(), test });
+        Ok(all(parts.into_iter().flatten().map(part).collect()))
+    }
+
+    fn operator(&mut self, operand: &Operand<'_>, name: &str, value: &Input, fold: bool) -> Compiled<Operator> {
+        let one = |compiler: &Self| Ok::<_, Failure>(folded(compiler.operand(operand, value)?, fold));
+        Ok(match name {
+            "eq" => Operator::Equal(one(self)?),
+            "ne" => Operator::NotEqual(one(self)?),
+            "lt" => Operator::Less(one(self)?),
+            "lte" => Operator::LessOrEqual(one(self)?),
+            "gt" => Operator::Greater(one(self)?),
+            "gte" => Operator::GreaterOrEqual(one(self)?),
+            "in" | "notIn" => {
+                self.refuse_match_all(name, value)?;
+                let values = self.values(operand, value)?;
+                let values = sorted(values.into_iter().map(|value| folded(value, fold)).collect());
+                if name == "in" { Operator::In(values) } else { Operator::NotIn(values) }
+            }
+            "isNull" => Operator::IsNull(self.boolean(value)?),
+            "contains" | "startsWith" | "endsWith" | "regex" => Operator::Text(self.text(name, value, fold)?),
+            _ => return Err(self.unknown_operator(name)),
+        })
+    }
+
+    fn text(&mut self, name: &str, value: &Input, fold: bool) -> Compiled<TextOperator> {
+        let Input::String(text) = value.source() else {
+            return Err(self.failure(format!("Expected a String, found {}.", kind(value))));
+        };
+        self.refuse_match_all(name, value)?;
+        let part = folded_text(text, fold).into_owned();
+        Ok(match name {
+            "contains" => TextOperator::Contains(part),
+            "startsWith" => TextOperator::StartsWith(part),
+            "endsWith" => TextOperator::EndsWith(part),
+            _ => {
+                if text.chars().count() > REGEX_LENGTH_MAX {
+                    return Err(self.failure(format!("The regex is longer than {REGEX_LENGTH_MAX} characters.")));
+                }
+                self.regexes += 1;
+                if self.regexes > REGEXES_MAX {
+                    return Err(self.failure(format!("The filter has more than {REGEXES_MAX} regexes.")));
+                }
+                let mut builder = RegexBuilder::new(text);
+                let limited = builder.size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_BYTES_MAX);
+                let regex = limited.case_insensitive(fold).build();
+                TextOperator::Matches(
+                    regex.map_err(|error| self.failure(format!("The regex cannot be compiled: {error}")))?,
+                )
+            }
+        })
+    }
+
+    /// In the filter of a write, refuses an empty operand from a variable that would match everything: an empty text
+    /// box does not mean all records. A literal is taken as intended.
+    fn refuse_match_all(&self, name: &str, operand: &Input) -> Compiled<()> {
+        let (is_empty, shown) = match operand.source() {
+            Input::String(text) => (text.is_empty(), "\"\""),
+            Input::List(list) => (list.is_empty(), "[]"),
+            Input::Object(fields) => (fields.is_empty(), "{}"),
+            _ => (false, ""),
+        };
+        let is_all = matches!(name, "in" | "hasAny") == self.negated;
+        let is_supplied = || self.supplied.iter().any(|place| self.path.starts_with(place));
+        if !is_empty || !is_all || self.empty == EmptyConditions::Ignored || !is_supplied() {
+            return Ok(());
+        }
+        let message = format!(
+            "A variable gives \"{name}\" the value {shown}, which lets every record through: give it something, or leave the \
+             condition out. To mean all, write {name}: {shown} in the document itself."
+        );
+        Err(self.failure(message))
+    }
+
+    fn operand(&self, operand: &Operand<'_>, input: &Input) -> Compiled<Value> {
+        operand.coerce(self.catalog, input).map_err(|message| self.failure(message))
+    }
+
+    fn values(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Vec<Value>> {
+        let list = self.operands(input)?;
+        let mut values = Vec::with_capacity(list.len());
+        for (at, element) in list.iter().enumerate() {
+            let one = |compiler: &mut Self| match element {
+                Input::Null => Err(compiler.failure("An operand cannot be null.")),
+                element => compiler.operand(operand, element),
+            };
+            values.push(self.within(PathItem::Index(at), one)?);
+        }
+        Ok(values)
+    }
+
+    fn operands<'i>(&self, input: &'i Input) -> Compiled<&'i [Input]> {
+        match input {
+            Input::List(list) if list.len() > OPERANDS_MAX => {
+                Err(self.failure(format!("The list has more than {OPERANDS_MAX} values.")))
+            }
+            Input::List(list) => Ok(list),
+            one => Ok(std::slice::from_ref(one)),
+        }
+    }
+
+    fn names(&self, input: &Input) -> Compiled<Vec<String>> {
+        let name = |step: &Input| match step {
+            Input::String(name) => Ok(name.clone()),
+            other => Err(self.failure(format!("Expected a String, found {}.", kind(other)))),
+        };
+        self.operands(input)?.iter().map(name).collect()
+    }
+}
+
+/// What type an operand has.
+pub(super) enum Operand<'a> {
+    Field(&'a Field),
+    Scalar(Scalar),
+}
+
+impl Operand<'_> {
+    fn coerce(&self, catalog: &Catalog, input: &Input) -> Result<Value, String> {
+        let kind = match self {
+            Operand::Field(field) => field.kind,
+            Operand::Scalar(scalar) => FieldKind::Scalar(*scalar),
+        };
+        match kind {
+            // An operand may have more digits than the field stores, and need not have its restricted form.
+            FieldKind::Scalar(scalar) => scalar::coerce(scalar.filtered_as(), None, input),
+            FieldKind::Enum(type_id) => {
+                let enum_type = catalog.enum_type(type_id).expect("a catalog resolves its own types");
+                let (Input::Enum(name) | Input::String(name)) = input else {
+                    return Err(format!("Expected a value of {}, found {}.", enum_type.name, self::kind(input)));
+                };
+                let found = enum_type.values.iter().find(|value| value.name == *name);
+                found
+                    .map(|value| Value::Int(value.number))
+                    .ok_or_else(|| format!("{} has no value {name}.", enum_type.name))
+            }
+            _ => unreachable!("operands are scalars and enums"),
+        }
+    }
+}
