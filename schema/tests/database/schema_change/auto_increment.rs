@@ -76,3 +76,15 @@ fn a_type_change_does_not_revive_an_abandoned_sequence() {
         assert_eq!(create(&server, "").await, 501);
     });
 }
+
+#[test]
+fn a_block_reserved_before_the_directive_was_removed_is_not_used_again() {
+    run(async {
+        let server = Server::open(&bills("no: Int @autoIncrement")).await;
+        assert_eq!(create(&server, "").await, 1);
+        apply(&server, "no: Int").await.unwrap();
+        create(&server, "no: 2").await;
+        apply(&server, "no: Int @autoIncrement").await.unwrap();
+        assert!(create(&server, "").await > 2);
+    });
+}
