@@ -6,7 +6,7 @@ mod harness;
 
 use harness::cluster::{Cluster, Load, free_address, until};
 use harness::disk::SmallDisk;
-use harness::{Place, Server, fail, files, request, run, succeed, vivarium};
+use harness::{Server, TestDir, fail, files, request, run, succeed, vivarium};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener};
@@ -49,9 +49,9 @@ const QUESTIONS: [&str; 4] = [
     "{ __schema { types { name fields { name } inputFields { name } } } }",
 ];
 
-fn shop(place: &Place) -> Server {
-    let schema = place.write("schema.graphql", SHOP);
-    let server = Server::start(&["--data", &place.text("data"), "--schema", &schema]);
+fn shop(test_dir: &TestDir) -> Server {
+    let schema = test_dir.write("schema.graphql", SHOP);
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema]);
     for maker in ["Ann", "Zoë"] {
         server
             .data("mutation ($n: String!) { createMaker(data: { name: $n }) { maker { id } } }", json!({ "n": maker }));
@@ -105,21 +105,21 @@ fn verified(backup: &str) -> Value {
 
 #[test]
 fn a_restored_database_answers_byte_for_byte_and_goes_on() {
-    let place = Place::new();
-    let server = shop(&place);
+    let test_dir = TestDir::new();
+    let server = shop(&test_dir);
     let key = [("content-type", "application/json"), ("idempotency-key", "once")];
     let body = json!({ "query": CREATE, "variables": { "data": { "name": "once" } } }).to_string();
     let first = server.request("POST", "/graphql", &key, body.as_bytes()).text().to_owned();
     let before = answers(&server);
-    let (running, stopped) = (place.text("running.backup"), place.text("stopped.backup"));
+    let (running, stopped) = (test_dir.text("running.backup"), test_dir.text("stopped.backup"));
     succeed(&["backup", "--url", &server.url, "--out", &running]);
     assert!(server.stop().0.success());
-    succeed(&["backup", "--data", &place.text("data"), "--out", &stopped]);
+    succeed(&["backup", "--data", &test_dir.text("data"), "--out", &stopped]);
     let contents = verified(&running);
     assert_eq!((counted(&contents, "Product"), counted(&contents, "Tag"), &contents["records"]), (40, 3, &json!(45)));
 
     for (nth, backup) in [running, stopped].iter().enumerate() {
-        let folder = place.text(&format!("restored-{nth}"));
+        let folder = test_dir.text(&format!("restored-{nth}"));
         succeed(&["restore", backup, "--data", &folder]);
         succeed(&["check", "--data", &folder]);
         let server = Server::start(&["--data", &folder]);
@@ -133,7 +133,7 @@ fn a_restored_database_answers_byte_for_byte_and_goes_on() {
         let new =
             server.data(CREATE, json!({ "data": { "name": "new" } }))["createProduct"]["product"]["number"].take();
         assert!(new.as_str().unwrap().parse::<u64>().unwrap() > 41, "{new}");
-        let open = place.write("open.graphql", &SHOP.replace("cost: Decimal @hidden", "cost: Decimal"));
+        let open = test_dir.write("open.graphql", &SHOP.replace("cost: Decimal @hidden", "cost: Decimal"));
         succeed(&["schema", "apply", "--url", &server.url, &open]);
         let cost = server.data("{ product(by: { number: \"2\" }) { cost } }", json!({}));
         assert_eq!(cost["product"]["cost"], "1.05");
@@ -162,9 +162,9 @@ fn assert_pairs(server: &Server) -> usize {
 
 #[test]
 fn a_backup_is_of_one_moment_while_others_write() {
-    let place = Place::new();
-    let schema = place.write("schema.graphql", SHOP);
-    let server = Server::start(&["--data", &place.text("data"), "--schema", &schema]);
+    let test_dir = TestDir::new();
+    let schema = test_dir.write("schema.graphql", SHOP);
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema]);
     let (enough, next) = (AtomicBool::new(false), AtomicI64::new(0));
     let write = || {
         let number = next.fetch_add(1, Ordering::Relaxed);
@@ -172,7 +172,7 @@ fn a_backup_is_of_one_moment_while_others_write() {
                      b: createMaker(data: { name: $r }) { maker { id } } }";
         server.data(query, json!({ "l": format!("left {number}"), "r": format!("right {number}") }));
     };
-    let backups: Vec<String> = (0..3).map(|nth| place.text(&format!("{nth}.backup"))).collect();
+    let backups: Vec<String> = (0..3).map(|nth| test_dir.text(&format!("{nth}.backup"))).collect();
     write();
     std::thread::scope(|scope| {
         for _ in 0..2 {
@@ -189,7 +189,7 @@ fn a_backup_is_of_one_moment_while_others_write() {
     });
     let mut before = 0;
     for (nth, backup) in backups.iter().enumerate() {
-        let folder = place.text(&format!("restored-{nth}"));
+        let folder = test_dir.text(&format!("restored-{nth}"));
         succeed(&["restore", backup, "--data", &folder]);
         succeed(&["check", "--data", &folder]);
         let found = assert_pairs(&Server::start(&["--data", &folder]));
@@ -206,11 +206,11 @@ fn a_backup_from_any_node_seeds_a_new_cluster() {
     for number in 1_000_000..1_000_020 {
         load.write(number, 0);
     }
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let leader = cluster.leader(&[1, 2, 3]);
     let follower = [1, 2, 3].into_iter().find(|number| *number != leader).unwrap();
     let copy = |number: usize| {
-        let backup = place.text(&format!("{number}.backup"));
+        let backup = test_dir.text(&format!("{number}.backup"));
         let url = cluster.with(number, |server| server.url.clone());
         // What was acknowledged by any node before is in it.
         let before = load.acknowledged();
@@ -222,13 +222,13 @@ fn a_backup_from_any_node_seeds_a_new_cluster() {
     let all = load.acknowledged();
     cluster.stop_and_check(&[1, 2, 3]);
     for (nth, (backup, before)) in copies.into_iter().enumerate() {
-        let folder = place.text(&format!("first-{nth}"));
+        let folder = test_dir.text(&format!("first-{nth}"));
         succeed(&["restore", &backup, "--data", &folder]);
         // A new cluster without the old members, which new nodes can join.
         let (listen, other) = (free_address(), free_address());
         let token = succeed(&["cluster", "init", "--data", &folder]);
         let first = Server::start(&["--data", &folder, "--cluster-listen", &listen]);
-        let joined = place.text(&format!("second-{nth}"));
+        let joined = test_dir.text(&format!("second-{nth}"));
         let member = ["cluster", "join", "--data", &joined, "--cluster-listen", &other, "--member", &listen];
         assert_eq!(succeed(&[&member[..], &["--token", token.trim()]].concat()).trim(), "2");
         let second = Server::start(&["--data", &joined, "--cluster-listen", &other]);
@@ -252,11 +252,11 @@ fn a_backup_from_any_node_seeds_a_new_cluster() {
 }
 
 /// A shop's backup in a place.
-fn backup(place: &Place) -> PathBuf {
-    let server = shop(place);
-    succeed(&["backup", "--url", &server.url, "--out", &place.text("whole.backup")]);
+fn backup(test_dir: &TestDir) -> PathBuf {
+    let server = shop(test_dir);
+    succeed(&["backup", "--url", &server.url, "--out", &test_dir.text("whole.backup")]);
     assert!(server.stop().0.success());
-    place.path("whole.backup")
+    test_dir.path("whole.backup")
 }
 
 fn said(file: &Path, code: i32) -> String {
@@ -271,9 +271,9 @@ fn said(file: &Path, code: i32) -> String {
 
 #[test]
 fn what_is_wrong_with_a_backup_is_named_and_nothing_is_restored() {
-    let place = Place::new();
-    let whole = std::fs::read(backup(&place)).unwrap();
-    let file = place.path("broken.backup");
+    let test_dir = TestDir::new();
+    let whole = std::fs::read(backup(&test_dir)).unwrap();
+    let file = test_dir.path("broken.backup");
     for part in 0..=10 {
         let at = (whole.len() - 1) * part / 10;
         let mut flipped = whole.clone();
@@ -287,27 +287,27 @@ fn what_is_wrong_with_a_backup_is_named_and_nothing_is_restored() {
     }
     std::fs::write(&file, "{\"albumId\":1}\n{\"albumId\":2}\n").unwrap();
     assert!(said(&file, 8).contains("not a backup"));
-    assert!(fail(8, &["restore", &place.text("nowhere"), "--data", &place.text("new")]).contains("No such file"));
+    assert!(fail(8, &["restore", &test_dir.text("nowhere"), "--data", &test_dir.text("new")]).contains("No such file"));
 }
 
 #[test]
 fn a_folder_in_use_or_not_empty_is_left_alone() {
-    let place = Place::new();
-    let backup = backup(&place);
+    let test_dir = TestDir::new();
+    let backup = backup(&test_dir);
     let backup = backup.to_str().unwrap();
-    let before = files(&place.path("data"));
-    assert!(fail(5, &["restore", backup, "--data", &place.text("data")]).contains("a data folder already"));
-    std::fs::create_dir(place.path("letters")).unwrap();
-    place.write("letters/a.txt", "dear");
-    assert!(fail(5, &["restore", backup, "--data", &place.text("letters")]).contains("a.txt"));
-    assert_eq!((files(&place.path("data")), files(&place.path("letters")).len()), (before, 1));
-    let server = Server::start(&["--data", &place.text("data")]);
-    let words = fail(5, &["backup", "--data", &place.text("data"), "--out", &place.text("x")]);
+    let before = files(&test_dir.path("data"));
+    assert!(fail(5, &["restore", backup, "--data", &test_dir.text("data")]).contains("a data folder already"));
+    std::fs::create_dir(test_dir.path("letters")).unwrap();
+    test_dir.write("letters/a.txt", "dear");
+    assert!(fail(5, &["restore", backup, "--data", &test_dir.text("letters")]).contains("a.txt"));
+    assert_eq!((files(&test_dir.path("data")), files(&test_dir.path("letters")).len()), (before, 1));
+    let server = Server::start(&["--data", &test_dir.text("data")]);
+    let words = fail(5, &["backup", "--data", &test_dir.text("data"), "--out", &test_dir.text("x")]);
     assert!(words.contains("in use") && words.contains("--url"), "{words}");
-    assert!(!place.path("x").exists());
+    assert!(!test_dir.path("x").exists());
     drop(server);
-    fail(5, &["backup", "--data", &place.text("nowhere"), "--out", &place.text("x")]);
-    assert!(!place.path("nowhere").exists());
+    fail(5, &["backup", "--data", &test_dir.text("nowhere"), "--out", &test_dir.text("x")]);
+    assert!(!test_dir.path("nowhere").exists());
 }
 
 /// Answers one request with a backup of which the end is missing: the answer ends, or nothing more comes.
@@ -335,8 +335,8 @@ fn half_a_server(bytes: Vec<u8>, end: Option<Shutdown>) -> (String, std::thread:
 
 #[test]
 fn a_backup_that_fails_leaves_the_older_one() {
-    let place = Place::new();
-    let backup = backup(&place);
+    let test_dir = TestDir::new();
+    let backup = backup(&test_dir);
     let whole = std::fs::read(&backup).unwrap();
     for bytes in [whole.len() / 2, whole.len() - 1] {
         let (url, serving) = half_a_server(whole[..bytes].to_vec(), Some(Shutdown::Write));
@@ -352,67 +352,67 @@ fn a_backup_that_fails_leaves_the_older_one() {
 #[test]
 #[ignore = "needs root: make test-privileged"]
 fn privileged_a_full_disk_is_named_and_keeps_what_was_there() {
-    let place = Place::new();
-    let backup = backup(&place);
+    let test_dir = TestDir::new();
+    let backup = backup(&test_dir);
     // A log's first segment alone is larger.
-    let disk = SmallDisk::mount(&place.path("disk"), "16m");
-    let words = fail(8, &["restore", backup.to_str().unwrap(), "--data", &place.text("disk/data")]);
+    let disk = SmallDisk::mount(&test_dir.path("disk"), "16m");
+    let words = fail(8, &["restore", backup.to_str().unwrap(), "--data", &test_dir.text("disk/data")]);
     assert!(words.contains("No space left"), "{words}");
-    assert!(!place.path("disk/data").exists(), "{words}");
+    assert!(!test_dir.path("disk/data").exists(), "{words}");
 
-    std::fs::copy(&backup, place.path("disk/shop.backup")).unwrap();
+    std::fs::copy(&backup, test_dir.path("disk/shop.backup")).unwrap();
     disk.fill();
-    let words = fail(8, &["backup", "--data", &place.text("data"), "--out", &place.text("disk/shop.backup")]);
+    let words = fail(8, &["backup", "--data", &test_dir.text("data"), "--out", &test_dir.text("disk/shop.backup")]);
     assert!(words.contains("No space left") && words.contains("as it was"), "{words}");
-    assert!(std::fs::read(place.path("disk/shop.backup")).unwrap() == std::fs::read(&backup).unwrap());
+    assert!(std::fs::read(test_dir.path("disk/shop.backup")).unwrap() == std::fs::read(&backup).unwrap());
 }
 
 #[test]
 fn a_backup_goes_through_a_pipe() {
-    let place = Place::new();
-    let server = shop(&place);
+    let test_dir = TestDir::new();
+    let server = shop(&test_dir);
     let mut copying = vivarium().args(["backup", "--url", &server.url]).stdout(Stdio::piped()).spawn().unwrap();
     let restored = vivarium()
-        .args(["restore", "-", "--data", &place.text("new")])
+        .args(["restore", "-", "--data", &test_dir.text("new")])
         .stdin(copying.stdout.take().unwrap())
         .output()
         .unwrap();
     assert!(copying.wait().unwrap().success() && restored.status.success(), "{restored:?}");
-    assert_eq!(answers(&Server::start(&["--data", &place.text("new")])), answers(&server));
+    assert_eq!(answers(&Server::start(&["--data", &test_dir.text("new")])), answers(&server));
 }
 
 #[test]
 fn a_signal_leaves_no_unfinished_backup() {
-    let place = Place::new();
-    let backup = backup(&place);
+    let test_dir = TestDir::new();
+    let backup = backup(&test_dir);
     let whole = std::fs::read(&backup).unwrap();
     for (signal, code) in [("TERM", 143), ("INT", 130)] {
         let (url, serving) = half_a_server(whole[..whole.len() / 2].to_vec(), None);
         let copying = vivarium().args(["backup", "--url", &url, "--out", backup.to_str().unwrap()]).spawn();
         let mut copying = copying.unwrap();
-        until("it is being written", || place.path("whole.backup.unfinished").exists().then_some(()));
+        until("it is being written", || test_dir.path("whole.backup.unfinished").exists().then_some(()));
         let sent = std::process::Command::new("kill").args([&format!("-{signal}"), &copying.id().to_string()]).status();
         assert!(sent.unwrap().success());
         assert_eq!(copying.wait().unwrap().code(), Some(code));
         serving.join().unwrap();
-        assert!(!place.path("whole.backup.unfinished").exists());
+        assert!(!test_dir.path("whole.backup.unfinished").exists());
         assert!(std::fs::read(&backup).unwrap() == whole);
     }
 }
 
 #[test]
 fn a_packed_backup_is_read_and_a_wrapped_one_is_named() {
-    let place = Place::new();
-    let whole = std::fs::read(backup(&place)).unwrap();
-    let contents = verified(&place.text("whole.backup"));
+    let test_dir = TestDir::new();
+    let whole = std::fs::read(backup(&test_dir)).unwrap();
+    let contents = verified(&test_dir.text("whole.backup"));
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&whole).unwrap();
     for (name, packed) in [("gz", gzip.finish().unwrap()), ("zst", zstd::encode_all(&*whole, 1).unwrap())] {
-        let file = place.path(&format!("shop.backup.{name}"));
+        let file = test_dir.path(&format!("shop.backup.{name}"));
         std::fs::write(&file, &packed).unwrap();
         assert_eq!(verified(file.to_str().unwrap()), contents);
-        succeed(&["restore", file.to_str().unwrap(), "--data", &place.text(name)]);
-        succeed(&["check", "--data", &place.text(name)]);
+        succeed(&["restore", file.to_str().unwrap(), "--data", &test_dir.text(name)]);
+        succeed(&["check", "--data", &test_dir.text(name)]);
 
         std::fs::write(&file, &packed[..packed.len() / 2]).unwrap();
         assert!(said(&file, 1).contains("cut short"));
@@ -423,21 +423,21 @@ fn a_packed_backup_is_read_and_a_wrapped_one_is_named() {
         // A length that is damaged may lead behind the end.
         assert!(words.contains("damaged") || words.contains("cut short"), "{words}");
     }
-    let file = place.path("shop.backup.xz");
+    let file = test_dir.path("shop.backup.xz");
     std::fs::write(&file, b"\xfd7zXZ\0 and so on, and so on").unwrap();
     assert!(said(&file, 8).contains("packed with xz. Undo that first, as in `xz -dc FILE"));
 }
 
 #[test]
 fn quiet_backups_print_nothing_and_devices_are_written_directly() {
-    let place = Place::new();
-    let backup = backup(&place);
+    let test_dir = TestDir::new();
+    let backup = backup(&test_dir);
     let backup = backup.to_str().unwrap();
-    let folder = place.text("data");
+    let folder = test_dir.text("data");
     for quiet in [
         &["backup", "--quiet", "--data", &folder, "--out", backup][..],
         &["backup", "verify", "--quiet", backup],
-        &["restore", "--quiet", backup, "--data", &place.text("new")],
+        &["restore", "--quiet", backup, "--data", &test_dir.text("new")],
     ] {
         let output = run(quiet);
         assert!(output.status.success() && output.stdout.is_empty() && output.stderr.is_empty(), "{output:?}");
@@ -445,8 +445,8 @@ fn quiet_backups_print_nothing_and_devices_are_written_directly() {
     // Standard output is a pipe here, which has no name of its own.
     let copy = run(&["backup", "--data", &folder, "--out", "/dev/stdout"]);
     assert!(copy.status.success(), "{copy:?}");
-    std::fs::write(place.path("piped.backup"), &copy.stdout).unwrap();
-    assert_eq!(verified(&place.text("piped.backup"))["records"], verified(backup)["records"]);
+    std::fs::write(test_dir.path("piped.backup"), &copy.stdout).unwrap();
+    assert_eq!(verified(&test_dir.text("piped.backup"))["records"], verified(backup)["records"]);
     let words = fail(8, &["backup", "--data", &folder, "--out", "/dev/full"]);
     assert!(words.contains("not a whole backup") && !words.contains("as it was"), "{words}");
 }

@@ -4,7 +4,7 @@
 
 mod harness;
 
-use harness::{NOTES, Place, Server, fail, run, succeed, vivarium};
+use harness::{NOTES, Server, TestDir, fail, run, succeed, vivarium};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::Stdio;
@@ -21,15 +21,15 @@ fn with_input(arguments: &[&str], input: &str) -> (Option<i32>, String, String) 
 
 #[test]
 fn a_schema_is_compared_applied_printed_and_remembered() {
-    let place = Place::new();
-    let server = Server::start(&["--data", &place.text("data")]);
-    server.hear("This database is empty");
+    let test_dir = TestDir::new();
+    let server = Server::start(&["--data", &test_dir.text("data")]);
+    server.await_log("This database is empty");
     let all = |arguments: &[&str]| -> Vec<String> {
         ["schema"].iter().chain(arguments).chain(&["--url", &server.url]).map(|one| (*one).to_owned()).collect()
     };
     let ok = |arguments: &[&str]| succeed(&all(arguments).iter().map(String::as_str).collect::<Vec<_>>());
     let no = |code, arguments: &[&str]| fail(code, &all(arguments).iter().map(String::as_str).collect::<Vec<_>>());
-    let notes = place.write("notes.graphql", NOTES);
+    let notes = test_dir.write("notes.graphql", NOTES);
 
     assert_eq!(ok(&["print"]), "");
     assert!(ok(&["diff", &notes]).contains("Note"));
@@ -42,7 +42,7 @@ fn a_schema_is_compared_applied_printed_and_remembered() {
     assert!(ok(&["print", "--api"]).contains("type NoteConnection"));
     assert_eq!(ok(&["diff", "--exit-code", &notes]), "");
 
-    let less = place.write("less.graphql", "type Note @collection { id: ID! number: Int! @unique text: String! }");
+    let less = test_dir.write("less.graphql", "type Note @collection { id: ID! number: Int! @unique text: String! }");
     let refused = no(4, &["apply", &less]);
     assert!(refused.contains("Writer"), "{refused}");
     assert!(no(4, &["apply", "--expected-version", "9", &notes]).contains("version 1, not 9"));
@@ -56,9 +56,10 @@ fn a_schema_is_compared_applied_printed_and_remembered() {
 
 #[test]
 fn losses_are_accepted_one_by_one() {
-    let place = Place::new();
-    let data = place.text("data");
-    let schema = |name: &str, fields: &str| place.write(name, &format!("type Note @collection {{ id: ID! {fields} }}"));
+    let test_dir = TestDir::new();
+    let data = test_dir.text("data");
+    let schema =
+        |name: &str, fields: &str| test_dir.write(name, &format!("type Note @collection {{ id: ID! {fields} }}"));
     let before = schema("before.graphql", "nick: String text: String");
     let after = schema("after.graphql", "handle: String");
     let server = Server::start(&["--data", &data, "--schema", &before]);
@@ -82,16 +83,16 @@ fn losses_are_accepted_one_by_one() {
 
 #[test]
 fn empty_environment_variables_are_ignored() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let mut program = vivarium();
     let empty = ["SCHEMA", "CONFIG", "LOG", "DEV", "CLUSTER_LISTEN", "CHECKPOINT_BYTES_PER_SECOND_MAX"];
     program
         .envs(empty.map(|name| (format!("VIVARIUM_{name}"), "")))
-        .env("VIVARIUM_DATA", place.text("data"))
+        .env("VIVARIUM_DATA", test_dir.text("data"))
         .arg("serve");
     let server = Server::launch(program, None).unwrap_or_else(|(_, words)| panic!("{words}"));
     assert!(server.stop().0.success());
-    assert!(place.path("data").join("identity").exists());
+    assert!(test_dir.path("data").join("identity").exists());
     let help = succeed(&["demo", "--help"]);
     assert!(
         help.contains("./vivarium-demo") && !help.contains("./vivarium-data") && !help.contains("--schema"),
@@ -101,8 +102,8 @@ fn empty_environment_variables_are_ignored() {
 
 #[test]
 fn a_wrong_schema_is_shown_with_carets() {
-    let place = Place::new();
-    let server = Server::start(&["--data", &place.text("data")]);
+    let test_dir = TestDir::new();
+    let server = Server::start(&["--data", &test_dir.text("data")]);
     let sdl = "type Note @collection {\n  id: ID!\n  writer: Wirter @relation\n}\n";
     let (code, out, words) = with_input(&["schema", "apply", "--url", &server.url, "-"], sdl);
     assert_eq!((code, out.as_str()), (Some(4), ""));
@@ -113,17 +114,17 @@ fn a_wrong_schema_is_shown_with_carets() {
     assert_eq!(code, Some(4));
     assert!(words.contains("--> -:1:"), "{words}");
 
-    let wrong = place.write("wrong.graphql", sdl);
+    let wrong = test_dir.write("wrong.graphql", sdl);
     let (status, words) =
-        Server::try_start("serve", &["--data", &place.text("other"), "--schema", &wrong]).err().unwrap();
+        Server::try_start("serve", &["--data", &test_dir.text("other"), "--schema", &wrong]).err().unwrap();
     assert_eq!(status.code(), Some(4));
     assert!(words.contains("wrong.graphql:3:11"), "{words}");
 }
 
 #[test]
 fn explain_and_status_print_their_reports() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let query = "query Q($n: Int!) { note(by: { number: $n }) { text } }";
     let (code, plan, _) = with_input(&["explain", "--url", &server.url, "--variables", "{\"n\":1}", "-"], query);
     assert_eq!(code, Some(0));
@@ -140,10 +141,10 @@ fn explain_and_status_print_their_reports() {
 
 #[test]
 fn an_operation_is_run_and_the_command_line_describes_itself() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let create = "mutation M($n: Int!) { createNote(data: { number: $n, text: \"a\" }) { note { number } } }";
-    let file = place.write("create.graphql", create);
+    let file = test_dir.write("create.graphql", create);
     fn query_at<'a>(url: &'a str, arguments: &[&'a str]) -> Vec<&'a str> {
         [&["query", "--url", url], arguments].concat()
     }
@@ -158,13 +159,13 @@ fn an_operation_is_run_and_the_command_line_describes_itself() {
 
     assert!(succeed(&["completion", "bash"]).contains("--on-conflict"));
     assert!(succeed(&["man"]).contains(".TH vivarium"));
-    succeed(&["man", "--out", &place.text("man")]);
-    assert!(place.path("man/vivarium-import.1").exists());
+    succeed(&["man", "--out", &test_dir.text("man")]);
+    assert!(test_dir.path("man/vivarium-import.1").exists());
 }
 
 #[test]
 fn failures_have_their_documented_exit_codes() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     for arguments in
         [&["nonsense"][..], &["serve", "--nonsense"], &["export"], &["import"], &["serve", "--listen", "nowhere"]]
     {
@@ -174,27 +175,27 @@ fn failures_have_their_documented_exit_codes() {
     // Nothing listens on local port 1.
     let words = fail(3, &["status", "--url", "http://127.0.0.1:1"]);
     assert!(words.contains("Is the server running?"), "{words}");
-    fail(8, &["schema", "apply", &place.text("missing.graphql")]);
-    fail(8, &["serve", "--schema", &place.text("missing.graphql"), "--data", &place.text("d")]);
-    fail(8, &["serve", "--config", &place.text("missing.toml")]);
-    let wrong = place.write("wrong.toml", "[http]\nbody_bytes = 1\n");
+    fail(8, &["schema", "apply", &test_dir.text("missing.graphql")]);
+    fail(8, &["serve", "--schema", &test_dir.text("missing.graphql"), "--data", &test_dir.text("d")]);
+    fail(8, &["serve", "--config", &test_dir.text("missing.toml")]);
+    let wrong = test_dir.write("wrong.toml", "[http]\nbody_bytes = 1\n");
     assert!(fail(2, &["serve", "--config", &wrong]).contains("line 2"));
     assert!(fail(2, &["serve", "--listen", "0.0.0.0:4000"]).contains("access keys"));
     assert!(fail(2, &["serve", "--dev"]).contains("--schema"));
-    assert!(fail(5, &["check", "--data", &place.text("nothing")]).contains("no data folder"));
-    assert!(!place.path("nothing").exists(), "a check creates nothing");
+    assert!(fail(5, &["check", "--data", &test_dir.text("nothing")]).contains("no data folder"));
+    assert!(!test_dir.path("nothing").exists(), "a check creates nothing");
     assert!(succeed(&["--help"]).contains("Exit codes"));
     assert!(succeed(&["--version"]).starts_with("vivarium "));
 }
 
 #[test]
 fn the_environment_stands_between_the_command_line_and_the_file() {
-    let place = Place::new();
-    let config = place.write("vivarium.toml", "data = \"/proc/nonsense\"\nlisten = \"127.0.0.1:1\"\n");
+    let test_dir = TestDir::new();
+    let config = test_dir.write("vivarium.toml", "data = \"/proc/nonsense\"\nlisten = \"127.0.0.1:1\"\n");
     // The file's folder cannot be created: that the server starts shows that the environment won.
     let mut child = vivarium()
         .args(["serve", "--config", &config, "--listen", "127.0.0.1:0"])
-        .env("VIVARIUM_DATA", place.path("data"))
+        .env("VIVARIUM_DATA", test_dir.path("data"))
         .env("VIVARIUM_LISTEN", "127.0.0.1:2")
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -205,45 +206,45 @@ fn the_environment_stands_between_the_command_line_and_the_file() {
     child.kill().unwrap();
     child.wait().unwrap();
     assert!(line.contains("listening on http://127.0.0.1:"), "{line}");
-    assert!(place.path("data").exists());
+    assert!(test_dir.path("data").exists());
 }
 
 #[test]
 fn the_log_is_json_when_asked_for() {
-    let place = Place::new();
-    let server = Server::start(&["--data", &place.text("data"), "--log", "json", "--log-filter", "vivarium=debug"]);
+    let test_dir = TestDir::new();
+    let server = Server::start(&["--data", &test_dir.text("data"), "--log", "json", "--log-filter", "vivarium=debug"]);
     server.request(
         "POST",
         "/graphql",
         &[("content-type", "application/json"), ("x-request-id", "id-7")],
         b"{\"query\":\"query Named { __typename }\"}",
     );
-    let line: Value = serde_json::from_str(&server.hear("request answered")).unwrap();
+    let line: Value = serde_json::from_str(&server.await_log("request answered")).unwrap();
     assert_eq!(line["span"]["request_id"], "id-7", "{line}");
     assert!(line["duration_ms"].is_number());
 }
 
 #[test]
 fn a_schema_file_is_watched_in_development() {
-    let place = Place::new();
-    let schema = place.write("schema.graphql", "type Note @collection { id: ID! text: String! }");
-    let server = Server::start(&["--data", &place.text("data"), "--schema", &schema, "--dev"]);
+    let test_dir = TestDir::new();
+    let schema = test_dir.write("schema.graphql", "type Note @collection { id: ID! text: String! }");
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--dev"]);
     server.data("{ notes { totalCount } }", json!({}));
-    place.write("schema.graphql", "type Note @collection { id: ID! text: Strnig! }");
-    assert!(server.hear("schema.graphql:1:").contains(":1:39"));
-    place.write("schema.graphql", "type Note @collection { id: ID! text: String! more: Int }");
-    server.hear("schema applied");
+    test_dir.write("schema.graphql", "type Note @collection { id: ID! text: Strnig! }");
+    assert!(server.await_log("schema.graphql:1:").contains(":1:39"));
+    test_dir.write("schema.graphql", "type Note @collection { id: ID! text: String! more: Int }");
+    server.await_log("schema applied");
     server.data("{ notes { nodes { more } } }", json!({}));
 }
 
 #[test]
 fn the_demo_fills_its_shop_once() {
-    let place = Place::new();
-    let arguments = ["--data", &place.text("demo")];
+    let test_dir = TestDir::new();
+    let arguments = ["--data", &test_dir.text("demo")];
     let server = Server::try_start("demo", &arguments).unwrap_or_else(|(status, words)| panic!("{status}: {words}"));
-    assert!(server.hear("in a browser").contains(&server.url));
-    assert!(server.hear("Ctrl-C").contains(&place.text("demo")));
-    server.hear("To start afresh");
+    assert!(server.await_log("in a browser").contains(&server.url));
+    assert!(server.await_log("Ctrl-C").contains(&test_dir.text("demo")));
+    server.await_log("To start afresh");
     let count = "{ products { totalCount } orderLines { totalCount } reviews { totalCount } }";
     let first = server.data(count, json!({}));
     assert_eq!(
@@ -265,17 +266,17 @@ fn review(server: &Server) -> String {
 
 #[test]
 fn a_start_with_an_earlier_schema_keeps_the_newer_one() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let note = |index: &str| format!("type Note @collection {{ id: ID! number: Int! {index} text: String }}");
-    let (old, new) = (place.write("old.graphql", &note("")), place.write("new.graphql", &note("@index")));
-    let start = |schema: &str| Server::start(&["--data", &place.text("data"), "--schema", schema]);
+    let (old, new) = (test_dir.write("old.graphql", &note("")), test_dir.write("new.graphql", &note("@index")));
+    let start = |schema: &str| Server::start(&["--data", &test_dir.text("data"), "--schema", schema]);
     let indexes = |server: &Server| succeed(&["schema", "indexes", "--url", &server.url]);
     let server = start(&old);
     succeed(&["schema", "apply", "--url", &server.url, &new]);
     server.stop();
 
     let server = start(&old);
-    let said = server.hear("earlier version of the schema");
+    let said = server.await_log("earlier version of the schema");
     assert!(said.contains("old.graphql") && said.contains("schema apply"), "{said}");
     assert!(indexes(&server).contains("number"), "the index is still there");
     succeed(&["schema", "apply", "--url", &server.url, &old]);
@@ -284,8 +285,8 @@ fn a_start_with_an_earlier_schema_keeps_the_newer_one() {
     server.stop();
 
     // A text that was never the schema is applied as is, and the log lists the removals.
-    let server = start(&place.write("next.graphql", &note("").replace("text:", "title: String text:")));
-    server.hear("Removes the index");
+    let server = start(&test_dir.write("next.graphql", &note("").replace("text:", "title: String text:")));
+    server.await_log("Removes the index");
     assert_eq!(indexes(&server), "");
     server.stop();
 }

@@ -5,8 +5,8 @@
 mod harness;
 
 use harness::cluster::{Cluster, Load, free_address, member, post, until};
-use harness::network::Way;
-use harness::{Place, Server, fail, succeed};
+use harness::network::Endpoint;
+use harness::{Server, TestDir, fail, succeed};
 use serde_json::json;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -22,7 +22,7 @@ const RESUME_TIME_MAX: Duration = Duration::from_secs(5);
 const WRITERS: i64 = 4;
 
 #[test]
-fn the_death_of_the_leader_loses_nothing_and_work_goes_on() {
+fn killing_the_leader_loses_nothing_and_writes_resume() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
@@ -42,11 +42,11 @@ fn the_death_of_the_leader_loses_nothing_and_work_goes_on() {
     });
     load.assert_kept(&others);
 
-    let heir = cluster.leader(&others);
+    let successor = cluster.leader(&others);
     load.during(WRITERS, || {
         cluster.serve(leader);
         cluster.ready(leader);
-        cluster.caught_up(leader, heir);
+        cluster.caught_up(leader, successor);
     });
     load.assert_kept(&[1, 2, 3]);
 
@@ -74,7 +74,7 @@ fn the_death_of_the_leader_loses_nothing_and_work_goes_on() {
 }
 
 #[test]
-fn a_node_that_sleeps_is_waited_for_by_nobody_and_catches_up() {
+fn a_paused_node_blocks_no_commit_and_catches_up() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
@@ -84,7 +84,7 @@ fn a_node_that_sleeps_is_waited_for_by_nobody_and_catches_up() {
         load.resumes(20);
         cluster.pause(follower);
         load.resumes(50);
-        cluster.wake(follower);
+        cluster.resume(follower);
         cluster.caught_up(follower, leader);
     });
     load.assert_kept(&[1, 2, 3]);
@@ -96,9 +96,9 @@ fn a_node_that_sleeps_is_waited_for_by_nobody_and_catches_up() {
         let resumed = load.resumes(30);
         println!("writes resumed {} ms after SIGSTOP of the leader", resumed.as_millis());
         assert!(resumed < RESUME_TIME_MAX, "{resumed:?}");
-        let heir = cluster.leader(&others);
-        cluster.wake(leader);
-        cluster.caught_up(leader, heir);
+        let successor = cluster.leader(&others);
+        cluster.resume(leader);
+        cluster.caught_up(leader, successor);
     });
     load.assert_kept(&[1, 2, 3]);
     cluster.stop_and_check(&[1, 2, 3]);
@@ -114,17 +114,17 @@ fn leadership_moves_and_a_dead_node_is_replaced() {
         load.write(number, number as usize);
     }
     let leader = cluster.leader(&[1, 2, 3]);
-    let heir = if leader == 2 { 3 } else { 2 };
-    succeed(&["cluster", "transfer-leader", &heir.to_string(), "--url", &url(1)]);
-    assert_eq!(cluster.leader(&[1, 2, 3]), heir);
+    let successor = if leader == 2 { 3 } else { 2 };
+    succeed(&["cluster", "transfer-leader", &successor.to_string(), "--url", &url(1)]);
+    assert_eq!(cluster.leader(&[1, 2, 3]), successor);
     let words = fail(4, &["cluster", "transfer-leader", "9", "--url", &url(1)]);
     assert!(words.contains("Node 9 is not a voter of this cluster."), "{words}");
 
-    let dead = if heir == 3 { 2 } else { 3 };
+    let dead = if successor == 3 { 2 } else { 3 };
     let alive: Vec<usize> = [1, 2, 3].into_iter().filter(|node| *node != dead).collect();
     cluster.take(dead).kill();
     until("the leader misses it", || {
-        let view = cluster.view(heir);
+        let view = cluster.view(successor);
         (member(&view, dead)?["reachable"] == false).then_some(())
     });
     let words = fail(4, &["cluster", "remove", &alive[0].to_string(), "--url", &url(alive[1])]);
@@ -212,7 +212,7 @@ fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it()
     let load = Load::new(&cluster);
     let leader = cluster.leader(&[1, 2, 3]);
     let (forgetful, absent) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    let (folder, kept) = (cluster.data(forgetful), cluster.site.place.text("kept"));
+    let (folder, kept) = (cluster.data(forgetful), cluster.deployment.test_dir.text("kept"));
     let copy = |from: &str, to: &str| {
         assert!(Command::new("cp").args(["-r", from, to]).status().unwrap().success());
     };
@@ -239,7 +239,7 @@ fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it()
     assert_eq!(status.code(), Some(7), "{words}");
     assert!(words.contains("Acknowledged writes may be in this folder alone: keep it"), "{words}");
 
-    let rescued = cluster.site.place.text("rescued");
+    let rescued = cluster.deployment.test_dir.text("rescued");
     copy(&cluster.data(leader), &rescued);
     succeed(&["cluster", "recover", "--force", "--data", &rescued]);
     let server = Server::start(&["--data", &rescued]);
@@ -250,7 +250,7 @@ fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it()
 }
 
 #[test]
-fn a_lost_majority_is_given_up_only_by_force_and_in_words() {
+fn recovery_from_a_lost_majority_needs_force_and_names_the_loss() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
@@ -293,10 +293,10 @@ fn a_lost_majority_is_given_up_only_by_force_and_in_words() {
 }
 
 #[test]
-fn strangers_and_slips_are_refused_with_words_that_help() {
+fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(2);
-    let foreign = Place::new();
+    let foreign = TestDir::new();
     let stranger = succeed(&["cluster", "init", "--data", &foreign.text("data")]);
     let words = |output: &std::process::Output| String::from_utf8_lossy(&output.stderr).into_owned();
 
@@ -399,10 +399,10 @@ fn free_ports() -> u16 {
 #[test]
 fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let base = free_ports();
     let mut demo = harness::vivarium()
-        .args(["demo", "--nodes", "3", "--data", &place.text("demo"), "--listen", &format!("127.0.0.1:{base}")])
+        .args(["demo", "--nodes", "3", "--data", &test_dir.text("demo"), "--listen", &format!("127.0.0.1:{base}")])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -425,7 +425,7 @@ fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
     let query = json!({ "query": "mutation { createCustomer(data: { name: \"Ada\", email: \"ada@example.org\" }) { customer { name } } }" });
     until("the others write", || {
         let reply = post(
-            &Way::new(&nodes[1].0, None),
+            &Endpoint::new(&nodes[1].0, None),
             "/graphql",
             &[("idempotency-key", "ada")],
             &query,
@@ -437,7 +437,7 @@ fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
     let query =
         json!({ "query": "{ products { totalCount } customers(where: { name: { eq: \"Ada\" } }) { totalCount } }" });
     until("the others read", || {
-        let reply = post(&Way::new(&nodes[2].0, None), "/graphql", &[], &query, Duration::from_secs(3)).ok()?;
+        let reply = post(&Endpoint::new(&nodes[2].0, None), "/graphql", &[], &query, Duration::from_secs(3)).ok()?;
         let data = &reply.json()["data"];
         (data["products"]["totalCount"] == 62 && data["customers"]["totalCount"] == 1).then_some(())
     });

@@ -5,7 +5,7 @@
 mod harness;
 
 use harness::disk::SmallDisk;
-use harness::{NOTES, Place, Server, succeed};
+use harness::{NOTES, Server, TestDir, succeed};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -71,11 +71,11 @@ fn assert_whole(server: &Server, acknowledged: &[i64]) {
 
 #[test]
 fn sigkill_in_the_middle_of_writes_loses_nothing_acknowledged() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let next = AtomicI64::new(0);
     let mut acknowledged = Vec::new();
     for round in 0..5 {
-        let server = place.serve();
+        let server = test_dir.serve();
         assert_whole(&server, &acknowledged);
         // Each round dies at another number of answers, with four requests under way.
         let deadly = 15 + 17 * round;
@@ -87,27 +87,27 @@ fn sigkill_in_the_middle_of_writes_loses_nothing_acknowledged() {
         acknowledged.extend(write_pairs(&server, &next, "text", &kill));
         server.kill();
     }
-    let server = place.serve();
+    let server = test_dir.serve();
     assert_whole(&server, &acknowledged);
     assert!(acknowledged.len() >= 5 * 15);
     assert!(server.stop().0.success());
-    succeed(&["check", "--data", &place.text("data")]);
+    succeed(&["check", "--data", &test_dir.text("data")]);
 }
 
 #[test]
 #[ignore = "needs root: make test-privileged"]
 fn privileged_a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
-    let place = Place::new();
-    let disk = SmallDisk::mount(&place.path("disk"), "48m");
-    let schema = place.write("schema.graphql", NOTES);
-    let config = place.write("vivarium.toml", "[storage]\nsegment_bytes = 4194304\nmemtable_bytes = 4194304\n");
-    let arguments = ["--data", &place.text("disk/data"), "--schema", &schema, "--config", &config];
+    let test_dir = TestDir::new();
+    let disk = SmallDisk::mount(&test_dir.path("disk"), "48m");
+    let schema = test_dir.write("schema.graphql", NOTES);
+    let config = test_dir.write("vivarium.toml", "[storage]\nsegment_bytes = 4194304\nmemtable_bytes = 4194304\n");
+    let arguments = ["--data", &test_dir.text("disk/data"), "--schema", &schema, "--config", &config];
     let next = AtomicI64::new(0);
     let server = Server::start(&arguments);
     let acknowledged = write_pairs(&server, &next, &"0123456789abcdef".repeat(4096), &|_| {});
     assert!(!acknowledged.is_empty());
     // It stops by itself, or answers errors until it is stopped: either way it says so and keeps what it acknowledged.
-    let (status, words) = server.end_within_reason();
+    let (status, words) = server.stop_or_await_exit();
     assert!(status.code() == Some(7) || status.code() == Some(0), "{status}: {words}");
     assert!(!words.contains("panicked"), "{words}");
     assert!(words.contains("No space left"), "{words}");
@@ -123,5 +123,5 @@ fn privileged_a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
     assert!(more.len() >= 10, "the server writes again");
     let (status, words) = server.end();
     assert!(status.success(), "{words}");
-    succeed(&["check", "--data", &place.text("disk/data")]);
+    succeed(&["check", "--data", &test_dir.text("disk/data")]);
 }

@@ -5,7 +5,7 @@
 mod harness;
 
 use harness::cluster::{free_address, until};
-use harness::{NOTES, Place, Server, fail, files, request, run, succeed};
+use harness::{NOTES, Server, TestDir, fail, files, request, run, succeed};
 use serde_json::json;
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::net::TcpListener;
@@ -26,44 +26,45 @@ fn create(server: &Server, number: i64) {
 
 #[test]
 fn a_port_in_use_is_reported_before_the_folder_is_touched() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
-    let words = fail(6, &["serve", "--listen", &address, "--data", &place.text("data")]);
+    let words = fail(6, &["serve", "--listen", &address, "--data", &test_dir.text("data")]);
     assert!(
         words.contains(&format!("Port {}", taken.local_addr().unwrap().port())) && words.contains("--listen"),
         "{words}"
     );
-    assert!(!place.path("data").exists());
+    assert!(!test_dir.path("data").exists());
 }
 
 #[test]
 fn a_locked_folder_is_left_to_its_owner() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     create(&server, 1);
-    let (code, words) = refused(&["--data", &place.text("data")]);
+    let (code, words) = refused(&["--data", &test_dir.text("data")]);
     assert_eq!(code, Some(5));
     assert!(words.contains("in use by another process"), "{words}");
-    assert!(fail(5, &["check", "--data", &place.text("data")]).contains("in use by another process"));
+    assert!(fail(5, &["check", "--data", &test_dir.text("data")]).contains("in use by another process"));
     create(&server, 2);
     assert!(server.stop().0.success());
-    let server = place.serve();
+    let server = test_dir.serve();
     assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], 2);
 }
 
 #[test]
 fn a_foreign_folder_is_left_as_it_is() {
-    let place = Place::new();
-    std::fs::create_dir(place.path("data")).unwrap();
-    place.write("data/letters.txt", "dear");
-    let before = files(&place.path("data"));
-    for words in [refused(&["--data", &place.text("data")]).1, fail(5, &["check", "--data", &place.text("data")])] {
+    let test_dir = TestDir::new();
+    std::fs::create_dir(test_dir.path("data")).unwrap();
+    test_dir.write("data/letters.txt", "dear");
+    let before = files(&test_dir.path("data"));
+    for words in [refused(&["--data", &test_dir.text("data")]).1, fail(5, &["check", "--data", &test_dir.text("data")])]
+    {
         assert!(words.contains("not a data folder"), "{words}");
     }
-    assert_eq!(files(&place.path("data")), before);
+    assert_eq!(files(&test_dir.path("data")), before);
 
-    let file = place.write("plain", "a file");
+    let file = test_dir.write("plain", "a file");
     assert_eq!(refused(&["--data", &file]).0, Some(5));
     fail(5, &["check", "--data", &file]);
 }
@@ -91,62 +92,62 @@ fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 /// Asserts that `check` reports corruption with this advice and leaves the folder unchanged.
-fn assert_found(place: &Place, way_out: &str) {
-    let before = contents(&place.path("data"));
-    let words = fail(1, &["check", "--data", &place.text("data")]);
+fn assert_found(test_dir: &TestDir, way_out: &str) {
+    let before = contents(&test_dir.path("data"));
+    let words = fail(1, &["check", "--data", &test_dir.text("data")]);
     assert!(words.contains("is damaged") && words.contains(way_out), "{words}");
-    assert!(contents(&place.path("data")) == before, "a file has changed");
+    assert!(contents(&test_dir.path("data")) == before, "a file has changed");
 }
 
 #[test]
 fn a_standalone_node_survives_a_corrupt_log() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let query = "mutation ($n: Int!, $t: String!) { createNote(data: { number: $n, text: $t }) { note { id } } }";
     for number in 0..20 {
         server.data(query, json!({ "n": number, "t": format!("needle-{number:04}") }));
     }
     server.kill();
-    let logs = files(&place.path("data/log"));
+    let logs = files(&test_dir.path("data/log"));
     let (log, at) = logs.iter().find_map(|log| Some((log, find(log, "needle-0007")?))).expect("the note is in the log");
     damage(log, at);
-    assert_found(&place, "A server that opens it repairs");
-    let server = place.serve();
+    assert_found(&test_dir, "A server that opens it repairs");
+    let server = test_dir.serve();
     assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], 20);
     create(&server, 20);
     assert!(server.stop().0.success());
-    assert!(place.path("data/log.damaged-1").is_dir(), "it is set aside, not deleted");
-    succeed(&["check", "--data", &place.text("data")]);
+    assert!(test_dir.path("data/log.damaged-1").is_dir(), "it is set aside, not deleted");
+    succeed(&["check", "--data", &test_dir.text("data")]);
 
     // Without the log, the store is all that there is: that is taken by force only.
-    std::fs::remove_dir_all(place.path("data/log")).unwrap();
-    assert_found(&place, "cluster recover");
-    let (code, words) = refused(&["--data", &place.text("data")]);
+    std::fs::remove_dir_all(test_dir.path("data/log")).unwrap();
+    assert_found(&test_dir, "cluster recover");
+    let (code, words) = refused(&["--data", &test_dir.text("data")]);
     assert!(code == Some(5) && words.contains("vivarium cluster recover --data"), "{words}");
-    let asked = run(&["cluster", "recover", "--data", &place.text("data")]);
+    let asked = run(&["cluster", "recover", "--data", &test_dir.text("data")]);
     let words = String::from_utf8(asked.stderr).unwrap();
     assert!(
         asked.status.success() && words.contains("Nothing was changed") && words.contains("cannot be told"),
         "{words}"
     );
-    succeed(&["cluster", "recover", "--force", "--data", &place.text("data")]);
-    let server = place.serve();
+    succeed(&["cluster", "recover", "--force", "--data", &test_dir.text("data")]);
+    let server = test_dir.serve();
     assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], 21);
 }
 
 #[test]
 fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     // Tables are written soon.
-    let settings = place.write("settings.toml", "[storage]\nmemtable_bytes = 65536\n");
-    let schema = place.write("schema.graphql", NOTES);
-    let serve = || Server::start(&["--data", &place.text("data"), "--schema", &schema, "--config", &settings]);
+    let settings = test_dir.write("settings.toml", "[storage]\nmemtable_bytes = 65536\n");
+    let schema = test_dir.write("schema.graphql", NOTES);
+    let serve = || Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &settings]);
     let server = serve();
     let query = "mutation ($data: [NoteCreate!]!) { createNotes(data: $data) { affectedCount } }";
     let tables = || {
         let of_documents = |path: &PathBuf| path.parent().is_some_and(|parent| parent.ends_with("tables"));
         let large = |path: &PathBuf| path.metadata().is_ok_and(|file| file.len() > 20_000);
-        files(&place.path("data/store"))
+        files(&test_dir.path("data/store"))
             .into_iter()
             .filter(|path| of_documents(path) && large(path))
             .collect::<Vec<_>>()
@@ -163,7 +164,7 @@ fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
     for table in tables() {
         damage(&table, table.metadata().unwrap().len() / 2);
     }
-    assert_found(&place, "A server that opens it repairs");
+    assert_found(&test_dir, "A server that opens it repairs");
     let server = serve();
     let all = "query ($after: String) { notes(first: 1000, after: $after) { nodes { number text } pageInfo { hasNextPage endCursor } } }";
     let (mut found, mut after) = (0, serde_json::Value::Null);
@@ -182,14 +183,14 @@ fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
     }
     assert_eq!(found, count);
     assert!(server.stop().0.success());
-    succeed(&["check", "--data", &place.text("data")]);
+    succeed(&["check", "--data", &test_dir.text("data")]);
 }
 
 #[test]
 fn an_empty_folder_is_no_database_where_one_is_expected() {
-    let place = Place::new();
-    std::fs::create_dir(place.path("data")).unwrap();
-    let data = place.text("data");
+    let test_dir = TestDir::new();
+    std::fs::create_dir(test_dir.path("data")).unwrap();
+    let data = test_dir.text("data");
     assert!(fail(5, &["check", "--data", &data]).contains("not mounted"));
     fail(4, &["cluster", "recover", "--data", &data]);
     let (code, words) = refused(&["--data", &data, "--cluster-listen", &free_address()]);
@@ -202,18 +203,19 @@ fn an_empty_folder_is_no_database_where_one_is_expected() {
 
 #[test]
 fn a_folder_of_a_newer_release_is_refused() {
-    let place = Place::new();
-    assert!(place.serve().stop().0.success());
-    place.write("data/FORMAT", "vivarium data folder\nformat 2\n");
-    for words in [refused(&["--data", &place.text("data")]).1, fail(5, &["check", "--data", &place.text("data")])] {
+    let test_dir = TestDir::new();
+    assert!(test_dir.serve().stop().0.success());
+    test_dir.write("data/FORMAT", "vivarium data folder\nformat 2\n");
+    for words in [refused(&["--data", &test_dir.text("data")]).1, fail(5, &["check", "--data", &test_dir.text("data")])]
+    {
         assert!(words.contains("newer release") && !words.contains("another folder"), "{words}");
     }
 }
 
 #[test]
 fn a_copy_of_a_folder_in_use_opens_or_names_the_command_that_makes_one() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let written = AtomicI64::new(0);
     let enough = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -225,13 +227,13 @@ fn a_copy_of_a_folder_in_use_opens_or_names_the_command_that_makes_one() {
         for nth in 0..5 {
             let before = written.load(Ordering::Relaxed);
             until("more is written", || (written.load(Ordering::Relaxed) > before + 20).then_some(()));
-            let copy = place.text(&format!("copy-{nth}"));
-            Command::new("cp").args(["-a", &place.text("data"), &copy]).status().unwrap();
+            let copy = test_dir.text(&format!("copy-{nth}"));
+            Command::new("cp").args(["-a", &test_dir.text("data"), &copy]).status().unwrap();
         }
         enough.store(true, Ordering::Relaxed);
     });
     for nth in 0..5 {
-        let copy = place.text(&format!("copy-{nth}"));
+        let copy = test_dir.text(&format!("copy-{nth}"));
         match Server::try_start("serve", &["--data", &copy]) {
             Ok(copied) => drop(copied.data("{ notes { totalCount } }", json!({}))),
             Err((status, words)) => {
@@ -245,22 +247,22 @@ fn a_copy_of_a_folder_in_use_opens_or_names_the_command_that_makes_one() {
 
 #[test]
 fn a_sound_folder_passes_its_check() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     for number in 0..5 {
         create(&server, number);
     }
     assert!(server.stop().0.success());
     let report: serde_json::Value =
-        serde_json::from_str(&succeed(&["check", "--data", &place.text("data"), "--json"])).unwrap();
+        serde_json::from_str(&succeed(&["check", "--data", &test_dir.text("data"), "--json"])).unwrap();
     assert_eq!((report["documents"].clone(), report["problems"].clone()), (json!(5), json!([])));
-    succeed(&["check", "--data", &place.text("data")]);
+    succeed(&["check", "--data", &test_dir.text("data")]);
 }
 
 #[test]
 fn a_stop_finishes_what_is_under_way_and_a_second_signal_does_not_wait() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     create(&server, 1);
     // A request that has begun to arrive is waited for.
     let mut stream = server.connect();
@@ -275,7 +277,7 @@ fn a_stop_finishes_what_is_under_way_and_a_second_signal_does_not_wait() {
     // The answer on a second connection shows that the server runs; the log line that it saw the signal.
     create(&server, 2);
     server.signal("TERM");
-    server.hear("stopping");
+    server.await_log("stopping");
     stream.write_all(rest).unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
@@ -283,14 +285,14 @@ fn a_stop_finishes_what_is_under_way_and_a_second_signal_does_not_wait() {
     let (status, words) = server.end();
     assert_eq!(status.code(), Some(0), "{words}");
 
-    let server = place.serve();
+    let server = test_dir.serve();
     let mut stuck = server.connect();
     stuck.write_all(first).unwrap();
     create(&server, 3);
     server.signal("INT");
-    server.hear("stopping");
+    server.await_log("stopping");
     server.signal("INT");
     assert_eq!(server.end().0.code(), Some(130));
-    let server = place.serve();
+    let server = test_dir.serve();
     assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], 3);
 }

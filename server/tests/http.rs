@@ -4,7 +4,7 @@
 
 mod harness;
 
-use harness::{Place, Server, request};
+use harness::{Server, TestDir, request};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
@@ -16,8 +16,8 @@ const MODERN: (&str, &str) = ("accept", "application/graphql-response+json");
 
 #[test]
 fn operations_are_answered_with_the_status_that_the_media_type_wants() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let post = |headers: &[(&str, &str)], body: &str| server.request("POST", "/graphql", headers, body.as_bytes());
 
     // (body, status with application/json, status with graphql-response+json, code)
@@ -66,8 +66,8 @@ fn operations_are_answered_with_the_status_that_the_media_type_wants() {
 
 #[test]
 fn a_version_is_named_and_waited_for_and_a_key_makes_a_retry_the_same() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let create =
         r#"{"query":"mutation { createNote(data: { number: 1, text: \"a\" }) { note { id } commit { version } } }"}"#;
     let key = [JSON, ("idempotency-key", "k-1"), ("x-request-id", "mine-1")];
@@ -114,8 +114,8 @@ fn a_version_is_named_and_waited_for_and_a_key_makes_a_retry_the_same() {
 
 #[test]
 fn a_get_reads_and_never_writes() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let get = |query: &str, headers: &[(&str, &str)]| server.request("GET", &format!("/graphql?{query}"), headers, b"");
 
     let reply =
@@ -138,8 +138,8 @@ fn a_get_reads_and_never_writes() {
 
 #[test]
 fn a_cors_preflight_is_refused_with_an_explanation() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let origin = ("origin", "http://localhost:5173");
     let preflight = [origin, ("access-control-request-method", "POST")];
     for path in ["/graphql", "/admin/graphql"] {
@@ -156,8 +156,8 @@ fn a_cors_preflight_is_refused_with_an_explanation() {
 
 #[test]
 fn what_is_not_json_in_utf8_is_refused() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let body = br#"{"query":"{ __typename }"}"#;
     for kind in
         ["text/plain", "application/graphql", "application/json; charset=latin1", "multipart/form-data; boundary=x", ""]
@@ -175,8 +175,8 @@ fn what_is_not_json_in_utf8_is_refused() {
 
 #[test]
 fn large_and_deep_bodies_are_refused_and_the_server_lives() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let over = 1024 * 1024 + 1;
     let announced = server.request("POST", "/graphql", &[JSON, ("content-length", &over.to_string())], b"");
     assert_eq!((announced.status, announced.code().as_str()), (413, "BAD_USER_INPUT"));
@@ -211,8 +211,8 @@ fn large_and_deep_bodies_are_refused_and_the_server_lives() {
 
 #[test]
 fn a_refused_body_is_drained_so_the_client_sees_the_error() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let body = format!("{{\"query\":\"{}\"}}", "x".repeat(12 << 20));
     let evil = ("host", "evil.example");
     for (headers, status) in [(&[JSON][..], 413), (&[("content-type", "text/plain")], 415), (&[JSON, evil], 421)] {
@@ -232,8 +232,8 @@ fn a_refused_body_is_drained_so_the_client_sees_the_error() {
 
 #[test]
 fn headers_and_methods_follow_the_http_specification() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let body = br#"{"query":"{ __typename }"}"#;
     let status = |headers: &[(&str, &str)]| server.request("POST", "/graphql", headers, body).status;
     assert_eq!(status(&[JSON, ("accept", "text/plain"), ("accept", "application/json")]), 200);
@@ -255,8 +255,8 @@ fn headers_and_methods_follow_the_http_specification() {
 
 #[test]
 fn responses_are_compressed_when_accepted() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let introspect = br#"{"query":"{ __schema { types { name fields { name } } } }"}"#;
     let mut tags = BTreeSet::new();
     for encoding in ["identity", "gzip", "br"] {
@@ -291,9 +291,9 @@ fn responses_are_compressed_when_accepted() {
 
 #[test]
 fn only_names_of_this_machine_are_answered() {
-    let place = Place::new();
-    let config = place.write("vivarium.toml", "[http]\nhosts = [\"db.internal\"]\n");
-    let server = Server::start(&["--data", &place.text("data"), "--config", &config]);
+    let test_dir = TestDir::new();
+    let config = test_dir.write("vivarium.toml", "[http]\nhosts = [\"db.internal\"]\n");
+    let server = Server::start(&["--data", &test_dir.text("data"), "--config", &config]);
     let ask = |host: &str, path: &str| server.request("GET", path, &[("host", host)], b"").status;
     for path in ["/graphql?query=%7B__typename%7D", "/schema.graphql", "/metrics", "/"] {
         assert_eq!(ask("evil.example", path), 421, "{path}");
@@ -314,8 +314,8 @@ fn only_names_of_this_machine_are_answered() {
 
 #[test]
 fn health_metrics_and_the_schema_are_served() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let get = |path: &str| server.request("GET", path, &[], b"");
     assert_eq!((get("/health/live").status, get("/health/ready").text()), (200, "ready\n"));
 
@@ -354,8 +354,8 @@ fn health_metrics_and_the_schema_are_served() {
 
 #[test]
 fn a_browser_gets_the_page_under_a_strict_policy() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let browser = [("accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8")];
     let mut policies = std::collections::BTreeSet::new();
     for path in ["/", "/graphql", "/playground/", "/playground/data/deep/link"] {
@@ -381,8 +381,8 @@ fn a_browser_gets_the_page_under_a_strict_policy() {
 
 #[test]
 fn the_files_of_the_page_are_compressed_and_known_by_their_tags() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let script = "/playground/assets/app.js";
     let plain = server.request("GET", script, &[], b"");
     assert_eq!((plain.status, plain.header("content-type")), (200, Some("text/javascript; charset=utf-8")));
@@ -405,8 +405,8 @@ fn the_files_of_the_page_are_compressed_and_known_by_their_tags() {
 
 #[test]
 fn the_control_plane_takes_json_by_post_only() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let ask = |headers: &[(&str, &str)], body: &str| server.request("POST", "/admin/graphql", headers, body.as_bytes());
     let status = ask(
         &[JSON],
@@ -432,8 +432,8 @@ fn the_control_plane_takes_json_by_post_only() {
 
 #[test]
 fn the_control_plane_reports_query_statistics_and_sizes() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let admin = |query: &str| {
         let body = json!({ "query": query }).to_string();
         server.request("POST", "/admin/graphql", &[JSON], body.as_bytes()).json()
@@ -497,8 +497,8 @@ fn the_control_plane_reports_query_statistics_and_sizes() {
 
 #[test]
 fn one_connection_serves_many_requests_and_survives_a_wrong_one() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let mut stream = server.connect();
     let keep = |body: &str| {
         String::from_utf8(request("POST", "/graphql", &[JSON], body.as_bytes()))
@@ -527,12 +527,12 @@ fn one_connection_serves_many_requests_and_survives_a_wrong_one() {
 
 #[test]
 fn long_reads_hold_up_neither_a_short_one_nor_health() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     // There are more long readers than slots of any kind.
     let config =
-        place.write("v.toml", "[http]\nrequests_max = 4\nlong_queries_max = 4\n[limits]\ntimeout_ms = 110000\n");
-    let schema = place.write("schema.graphql", harness::NOTES);
-    let server = Server::start(&["--data", &place.text("data"), "--schema", &schema, "--config", &config]);
+        test_dir.write("v.toml", "[http]\nrequests_max = 4\nlong_queries_max = 4\n[limits]\ntimeout_ms = 110000\n");
+    let schema = test_dir.write("schema.graphql", harness::NOTES);
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
     let create = "mutation($notes: [NoteCreate!]!) { createNotes(data: $notes) { affectedCount } }";
     for first in (0..10_000).step_by(1_000) {
         let notes: Vec<_> = (first..first + 1_000).map(|number| json!({ "number": number, "text": "long" })).collect();
@@ -582,8 +582,8 @@ fn long_reads_hold_up_neither_a_short_one_nor_health() {
 
 #[test]
 fn http2_connections_announce_a_stream_limit() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let mut stream = server.connect();
     // The preface and an empty SETTINGS frame; the server's first frame is its own SETTINGS.
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").unwrap();

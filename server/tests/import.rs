@@ -4,7 +4,7 @@
 
 mod harness;
 
-use harness::{Place, Server, fail, succeed, vivarium};
+use harness::{Server, TestDir, fail, succeed, vivarium};
 use serde_json::{Value, json};
 use std::process::Stdio;
 
@@ -24,9 +24,9 @@ type Card { last: String! pin: String @hidden }
 type Post @collection { id: ID! slug: String! @unique author: Account! @relation }
 "#;
 
-fn kept(place: &Place) -> Server {
-    let schema = place.write("kept.graphql", KEPT);
-    Server::start(&["--data", &place.text("data"), "--schema", &schema])
+fn kept(test_dir: &TestDir) -> Server {
+    let schema = test_dir.write("kept.graphql", KEPT);
+    Server::start(&["--data", &test_dir.text("data"), "--schema", &schema])
 }
 
 fn import(server: &Server, arguments: &[&str]) -> Value {
@@ -39,7 +39,7 @@ fn counts(summary: &Value) -> [u64; 3] {
 }
 
 /// Writers, tags and notes as files; notes refer to both.
-fn files(place: &Place) -> [String; 3] {
+fn files(test_dir: &TestDir) -> [String; 3] {
     let writers: String = (0..10).map(|n| format!("{{\"name\":\"Writer {n}\"}}\n")).collect();
     let tags: String = (0..5).map(|n| format!("{{\"slug\":\"tag-{n}\"}}\n")).collect();
     let notes: String = (0..ROWS)
@@ -48,7 +48,7 @@ fn files(place: &Place) -> [String; 3] {
             format!("{{\"number\":{n},\"text\":\"Note {n}\",\"writer\":{writer},\"tags\":[{{\"slug\":\"tag-{}\"}}],\"price\":\"{n}.10\"}}\n", n % 5)
         })
         .collect();
-    [place.write("Writer.jsonl", &writers), place.write("Tag.jsonl", &tags), place.write("Note.jsonl", &notes)]
+    [test_dir.write("Writer.jsonl", &writers), test_dir.write("Tag.jsonl", &tags), test_dir.write("Note.jsonl", &notes)]
 }
 
 fn count(server: &Server) -> u64 {
@@ -57,9 +57,9 @@ fn count(server: &Server) -> u64 {
 
 #[test]
 fn files_arrive_whole_and_a_second_run_adds_nothing() {
-    let place = Place::new();
-    let server = place.serve();
-    let [writers, tags, notes] = files(&place);
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    let [writers, tags, notes] = files(&test_dir);
     for _ in 0..2 {
         let said = succeed(&["import", "--url", &server.url, "--json", &writers, &tags, &notes]);
         let summaries: Vec<Value> = said.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -75,9 +75,9 @@ fn files_arrive_whole_and_a_second_run_adds_nothing() {
 
 #[test]
 fn an_import_that_was_killed_is_finished_by_the_next_run() {
-    let place = Place::new();
-    let server = place.serve();
-    let [writers, tags, notes] = files(&place);
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    let [writers, tags, notes] = files(&test_dir);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let mut child = vivarium()
         .args(["import", "--url", &server.url, &notes])
@@ -95,9 +95,9 @@ fn an_import_that_was_killed_is_finished_by_the_next_run() {
 
 #[test]
 fn a_line_that_does_not_fit_is_named_and_the_corrected_file_goes_on() {
-    let place = Place::new();
-    let server = place.serve();
-    let [writers, tags, notes] = files(&place);
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    let [writers, tags, notes] = files(&test_dir);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let good = std::fs::read_to_string(&notes).unwrap();
     let mut lines: Vec<String> = good.lines().map(str::to_owned).collect();
@@ -112,31 +112,31 @@ fn a_line_that_does_not_fit_is_named_and_the_corrected_file_goes_on() {
     ];
     for (line, text, field) in cases {
         lines[line - 1] = text.to_owned();
-        place.write("Note.jsonl", &(lines.join("\n") + "\n"));
+        test_dir.write("Note.jsonl", &(lines.join("\n") + "\n"));
         let words = fail(4, &["import", "--url", &server.url, &notes]);
         assert!(words.contains(&format!("line {line}")) && words.contains(field), "{text}: {words}");
     }
-    place.write("Note.jsonl", &good);
+    test_dir.write("Note.jsonl", &good);
     succeed(&["import", "--url", &server.url, &notes]);
     assert_eq!(count(&server), ROWS as u64);
 }
 
 #[test]
 fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_same() {
-    let place = Place::new();
-    let server = place.serve();
-    let [writers, tags, notes] = files(&place);
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    let [writers, tags, notes] = files(&test_dir);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let mut lines: Vec<String> = std::fs::read_to_string(&notes).unwrap().lines().map(str::to_owned).collect();
     lines[2] = r#"{"number":2,"text":7}"#.to_owned();
     lines[9] = "{".to_owned();
     lines[10] = r#"{"number":10,"text":"a","nope":1}"#.to_owned();
     lines[2_000] = r#"{"number":1,"text":"twice"}"#.to_owned();
-    place.write("Note.jsonl", &(lines.join("\n") + "\n"));
+    test_dir.write("Note.jsonl", &(lines.join("\n") + "\n"));
     for _ in 0..2 {
         let words = fail(4, &["import", "--url", &server.url, "--keep-going", &notes]);
         assert!(words.contains("4 lines did not fit"), "{words}");
-        let rejects = std::fs::read_to_string(place.path("Note.jsonl.rejects.jsonl")).unwrap();
+        let rejects = std::fs::read_to_string(test_dir.path("Note.jsonl.rejects.jsonl")).unwrap();
         let mut rejected: Vec<u64> = rejects
             .lines()
             .map(|line| serde_json::from_str::<Value>(line).unwrap()["line"].as_u64().unwrap())
@@ -149,35 +149,35 @@ fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_
 
 #[test]
 fn batches_shrink_to_the_server_limit() {
-    let place = Place::new();
-    let config = place.write("vivarium.toml", "[http]\nbody_bytes_max = 8192\n[limits]\npage_max = 100\n");
-    let schema = place.write("schema.graphql", harness::NOTES);
-    let server = Server::start(&["--data", &place.text("data"), "--schema", &schema, "--config", &config]);
-    let [writers, tags, notes] = files(&place);
+    let test_dir = TestDir::new();
+    let config = test_dir.write("vivarium.toml", "[http]\nbody_bytes_max = 8192\n[limits]\npage_max = 100\n");
+    let schema = test_dir.write("schema.graphql", harness::NOTES);
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
+    let [writers, tags, notes] = files(&test_dir);
     for _ in 0..2 {
         succeed(&["import", "--url", &server.url, &writers, &tags, &notes]);
         assert_eq!(count(&server), ROWS as u64);
     }
-    place.write("Tag.jsonl", &format!("{{\"slug\":\"{}\"}}\n", "x".repeat(9_000)));
+    test_dir.write("Tag.jsonl", &format!("{{\"slug\":\"{}\"}}\n", "x".repeat(9_000)));
     assert!(fail(4, &["import", "--url", &server.url, &tags]).contains("line 1"));
 }
 
 #[test]
 fn a_record_is_matched_by_its_unique_relation() {
-    let place = Place::new();
+    let test_dir = TestDir::new();
     let schema = r#"
         type User @collection { id: ID! name: String! @unique profile: Profile @relation(inverse: "user") }
         type Profile @collection {
           id: ID! user: User! @relation(inverse: "profile") level: Int tags: [Tag!]! @relation(inverse: "profiles")
         }
         type Tag @collection { id: ID! slug: String! @unique profiles: [Profile!]! @relation(inverse: "tags") }"#;
-    let schema = place.write("s.graphql", schema);
-    let server = Server::start(&["--data", &place.text("data"), "--schema", &schema]);
-    let users = place.write("User.csv", "name\na\nb\n");
-    let tags = place.write("Tag.csv", "slug\nred\n");
-    let profiles = place.write("Profile.csv", "user,level,tags\na,1,red\nb,2,\n");
+    let schema = test_dir.write("s.graphql", schema);
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema]);
+    let users = test_dir.write("User.csv", "name\na\nb\n");
+    let tags = test_dir.write("Tag.csv", "slug\nred\n");
+    let profiles = test_dir.write("Profile.csv", "user,level,tags\na,1,red\nb,2,\n");
     succeed(&["import", "--url", &server.url, &users, &tags, &profiles]);
-    place.write("Profile.csv", "user,level,tags\na,1,red\nb,3,\n");
+    test_dir.write("Profile.csv", "user,level,tags\na,1,red\nb,3,\n");
     let words = fail(4, &["import", "--url", &server.url, &profiles]);
     assert!(words.contains("--on-conflict"), "{words}");
     succeed(&["import", "--url", &server.url, "--on-conflict", "update", &profiles]);
@@ -191,13 +191,13 @@ fn a_record_is_matched_by_its_unique_relation() {
 
 #[test]
 fn comma_separated_values_are_imported() {
-    let place = Place::new();
-    let server = place.serve();
-    let [writers, tags, _] = files(&place);
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    let [writers, tags, _] = files(&test_dir);
     succeed(&["import", "--url", &server.url, &writers, &tags]);
     let csv =
         "number,text,writer.name,tags,price\n1,\"A, b\",Writer 3,\"[{\"\"slug\"\":\"\"tag-1\"\"}]\",1.50\n2,B,,,\n";
-    let file = place.write("rows.csv", csv);
+    let file = test_dir.write("rows.csv", csv);
     succeed(&["import", "--url", &server.url, "--collection", "Note", &file]);
     let notes = server.data("{ notes { nodes { number text price writer { name } tags { totalCount } } } }", json!({}));
     assert_eq!(
@@ -207,9 +207,9 @@ fn comma_separated_values_are_imported() {
             { "number": 2, "text": "B", "price": null, "writer": null, "tags": { "totalCount": 0 } },
         ])
     );
-    let wrong = place.write("wrong.csv", "number,txet\n1,a\n");
+    let wrong = test_dir.write("wrong.csv", "number,txet\n1,a\n");
     assert!(fail(4, &["import", "--url", &server.url, "--collection", "Note", &wrong]).contains("\"txet\""));
-    let wrong = place.write("wrong.csv", "number,text\n3,a\nfour,b\n");
+    let wrong = test_dir.write("wrong.csv", "number,text\n3,a\nfour,b\n");
     assert!(
         fail(4, &["import", "--url", &server.url, "--collection", "Note", &wrong]).contains("line 3, field number")
     );
@@ -217,18 +217,18 @@ fn comma_separated_values_are_imported() {
 
 #[test]
 fn what_is_exported_can_be_imported_elsewhere() {
-    let place = Place::new();
-    let server = place.serve();
-    succeed(&["import", "--url", &server.url, &files(&place)[0], &files(&place)[1], &files(&place)[2]]);
-    let words = succeed(&["export", "--url", &server.url, "--all", "--out", &place.text("first")]);
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    succeed(&["import", "--url", &server.url, &files(&test_dir)[0], &files(&test_dir)[1], &files(&test_dir)[2]]);
+    let words = succeed(&["export", "--url", &server.url, "--all", "--out", &test_dir.text("first")]);
     assert_eq!(words, "", "data goes to files");
 
-    let other = Place::new();
+    let other = TestDir::new();
     let copy = other.serve();
-    let file = |folder: &str, name: &str| place.text(&format!("{folder}/{name}.jsonl"));
+    let file = |folder: &str, name: &str| test_dir.text(&format!("{folder}/{name}.jsonl"));
     // In the order that the export printed.
     succeed(&["import", "--url", &copy.url, &file("first", "Writer"), &file("first", "Note"), &file("first", "Tag")]);
-    succeed(&["export", "--url", &copy.url, "--all", "--out", &place.text("second")]);
+    succeed(&["export", "--url", &copy.url, "--all", "--out", &test_dir.text("second")]);
     for name in ["Writer", "Tag", "Note"] {
         let read = |folder| {
             let mut lines: Vec<String> =
@@ -245,49 +245,49 @@ fn what_is_exported_can_be_imported_elsewhere() {
 
 #[test]
 fn unusable_input_is_reported() {
-    let place = Place::new();
-    let empty = Server::start(&["--data", &place.text("empty")]);
-    let file = place.write("Note.jsonl", "{\"number\":1,\"text\":\"a\"}\n");
+    let test_dir = TestDir::new();
+    let empty = Server::start(&["--data", &test_dir.text("empty")]);
+    let file = test_dir.write("Note.jsonl", "{\"number\":1,\"text\":\"a\"}\n");
     assert!(fail(4, &["import", "--url", &empty.url, &file]).contains("no schema yet"));
-    let server = place.serve();
-    fail(8, &["import", "--url", &server.url, &place.text("Missing.jsonl"), "--collection", "Note"]);
+    let server = test_dir.serve();
+    fail(8, &["import", "--url", &server.url, &test_dir.text("Missing.jsonl"), "--collection", "Note"]);
     assert!(fail(2, &["import", "--url", &server.url, "--collection", "Nope", &file]).contains("no collection Nope"));
-    let odd = place.write("Note.txt", "{}\n");
+    let odd = test_dir.write("Note.txt", "{}\n");
     assert!(fail(2, &["import", "--url", &server.url, &odd]).contains("--format"));
-    let sheet = place.write("Note.xlsx", "PK");
+    let sheet = test_dir.write("Note.xlsx", "PK");
     assert!(fail(4, &["import", "--url", &server.url, &sheet]).contains("CSV UTF-8"));
     fail(3, &["import", "--url", "http://127.0.0.1:1", &file]);
-    let nothing = place.write("Tag.jsonl", "\n\n");
+    let nothing = test_dir.write("Tag.jsonl", "\n\n");
     succeed(&["import", "--url", &server.url, &nothing]);
 }
 
 #[test]
 fn each_line_of_each_file_is_one_record_however_often_it_comes() {
-    let place = Place::new();
-    let server = kept(&place);
+    let test_dir = TestDir::new();
+    let server = kept(&test_dir);
     let change = |file: &str| counts(&import(&server, &["--collection", "Change", file]));
-    let monday = place.write("monday.csv", "sku,by\nA-1,-1\nA-1,-1\n");
-    let tuesday = place.write("tuesday.csv", "sku,by\nA-1,-1\n");
+    let monday = test_dir.write("monday.csv", "sku,by\nA-1,-1\nA-1,-1\n");
+    let tuesday = test_dir.write("tuesday.csv", "sku,by\nA-1,-1\n");
     assert_eq!(change(&monday), [2, 0, 0], "equal lines are two records");
     assert_eq!(change(&tuesday), [1, 0, 0], "and so are those of two files");
     assert_eq!(change(&monday), [0, 2, 0]);
-    place.write("monday.csv", "sku,by\nA-0,7\nA-1,-1\nA-1,-1\nA-2,5\n");
+    test_dir.write("monday.csv", "sku,by\nA-0,7\nA-1,-1\nA-1,-1\nA-2,5\n");
     assert_eq!(change(&monday), [2, 2, 0], "a file that has grown");
 
-    let broken = place.write("broken.csv", "sku,by\nB-1,1\nB-2,x\nB-3,3\n");
+    let broken = test_dir.write("broken.csv", "sku,by\nB-1,1\nB-2,x\nB-3,3\n");
     fail(4, &["import", "--url", &server.url, "--keep-going", "--collection", "Change", &broken]);
-    let rejects = std::fs::read_to_string(place.path("broken.csv.rejects.jsonl")).unwrap();
+    let rejects = std::fs::read_to_string(test_dir.path("broken.csv.rejects.jsonl")).unwrap();
     assert!(rejects.contains("\"line\":3") && rejects.lines().count() == 1, "{rejects}");
-    place.write("broken.csv", "sku,by\nB-1,1\nB-2,2\nB-3,3\n");
+    test_dir.write("broken.csv", "sku,by\nB-1,1\nB-2,2\nB-3,3\n");
     assert_eq!(change(&broken), [1, 2, 0], "only the line that was mended is new");
     let lines = succeed(&["export", "--url", &server.url, "--collection", "Change"]);
     assert_eq!(lines.lines().count(), 8);
 
     // Declared anew, the collection takes its own export again, ids and all.
-    let file = place.write("Change.jsonl", &lines);
-    let less = place.write("less.graphql", &KEPT.replace("type Change @collection", "type Change2 @collection"));
+    let file = test_dir.write("Change.jsonl", &lines);
+    let less = test_dir.write("less.graphql", &KEPT.replace("type Change @collection", "type Change2 @collection"));
     succeed(&["schema", "apply", "--url", &server.url, "--force", &less]);
-    succeed(&["schema", "apply", "--url", &server.url, "--force", &place.text("kept.graphql")]);
+    succeed(&["schema", "apply", "--url", &server.url, "--force", &test_dir.text("kept.graphql")]);
     assert_eq!(change(&monday), [4, 0, 0]);
     assert_eq!(change(&file), [8, 0, 0]);
     assert_eq!(change(&file), [0, 8, 0]);
@@ -295,9 +295,9 @@ fn each_line_of_each_file_is_one_record_however_often_it_comes() {
 
 #[test]
 fn an_export_has_everything_and_comes_back_the_same() {
-    let place = Place::new();
-    let server = kept(&place);
-    let file = place.write(
+    let test_dir = TestDir::new();
+    let server = kept(&test_dir);
+    let file = test_dir.write(
         "Account.jsonl",
         concat!(
             r#"{"name":"ann","hash":"h1","number":1007,"joined":"2020-01-02T03:04:05Z","changed":"2021-01-01T00:00:00Z","#,
@@ -307,12 +307,12 @@ fn an_export_has_everything_and_comes_back_the_same() {
             "\n"
         ),
     );
-    let posts = place.write("Post.jsonl", "{\"slug\":\"hello\",\"author\":\"ann\"}\n");
+    let posts = test_dir.write("Post.jsonl", "{\"slug\":\"hello\",\"author\":\"ann\"}\n");
     succeed(&["import", "--url", &server.url, &file, &posts]);
     let export = |server: &Server, folder: &str| {
-        succeed(&["export", "--url", &server.url, "--all", "--out", &place.text(folder)]);
+        succeed(&["export", "--url", &server.url, "--all", "--out", &test_dir.text(folder)]);
         ["Account", "Post", "Change"].map(|name| {
-            let text = std::fs::read_to_string(place.path(folder).join(format!("{name}.jsonl"))).unwrap();
+            let text = std::fs::read_to_string(test_dir.path(folder).join(format!("{name}.jsonl"))).unwrap();
             let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
             lines.sort();
             lines
@@ -331,14 +331,14 @@ fn an_export_has_everything_and_comes_back_the_same() {
     ] {
         assert!(first[0][0].contains(part), "{part}: {}", first[0][0]);
     }
-    let other = Place::new();
+    let other = TestDir::new();
     let copy = kept(&other);
-    let files = ["Post", "Account"].map(|name| place.text(&format!("first/{name}.jsonl")));
+    let files = ["Post", "Account"].map(|name| test_dir.text(&format!("first/{name}.jsonl")));
     succeed(&["import", "--url", &copy.url, &files[0], &files[1]]);
     assert_eq!(export(&copy, "second"), first);
     assert_eq!(counts(&import(&copy, &[&files[1], &files[0]])), [0, 1, 0], "and once more it changes nothing");
-    succeed(&["export", "--url", &copy.url, "--all", "--csv", "--out", &place.text("tables")]);
-    let tables = ["Post", "Account"].map(|name| place.text(&format!("tables/{name}.csv")));
+    succeed(&["export", "--url", &copy.url, "--all", "--csv", "--out", &test_dir.text("tables")]);
+    let tables = ["Post", "Account"].map(|name| test_dir.text(&format!("tables/{name}.csv")));
     for table in &tables {
         let known = counts(&import(&copy, &[table]));
         assert!(known[0] == 0 && known[1] > 0, "a table says the same: {known:?}");
@@ -347,11 +347,11 @@ fn an_export_has_everything_and_comes_back_the_same() {
 
 #[test]
 fn a_record_that_differs_is_refused_ignored_or_updated() {
-    let place = Place::new();
-    let server = place.serve();
-    let file = place.write("Note.csv", "number,text,price\n1,a,1.50\n2,b,\n");
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    let file = test_dir.write("Note.csv", "number,text,price\n1,a,1.50\n2,b,\n");
     assert_eq!(counts(&import(&server, &[&file])), [2, 0, 0]);
-    place.write("Note.csv", "number,text,price\n1,a,1.5\n2,c,\n3,d,\n");
+    test_dir.write("Note.csv", "number,text,price\n1,a,1.5\n2,c,\n3,d,\n");
     let words = fail(4, &["import", "--url", &server.url, &file]);
     assert!(
         words.contains("line 3, field number") && words.contains("--on-conflict") && words.contains("text"),
@@ -365,9 +365,9 @@ fn a_record_that_differs_is_refused_ignored_or_updated() {
 
 #[test]
 fn an_export_that_fails_leaves_the_older_file() {
-    let place = Place::new();
-    let server = place.serve();
-    let file = place.write("Note.jsonl", "precious\n");
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    let file = test_dir.write("Note.jsonl", "precious\n");
     let url = server.url.clone();
     assert!(server.stop().0.success());
     fail(3, &["export", "--url", &url, "--collection", "Note", "--out", &file]);
@@ -376,8 +376,8 @@ fn an_export_that_fails_leaves_the_older_file() {
 
 #[test]
 fn a_file_is_read_and_imported_over_http() {
-    let place = Place::new();
-    let server = place.serve();
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
     let send = |path: &str, query: &str, media: &str, body: &str| {
         let answer = server.request(
             "POST",
@@ -425,9 +425,9 @@ type Visit @collection { id: ID! at: DateTime note: String cat: Cat @relation }
 type Place @collection @unique(fields: ["cat", "number"]) { id: ID! cat: Cat! @relation number: Int! text: String }
 "#;
 
-fn linked(place: &Place) -> Server {
-    let schema = place.write("linked.graphql", LINKED);
-    Server::start(&["--data", &place.text("data"), "--schema", &schema])
+fn linked(test_dir: &TestDir) -> Server {
+    let schema = test_dir.write("linked.graphql", LINKED);
+    Server::start(&["--data", &test_dir.text("data"), "--schema", &schema])
 }
 
 /// The lines of an export, without ids.
@@ -440,14 +440,15 @@ fn lines(server: &Server, collection: &str) -> Vec<Value> {
 
 #[test]
 fn an_update_changes_what_the_file_says_and_nothing_else() {
-    let place = Place::new();
-    let server = linked(&place);
-    let tags = place.write("Tag.jsonl", "{\"slug\":\"red\"}\n{\"slug\":\"blue\"}\n{\"slug\":\"green\"}\n");
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    let tags = test_dir.write("Tag.jsonl", "{\"slug\":\"red\"}\n{\"slug\":\"blue\"}\n{\"slug\":\"green\"}\n");
     let home = r#"{"street":"Main 1","city":"Rome","zip":"99"}"#;
-    let file = place.write("Cat.jsonl", &format!("{{\"slug\":\"a\",\"home\":{home},\"tags\":[\"red\",\"blue\"]}}\n"));
+    let file =
+        test_dir.write("Cat.jsonl", &format!("{{\"slug\":\"a\",\"home\":{home},\"tags\":[\"red\",\"blue\"]}}\n"));
     succeed(&["import", "--url", &server.url, &tags, &file]);
     let changed = lines(&server, "Cat")[0]["changed"].clone();
-    let table = place.write("Cat.csv", "slug,home.city\na,Paris\n");
+    let table = test_dir.write("Cat.csv", "slug,home.city\na,Paris\n");
     assert!(fail(4, &["import", "--url", &server.url, &table]).contains("another home"));
     assert_eq!(counts(&import(&server, &["--on-conflict", "update", &table])), [0, 0, 1]);
     let cat = lines(&server, "Cat").remove(0);
@@ -455,7 +456,7 @@ fn an_update_changes_what_the_file_says_and_nothing_else() {
     assert_ne!(cat["changed"], changed, "an update is a write");
 
     for (tags, left) in [(r#"["red"]"#, vec!["red"]), (r#"["green","red"]"#, vec!["green", "red"]), ("[]", vec![])] {
-        place.write("Cat.jsonl", &format!("{{\"slug\":\"a\",\"tags\":{tags}}}\n"));
+        test_dir.write("Cat.jsonl", &format!("{{\"slug\":\"a\",\"tags\":{tags}}}\n"));
         assert!(fail(4, &["import", "--url", &server.url, &file]).contains("another tags"), "{tags}");
         assert_eq!(counts(&import(&server, &["--on-conflict", "update", &file])), [0, 0, 1], "{tags}");
         assert_eq!(counts(&import(&server, &[&file])), [0, 1, 0], "{tags}");
@@ -472,9 +473,9 @@ fn an_update_changes_what_the_file_says_and_nothing_else() {
 
 #[test]
 fn lines_are_deduplicated_across_read_options() {
-    let place = Place::new();
-    let server = linked(&place);
-    let file = place.write("Visit.csv", "at,note\n2024-05-06 07:08:09,a\n2024-05-06 07:08:09,\n");
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    let file = test_dir.write("Visit.csv", "at,note\n2024-05-06 07:08:09,a\n2024-05-06 07:08:09,\n");
     assert_eq!(counts(&import(&server, &["--time-zone", "UTC", &file])), [2, 0, 0]);
     for more in [["--time-zone", "Europe/Berlin"], ["--null", "a"]] {
         let said = [&["--time-zone", "UTC"], &more[..], &[&file]].concat();
@@ -484,27 +485,27 @@ fn lines_are_deduplicated_across_read_options() {
     let update = ["--time-zone", "Europe/Berlin", "--on-conflict", "update", &file];
     assert_eq!(counts(&import(&server, &update)), [0, 0, 2], "what was read wrongly is put right");
     assert_eq!(lines(&server, "Visit")[0]["at"], "2024-05-06T05:08:09Z");
-    place.write("Visit.csv", "note;at\r\na;2024-05-06 07:08:09\r\n;2024-05-06 07:08:09\r\n");
+    test_dir.write("Visit.csv", "note;at\r\na;2024-05-06 07:08:09\r\n;2024-05-06 07:08:09\r\n");
     assert_eq!(counts(&import(&server, &["--time-zone", "UTC", &file])), [0, 2, 0], "a spreadsheet has saved it");
 
     // A unique key that a relation is part of.
-    let cats = place.write("Cat.csv", "slug\na\nb\n");
+    let cats = test_dir.write("Cat.csv", "slug\na\nb\n");
     let places = "cat,number,text\na,1,x\nb,1,y\na,1,x\n";
-    let file = place.write("Place.csv", places);
+    let file = test_dir.write("Place.csv", places);
     succeed(&["import", "--url", &server.url, &cats]);
     assert_eq!(counts(&import(&server, &[&file])), [2, 1, 0]);
-    std::fs::create_dir(place.path("moved")).unwrap();
-    let moved = place.write("moved/Place.csv", places);
+    std::fs::create_dir(test_dir.path("moved")).unwrap();
+    let moved = test_dir.write("moved/Place.csv", places);
     assert_eq!(counts(&import(&server, &[&moved])), [0, 3, 0]);
-    place.write("moved/Place.csv", "cat,number,text\na,1,z\n");
+    test_dir.write("moved/Place.csv", "cat,number,text\na,1,z\n");
     assert!(fail(4, &["import", "--url", &server.url, &moved]).contains("--on-conflict"));
     assert_eq!(counts(&import(&server, &["--on-conflict", "update", &moved])), [0, 0, 1]);
 }
 
 #[test]
 fn what_an_import_has_begun_the_next_one_finishes() {
-    let place = Place::new();
-    let server = linked(&place);
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
     // As an import that ends between a record and its relations.
     let begin = |collection: &str, source: Value, record: Value| {
         let rows = json!([{ "source": source, "record": record }]);
@@ -515,7 +516,7 @@ fn what_an_import_has_begun_the_next_one_finishes() {
     };
     begin("Cat", Value::Null, json!({ "slug": "a", "parent": "b" }));
     begin("Visit", json!("s"), json!({ "note": "n", "cat": "c" }));
-    let file = place
+    let file = test_dir
         .write("Cat.jsonl", "{\"slug\":\"a\",\"parent\":\"b\"}\n{\"slug\":\"b\",\"parent\":\"a\"}\n{\"slug\":\"c\"}\n");
     assert_eq!(import(&server, &[&file])["records"], 3);
     let rows = json!([{ "source": "s", "record": { "note": "n", "cat": "c" } }]);
@@ -539,13 +540,13 @@ fn what_an_import_has_begun_the_next_one_finishes() {
 
 #[test]
 fn the_last_line_of_a_key_counts_and_a_collection_has_its_links() {
-    let place = Place::new();
-    let server = linked(&place);
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
     let rounds = (1..=4).flat_map(|round| (0..600).map(move |n| format!("k{n},{round}\n")));
-    let file = place.write("Cat.csv", &format!("slug,text\n{}", rounds.collect::<String>()));
+    let file = test_dir.write("Cat.csv", &format!("slug,text\n{}", rounds.collect::<String>()));
     import(&server, &["--on-conflict", "update", &file]);
     assert!(lines(&server, "Cat").iter().all(|cat| cat["text"] == "4"));
-    let tags = place.write("Tag.jsonl", "{\"slug\":\"red\",\"cats\":[\"k1\"]}\n");
+    let tags = test_dir.write("Tag.jsonl", "{\"slug\":\"red\",\"cats\":[\"k1\"]}\n");
     import(&server, &[&tags]);
     assert_eq!(lines(&server, "Tag")[0]["cats"], json!([{ "slug": "k1" }]));
     assert_eq!(lines(&server, "Cat")[1]["tags"], json!([{ "slug": "red" }]), "both ends, where each is exported alone");
@@ -553,18 +554,18 @@ fn the_last_line_of_a_key_counts_and_a_collection_has_its_links() {
 
 #[test]
 fn a_line_that_was_refused_is_taken_once_it_is_mended() {
-    let place = Place::new();
-    let server = linked(&place);
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
     let rest = "{\"slug\":\"b\",\"parent\":\"a\"}\n{\"slug\":\"lone\",\"parent\":\"typo\"}\n";
-    let file = place.write("Cat.jsonl", &format!("{{\"slug\":\"a\",\"parent\":\"typo\"}}\n{rest}"));
+    let file = test_dir.write("Cat.jsonl", &format!("{{\"slug\":\"a\",\"parent\":\"typo\"}}\n{rest}"));
     let words = fail(4, &["import", "--url", &server.url, "--keep-going", &file]);
     assert!(words.contains("2 lines did not fit"), "{words}");
-    let rejects = std::fs::read_to_string(place.path("Cat.jsonl.rejects.jsonl")).unwrap();
+    let rejects = std::fs::read_to_string(test_dir.path("Cat.jsonl.rejects.jsonl")).unwrap();
     assert!(rejects.contains("others refer to it"), "{rejects}");
     let there = lines(&server, "Cat");
     assert_eq!(there.len(), 2, "unreferenced records are removed: {there:?}");
     assert_eq!(there[1]["parent"], json!({ "slug": "a" }), "a line that fits keeps its reference");
-    place.write(
+    test_dir.write(
         "Cat.jsonl",
         "{\"slug\":\"a\",\"text\":\"mended\"}\n{\"slug\":\"b\",\"parent\":\"a\"}\n{\"slug\":\"lone\"}\n",
     );
@@ -576,12 +577,12 @@ fn a_line_that_was_refused_is_taken_once_it_is_mended() {
 #[test]
 fn a_list_that_is_too_long_for_one_batch_leads_to_later_records() {
     const TAGS: usize = 11_000;
-    let place = Place::new();
-    let server = linked(&place);
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
     let names: Vec<String> = (0..TAGS).map(|n| format!("{n:0110}")).collect();
     let cats: String = names.iter().map(|name| format!("{{\"slug\":\"{name}\"}}\n")).collect();
     let first = json!({ "slug": "first", "kids": names }).to_string();
-    let file = place.write("Cat.jsonl", &format!("{first}\n{cats}"));
+    let file = test_dir.write("Cat.jsonl", &format!("{first}\n{cats}"));
     for _ in 0..2 {
         assert_eq!(import(&server, &[&file])["records"], json!(TAGS + 1));
         let first = server.data("{ cat(by: { slug: \"first\" }) { kids { totalCount } } }", json!({}));
@@ -591,8 +592,8 @@ fn a_list_that_is_too_long_for_one_batch_leads_to_later_records() {
 
 #[test]
 fn a_table_and_json_keep_every_value() {
-    let place = Place::new();
-    let server = linked(&place);
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
     let records = [
         json!({ "slug": "", "text": "", "live": null, "free": "true" }),
         json!({ "slug": " a", "text": " x ", "live": false, "free": "str", "parent": { "slug": "" } }),
@@ -600,31 +601,31 @@ fn a_table_and_json_keep_every_value() {
         json!({ "slug": "b", "text": null, "free": "2024", "home": { "street": "", "city": null, "zip": null } }),
     ];
     let text: Vec<String> = records.iter().map(Value::to_string).collect();
-    let file = place.write("Cat.jsonl", &text.join("\n"));
+    let file = test_dir.write("Cat.jsonl", &text.join("\n"));
     succeed(&["import", "--url", &server.url, &file]);
     let expected = lines(&server, "Cat");
     for (record, line) in records.iter().zip(&expected) {
         assert!(record.as_object().unwrap().iter().all(|(name, value)| line[name] == *value), "{record}: {line}");
     }
     for csv in [false, true] {
-        let other = Place::new();
+        let other = TestDir::new();
         let copy = linked(&other);
         let name = if csv { "out/Cat.csv" } else { "out/Cat.jsonl" };
-        let out = ["export", "--url", &server.url, "--all", "--out", &place.text("out"), "--csv"];
+        let out = ["export", "--url", &server.url, "--all", "--out", &test_dir.text("out"), "--csv"];
         succeed(if csv { &out } else { &out[..6] });
-        succeed(&["import", "--url", &copy.url, &place.text(name)]);
+        succeed(&["import", "--url", &copy.url, &test_dir.text(name)]);
         assert_eq!(lines(&copy, "Cat"), expected, "{name}");
     }
 }
 
 #[test]
 fn truncated_files_and_duplicate_members_are_refused() {
-    let place = Place::new();
-    let server = linked(&place);
-    let cut = place.write("Tag.json", "[{\"slug\":\"a\"},{\"slug\":\"b\"},\n");
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    let cut = test_dir.write("Tag.json", "[{\"slug\":\"a\"},{\"slug\":\"b\"},\n");
     assert!(fail(4, &["import", "--url", &server.url, &cut]).contains("cut short"));
     for twice in [r#"{"slug":"a","Slug":"b"}"#, r#"{"slug":"a","slug":"b"}"#] {
-        let twice = place.write("Tag.jsonl", twice);
+        let twice = test_dir.write("Tag.jsonl", twice);
         assert!(fail(4, &["import", "--url", &server.url, &twice]).contains("wo members are"));
     }
 }

@@ -4,7 +4,7 @@
 
 mod harness;
 
-use harness::{Place, Server, vivarium};
+use harness::{Server, TestDir, vivarium};
 use serde_json::json;
 use std::process::Command;
 
@@ -13,17 +13,17 @@ const FILES: usize = 300;
 
 #[test]
 fn idle_connections_leave_the_store_its_files() {
-    let place = Place::new();
-    let schema = place.write("s.graphql", "type Blob @collection { id: ID! number: Int! @unique text: String! }");
-    let config = place.write("v.toml", "[storage]\nmemtable_bytes = 65536\n");
+    let test_dir = TestDir::new();
+    let schema = test_dir.write("s.graphql", "type Blob @collection { id: ID! number: Int! @unique text: String! }");
+    let config = test_dir.write("v.toml", "[storage]\nmemtable_bytes = 65536\n");
     let mut program = Command::new("sh");
     let limited = format!("ulimit -n {FILES}; exec \"$0\" \"$@\"");
     program.args(["-c", &limited]).arg(vivarium().get_program());
-    program.args(["serve", "--data", &place.text("data"), "--schema", &schema, "--config", &config]);
+    program.args(["serve", "--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
     let server = Server::launch(program, None).unwrap();
-    let said = server.hear("taken of the machine");
+    let said = server.await_log("taken of the machine");
     assert!(said.contains(&format!("files={FILES}")), "{said}");
-    assert!(server.hear("fewer connections than").contains("ulimit -n"));
+    assert!(server.await_log("fewer connections than").contains("ulimit -n"));
 
     let idle: Vec<_> = (0..FILES / 2).map(|_| server.connect()).collect();
     let text = "x".repeat(10_000);

@@ -5,8 +5,8 @@
 mod harness;
 
 use harness::certificates::Authority;
-use harness::cluster::{Cluster, Load, Site, until};
-use harness::{NOTES, Place, Server, succeed};
+use harness::cluster::{Cluster, Deployment, Load, until};
+use harness::{NOTES, Server, TestDir, succeed};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
@@ -29,7 +29,7 @@ fn frame(kind: u8, body: &[u8]) -> Vec<u8> {
     [bytes, content].concat()
 }
 
-/// The hello of a node 9 that speaks these protocols, of a cluster that nobody knows.
+/// The hello of a node 9 that speaks these protocols, of an unknown cluster.
 fn hello(protocol_min: u16, protocol_max: u16) -> Vec<u8> {
     let mut body = [protocol_min.to_le_bytes(), protocol_max.to_le_bytes()].concat();
     body.extend([7; 16]);
@@ -59,11 +59,11 @@ fn reason(heard: &[u8]) -> u8 {
 }
 
 #[test]
-fn strangers_at_the_peer_port_are_refused_in_words_and_work_goes_on() {
+fn foreign_traffic_at_the_peer_port_is_refused_and_writes_continue() {
     let cluster = Cluster::start(2);
     let load = Load::new(&cluster);
     let address = cluster.listen(1);
-    let heard = |text: &str| cluster.with(1, |server| server.hear(text));
+    let heard = |text: &str| cluster.with(1, |server| server.await_log(text));
     load.during(2, || {
         load.resumes(5);
         // Before there were protocols, and after this one is forgotten.
@@ -77,7 +77,7 @@ fn strangers_at_the_peer_port_are_refused_in_words_and_work_goes_on() {
         assert_eq!(reason(&answer(&address, &[&MAGIC[..], &[0xFF; 64]].concat())), GARBLED);
         let said = answer(&address, b"GET / HTTP/1.1\r\nhost: localhost\r\n\r\n");
         assert!(said.starts_with(b"HTTP/1.1 421 "), "{}", said.escape_ascii());
-        // Noise that is neither, and one who says nothing at all.
+        // Noise that is neither, and a silent client.
         answer(&address, &[0x5A; 100_000]);
         let silent = TcpStream::connect(&address).unwrap();
         load.resumes(5);
@@ -89,8 +89,8 @@ fn strangers_at_the_peer_port_are_refused_in_words_and_work_goes_on() {
 
 #[test]
 fn a_node_without_a_certificate_does_not_join_those_that_have_one() {
-    let site = Site { authority: Some(Authority::new()), ..Site::new(1, NOTES) };
-    let cluster = Cluster::found(site);
+    let deployment = Deployment { authority: Some(Authority::new()), ..Deployment::new(1, NOTES) };
+    let cluster = Cluster::bootstrap(deployment);
     let refused = cluster.try_join("new", "127.0.0.1:1", 1, &cluster.token);
     let words = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert_eq!(refused.status.code(), Some(3), "{words}");
@@ -111,12 +111,12 @@ fn a_node_of_another_cluster_at_a_members_address_is_not_spoken_to() {
     let load = Load::new(&cluster);
     load.write(1, 0);
     assert!(cluster.take(2).stop().0.success());
-    let foreign = Place::new();
+    let foreign = TestDir::new();
     succeed(&["cluster", "init", "--data", &foreign.text("data")]);
     let stranger = Server::start(&["--data", &foreign.text("data"), "--cluster-listen", &cluster.listen(2)]);
-    let words = cluster.with(1, |server| server.hear("it belongs to cluster"));
+    let words = cluster.with(1, |server| server.await_log("it belongs to cluster"));
     assert!(words.contains("correct the address, or join that cluster with an empty data directory"), "{words}");
-    stranger.hear("called");
+    stranger.await_log("called");
     until("the stranger serves its own", || {
         (stranger.request("GET", "/health/ready", &[], b"").status == 200).then_some(())
     });

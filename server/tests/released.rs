@@ -1,4 +1,4 @@
-//! What earlier releases promised to those who used them: each folder of `released/` is one that a release wrote.
+//! What earlier releases promised their users: each folder of `released/` is one that a release wrote.
 //!
 //! Data folders open whole and are undamaged, an export has all that the export of then had, and every type, field, argument
 //! and option is still there. What was wrong may be corrected: then the fixture changes in the same commit, and it says why.
@@ -8,7 +8,7 @@
 mod harness;
 
 use harness::cluster::until;
-use harness::{Place, Server, run, succeed};
+use harness::{Server, TestDir, run, succeed};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, read_to_string};
@@ -24,17 +24,17 @@ fn release(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/format-1").join(name)
 }
 
-fn unpack(archive: &str, place: &Place) {
+fn unpack(archive: &str, test_dir: &TestDir) {
     let packed = zstd::Decoder::new(File::open(release(archive)).unwrap()).unwrap();
-    tar::Archive::new(packed).unpack(place.path("")).unwrap();
+    tar::Archive::new(packed).unpack(test_dir.path("")).unwrap();
 }
 
 #[test]
-fn a_data_folder_opens_whole_under_the_api_of_then() {
-    let place = Place::new();
-    unpack("one.tar.zst", &place);
-    let server = Server::start(&["--data", &place.text("one")]);
-    assert_exports("one", &server, &place);
+fn a_released_data_folder_opens_whole_with_its_api() {
+    let test_dir = TestDir::new();
+    unpack("one.tar.zst", &test_dir);
+    let server = Server::start(&["--data", &test_dir.text("one")]);
+    assert_exports("one", &server, &test_dir);
     for (path, shape) in [("/graphql", "graphql.txt"), ("/admin/graphql", "admin-graphql.txt")] {
         let before = read_to_string(release(shape)).unwrap();
         let broken = broken(&before, &shape_of(&server, path));
@@ -42,30 +42,30 @@ fn a_data_folder_opens_whole_under_the_api_of_then() {
     }
     let (status, words) = server.stop();
     assert!(status.success(), "{words}");
-    succeed(&["check", "--data", &place.text("one")]);
+    succeed(&["check", "--data", &test_dir.text("one")]);
 }
 
 #[test]
 fn the_data_folders_of_a_cluster_open_whole() {
-    let place = Place::new();
-    unpack("cluster.tar.zst", &place);
+    let test_dir = TestDir::new();
+    unpack("cluster.tar.zst", &test_dir);
     let servers: Vec<Server> = (1..=3)
         .map(|node| {
-            // The folders name these addresses: nodes that all move at once do not find each other.
+            // The folders name these addresses.
             let address = format!("127.0.0.1:703{node}");
             until("another run of this test is over", || TcpListener::bind(&address).ok());
-            Server::start(&["--data", &place.text(&format!("c{node}")), "--cluster-listen", &address])
+            Server::start(&["--data", &test_dir.text(&format!("c{node}")), "--cluster-listen", &address])
         })
         .collect();
     for server in &servers {
         until("every node is ready", || (server.request("GET", "/health/ready", &[], b"").status == 200).then_some(()));
     }
-    assert_exports("cluster", &servers[2], &place);
+    assert_exports("cluster", &servers[2], &test_dir);
     for server in servers.into_iter().rev() {
         server.stop();
     }
     for node in 1..=3 {
-        succeed(&["check", "--data", &place.text(&format!("c{node}"))]);
+        succeed(&["check", "--data", &test_dir.text(&format!("c{node}"))]);
     }
 }
 
@@ -87,12 +87,12 @@ fn every_option_is_still_there() {
 }
 
 /// An export has each record of the one made then, with all that it had: a later release may export more.
-fn assert_exports(then: &str, server: &Server, place: &Place) {
-    let out = place.text("export");
+fn assert_exports(then: &str, server: &Server, test_dir: &TestDir) {
+    let out = test_dir.text("export");
     succeed(&["export", "--all", "--with-ids", "--out", &out, "--url", &server.url]);
     for entry in std::fs::read_dir(release(then)).unwrap() {
         let file = entry.unwrap().path();
-        let (before, now) = (records(&file), records(&place.path("export").join(file.file_name().unwrap())));
+        let (before, now) = (records(&file), records(&test_dir.path("export").join(file.file_name().unwrap())));
         assert_eq!(before.keys().collect::<Vec<_>>(), now.keys().collect::<Vec<_>>(), "{}", file.display());
         for (id, record) in &before {
             assert!(holds(&now[id], record), "{}:\nwas {record}\nis {}", file.display(), now[id]);
@@ -128,17 +128,17 @@ fn shape_of(server: &Server, path: &str) -> String {
     let list = |value: &Value| value.as_array().unwrap_or(&none).clone();
     for each in list(&answer["data"]["__schema"]["types"]) {
         let owner = each["name"].as_str().unwrap();
-        let inputs = |place: &str, inputs: &Value| {
+        let inputs = |test_dir: &str, inputs: &Value| {
             let line = |input: Value| {
                 let default = input["defaultValue"].as_str().map(|default| format!(" = {default}")).unwrap_or_default();
-                format!("{place}({}): {}{default}\n", input["name"].as_str().unwrap(), type_text(&input["type"]))
+                format!("{test_dir}({}): {}{default}\n", input["name"].as_str().unwrap(), type_text(&input["type"]))
             };
             list(inputs).into_iter().map(line).collect::<String>()
         };
         out += &format!("{owner}\n{}", inputs(owner, &each["inputFields"]));
         for field in list(&each["fields"]) {
-            let place = format!("{owner}.{}", field["name"].as_str().unwrap());
-            out += &format!("{place}: {}\n{}", type_text(&field["type"]), inputs(&place, &field["args"]));
+            let test_dir = format!("{owner}.{}", field["name"].as_str().unwrap());
+            out += &format!("{test_dir}: {}\n{}", type_text(&field["type"]), inputs(&test_dir, &field["args"]));
         }
         for value in list(&each["enumValues"]) {
             out += &format!("{owner}.{}\n", value["name"].as_str().unwrap());
@@ -156,33 +156,36 @@ fn type_text(of: &Value) -> String {
     }
 }
 
-/// What somebody who relied on the API `before` would miss in the one of `now`.
+/// What a client of the API `before` would miss in the one of `now`.
 fn broken(before: &str, now: &str) -> Vec<String> {
     let split = |line: &str| {
-        let (place, of) = line.split_once(": ").unwrap_or((line, ""));
-        (place.to_owned(), of.to_owned())
+        let (test_dir, of) = line.split_once(": ").unwrap_or((line, ""));
+        (test_dir.to_owned(), of.to_owned())
     };
     let (before, now): (BTreeMap<_, _>, BTreeMap<_, _>) =
         (before.lines().map(split).collect(), now.lines().map(split).collect());
     let mut broken = Vec::new();
-    for (place, was) in &before {
-        match now.get(place) {
-            None => broken.push(format!("{place} is gone")),
-            Some(is) if lets_down(was, is, place.ends_with(')')) => broken.push(format!("{place} was {was}, is {is}")),
+    for (test_dir, was) in &before {
+        match now.get(test_dir) {
+            None => broken.push(format!("{test_dir} is gone")),
+            Some(is) if is_breaking(was, is, test_dir.ends_with(')')) => {
+                broken.push(format!("{test_dir} was {was}, is {is}"))
+            }
             Some(_) => {}
         }
     }
-    let owners: BTreeSet<&str> = before.keys().map(|place| place.split('(').next().unwrap()).collect();
-    for (place, of) in now.iter().filter(|(place, _)| place.ends_with(')') && !before.contains_key(*place)) {
-        if of.ends_with('!') && owners.contains(place.split('(').next().unwrap()) {
-            broken.push(format!("{place} is new and required"));
+    let owners: BTreeSet<&str> = before.keys().map(|test_dir| test_dir.split('(').next().unwrap()).collect();
+    for (test_dir, of) in now.iter().filter(|(test_dir, _)| test_dir.ends_with(')') && !before.contains_key(*test_dir))
+    {
+        if of.ends_with('!') && owners.contains(test_dir.split('(').next().unwrap()) {
+            broken.push(format!("{test_dir} is new and required"));
         }
     }
     broken
 }
 
 /// An input may become optional and an output certain; nothing else about a type may change.
-fn lets_down(was: &str, is: &str, input: bool) -> bool {
+fn is_breaking(was: &str, is: &str, input: bool) -> bool {
     let of = |text: &str| text.split(" = ").next().unwrap().to_owned();
     let (was, is) = (of(was), of(is));
     let (less, more) = if input { (is, was) } else { (was, is) };
@@ -190,7 +193,7 @@ fn lets_down(was: &str, is: &str, input: bool) -> bool {
 }
 
 #[test]
-fn what_lets_nobody_down_is_told_from_what_does() {
+fn breaking_api_changes_are_distinguished_from_compatible_ones() {
     let before = "A\nA.a: Int\nA.b(x): Int!\nA.b: [Int!]!\nE.ONE";
     let fine =
         "A\nA.a: Int!\nA.b(x): Int\nA.b(y): Int\nA.b(z): Int! = 1\nA.b: [Int!]!\nA.c(x): Int!\nA.c: Int\nE.ONE\nE.TWO";

@@ -4,8 +4,8 @@
 
 mod harness;
 
-use harness::cluster::{Cluster, Load, Site, post, until};
-use harness::slow::{SlowDisks, Speed};
+use harness::cluster::{Cluster, Deployment, Load, post, until};
+use harness::slow::{FsyncDelay, SlowDisks};
 use harness::{NOTES, pause};
 use serde_json::json;
 use std::sync::{Mutex, PoisonError};
@@ -21,11 +21,11 @@ const TEXT_BYTES: usize = 900 << 10;
 
 /// A cluster whose disks can be slowed down, and the node that leads. Its store flushes often.
 fn cluster() -> (Cluster, usize) {
-    let mut site = Site::new(3, NOTES);
-    let configuration = site.place.write("vivarium.toml", "[storage]\nmemtable_bytes = 262144\n");
-    site.arguments = vec!["--config".to_owned(), configuration];
-    site.slow_disks = Some(SlowDisks::new());
-    let cluster = Cluster::found(site);
+    let mut deployment = Deployment::new(3, NOTES);
+    let configuration = deployment.test_dir.write("vivarium.toml", "[storage]\nmemtable_bytes = 262144\n");
+    deployment.arguments = vec!["--config".to_owned(), configuration];
+    deployment.slow_disks = Some(SlowDisks::new());
+    let cluster = Cluster::bootstrap(deployment);
     let leader = cluster.leader(&[1, 2, 3]);
     (cluster, leader)
 }
@@ -35,10 +35,15 @@ fn write(cluster: &Cluster, leader: usize, number: usize) {
     let query =
         "mutation ($n: Int!, $text: String!) { createNote(data: { number: $n, text: $text }) { note { number } } }";
     let body = json!({ "query": query, "variables": { "n": number, "text": "x".repeat(TEXT_BYTES) } });
-    let way = cluster.way(leader).unwrap();
+    let endpoint = cluster.endpoint(leader).unwrap();
     until("a write is acknowledged", || {
-        let reply =
-            post(&way, "/graphql", &[("idempotency-key", &format!("long-{number}"))], &body, Duration::from_secs(30));
+        let reply = post(
+            &endpoint,
+            "/graphql",
+            &[("idempotency-key", &format!("long-{number}"))],
+            &body,
+            Duration::from_secs(30),
+        );
         reply.is_ok_and(|reply| reply.json().get("errors").is_none()).then_some(())
     });
 }
@@ -54,12 +59,12 @@ fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let (cluster, leader) = cluster();
     let follower = if leader == 1 { 2 } else { 1 };
-    cluster.delay_fsync(follower, Speed { log_ms: 600_000, store_ms: 0 });
+    cluster.delay_fsync(follower, FsyncDelay { log_ms: 600_000, store_ms: 0 });
     for number in 0..BYTES_WRITTEN / TEXT_BYTES {
         write(&cluster, leader, number);
         assert!(!cluster.has_ended(follower), "a disk that is slow is no failure");
     }
-    cluster.delay_fsync(follower, Speed::default());
+    cluster.delay_fsync(follower, FsyncDelay::default());
     cluster.caught_up(follower, leader);
     assert_eq!(cluster.leader(&[1, 2, 3]), leader);
     cluster.ready(follower);
@@ -67,12 +72,12 @@ fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
 }
 
 #[test]
-fn a_store_that_syncs_slowly_holds_up_neither_heartbeats_nor_the_sign_of_life() {
+fn a_slow_store_delays_neither_heartbeats_nor_the_liveness_probe() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let (cluster, leader) = cluster();
     let before = term(&cluster, leader);
     for number in [1, 2, 3] {
-        cluster.delay_fsync(number, Speed { log_ms: 0, store_ms: 400 });
+        cluster.delay_fsync(number, FsyncDelay { log_ms: 0, store_ms: 400 });
     }
     let load = Load::new(&cluster);
     let mut slowest = Duration::ZERO;
@@ -87,7 +92,7 @@ fn a_store_that_syncs_slowly_holds_up_neither_heartbeats_nor_the_sign_of_life() 
         }
     });
     for number in [1, 2, 3] {
-        cluster.delay_fsync(number, Speed::default());
+        cluster.delay_fsync(number, FsyncDelay::default());
     }
     println!("the slowest sign of life took {} ms", slowest.as_millis());
     assert!(slowest < Duration::from_millis(300), "less than one fsync: {slowest:?}");

@@ -2,9 +2,9 @@
 
 use super::certificates::Authority;
 use super::disk::SmallDisk;
-use super::network::{Network, Way};
-use super::slow::{SlowDisks, Speed};
-use super::{BINARY, NOTES, Place, Reply, Server, request, succeed, vivarium, without_settings};
+use super::network::{Endpoint, Network};
+use super::slow::{FsyncDelay, SlowDisks};
+use super::{BINARY, NOTES, Reply, Server, TestDir, request, succeed, vivarium, without_settings};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -15,12 +15,12 @@ use std::sync::{Mutex, RwLock};
 use std::time::{Duration, Instant};
 
 /// Nothing here takes this long unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// A client that hears nothing for so long tries another node. Longer than an election: a node that lost its leader finds
 /// the next one by itself.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(8);
 /// Between two looks at a condition.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A port that was free a moment ago.
 pub fn free_address() -> String {
@@ -30,21 +30,21 @@ pub fn free_address() -> String {
 /// Waits until `condition` gives something.
 #[expect(clippy::disallowed_methods, reason = "a pause between two looks at a condition of other processes")]
 pub fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = condition() {
             return found;
         }
         assert!(Instant::now() < deadline, "not in time: {what}");
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Where the nodes of a cluster run, and what they are told.
-pub struct Site {
+/// Where the nodes of a cluster run, and their settings.
+pub struct Deployment {
     /// Small disks that data folders lie on, unmounted before their folders go.
     pub disks: Vec<SmallDisk>,
-    pub place: Place,
+    pub test_dir: TestDir,
     pub nodes: usize,
     pub schema: &'static str,
     /// More arguments of `serve`.
@@ -61,11 +61,11 @@ pub struct Site {
     pub binary: String,
 }
 
-impl Site {
-    pub fn new(nodes: usize, schema: &'static str) -> Site {
-        Site {
+impl Deployment {
+    pub fn new(nodes: usize, schema: &'static str) -> Deployment {
+        Deployment {
             disks: Vec::new(),
-            place: Place::new(),
+            test_dir: TestDir::new(),
             nodes,
             schema,
             arguments: Vec::new(),
@@ -80,13 +80,13 @@ impl Site {
 
 /// A request and its answer, within `patience`.
 pub fn post(
-    way: &Way,
+    endpoint: &Endpoint,
     path: &str,
     headers: &[(&str, &str)],
     body: &Value,
     patience: Duration,
 ) -> std::io::Result<Reply> {
-    let mut stream = way.connect()?;
+    let mut stream = endpoint.connect()?;
     stream.set_read_timeout(Some(patience))?;
     let headers = [&[("content-type", "application/json")], headers].concat();
     stream.write_all(&request("POST", path, &headers, body.to_string().as_bytes()))?;
@@ -104,7 +104,7 @@ pub struct Cluster {
     pub token: String,
     // Before the network that they are in.
     nodes: RwLock<Vec<Node>>,
-    pub site: Site,
+    pub deployment: Deployment,
 }
 
 struct Node {
@@ -112,19 +112,19 @@ struct Node {
     listen: String,
     certificate: Vec<String>,
     server: Option<Server>,
-    asleep: bool,
+    paused: bool,
 }
 
 impl Cluster {
     /// So many nodes on this machine, all of which vote, with the notes' schema.
     pub fn start(nodes: usize) -> Cluster {
-        Cluster::found(Site::new(nodes, NOTES))
+        Cluster::bootstrap(Deployment::new(nodes, NOTES))
     }
 
     /// Nodes that all vote and are ready.
-    pub fn found(site: Site) -> Cluster {
-        let (nodes, schema) = (site.nodes, site.schema);
-        let mut cluster = Cluster { token: String::new(), nodes: RwLock::default(), site };
+    pub fn bootstrap(deployment: Deployment) -> Cluster {
+        let (nodes, schema) = (deployment.nodes, deployment.schema);
+        let mut cluster = Cluster { token: String::new(), nodes: RwLock::default(), deployment };
         cluster.add(1);
         let output = cluster.command(1).args(["cluster", "init", "--data", &cluster.data(1)]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -139,7 +139,7 @@ impl Cluster {
         cluster.ready(1);
         let query = "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename } }";
         let body = json!({ "query": query, "variables": { "sdl": schema } });
-        let reply = post(&cluster.way(1).unwrap(), "/admin/graphql", &[], &body, PATIENCE).unwrap();
+        let reply = post(&cluster.endpoint(1).unwrap(), "/admin/graphql", &[], &body, TIMEOUT).unwrap();
         assert_eq!(reply.json()["data"]["applySchema"]["__typename"], "AppliedSchema", "{}", reply.text());
         for number in 1..=nodes {
             cluster.ready(number);
@@ -149,27 +149,27 @@ impl Cluster {
 
     /// A place for one more node.
     fn add(&self, number: usize) {
-        let listen = self.site.network.as_ref().map_or_else(free_address, |network| network.listen(number));
-        let folder = self.site.place.path(&format!("node-{number}"));
+        let listen = self.deployment.network.as_ref().map_or_else(free_address, |network| network.listen(number));
+        let folder = self.deployment.test_dir.path(&format!("node-{number}"));
         std::fs::create_dir_all(&folder).unwrap();
         let host = listen.rsplit_once(':').expect("an address has a port").0;
-        let certificate = self.site.authority.as_ref().map(|authority| authority.sign(host, &folder));
+        let certificate = self.deployment.authority.as_ref().map(|authority| authority.sign(host, &folder));
         let certificate = certificate.unwrap_or_default();
         self.nodes.write().unwrap().push(Node {
-            binary: self.site.binary.clone(),
+            binary: self.deployment.binary.clone(),
             listen,
             certificate,
             server: None,
-            asleep: false,
+            paused: false,
         });
     }
 
     /// The binary, on a node's machine.
     fn command(&self, number: usize) -> Command {
         let binary = self.nodes.read().unwrap()[number - 1].binary.clone();
-        let limit = self.site.files_max.map(|files| format!("ulimit -n {files}; exec \"$0\" \"$@\""));
+        let limit = self.deployment.files_max.map(|files| format!("ulimit -n {files}; exec \"$0\" \"$@\""));
         let mut line = Vec::new();
-        if let Some(network) = &self.site.network {
+        if let Some(network) = &self.deployment.network {
             line.extend(["ip", "netns", "exec", network.namespace(number)]);
         }
         if let Some(limit) = &limit {
@@ -187,14 +187,14 @@ impl Cluster {
     }
 
     /// Sets how much longer the fsyncs of a node take.
-    pub fn delay_fsync(&self, number: usize, delay: Speed) {
-        self.site.slow_disks.as_ref().expect("the cluster has slow disks").set(number, delay);
+    pub fn delay_fsync(&self, number: usize, delay: FsyncDelay) {
+        self.deployment.slow_disks.as_ref().expect("the cluster has slow disks").set(number, delay);
     }
 
-    /// The way to a node whose process is there, awake or not.
-    pub fn way(&self, number: usize) -> Option<Way> {
+    /// The endpoint of a running or paused node.
+    pub fn endpoint(&self, number: usize) -> Option<Endpoint> {
         let nodes = self.nodes.read().unwrap();
-        Some(nodes.get(number - 1)?.server.as_ref()?.way.clone())
+        Some(nodes.get(number - 1)?.server.as_ref()?.endpoint.clone())
     }
 
     /// Joins one more node through `member`, with a new folder. Its number.
@@ -213,7 +213,7 @@ impl Cluster {
 
     /// What `cluster join` says.
     pub fn try_join(&self, folder: &str, listen: &str, member: usize, token: &str) -> Output {
-        let folder = self.site.place.text(folder);
+        let folder = self.deployment.test_dir.text(folder);
         let arguments =
             ["cluster", "join", "--data", &folder, "--cluster-listen", listen, "--member", &self.listen(member)];
         vivarium().args(arguments).env("VIVARIUM_TOKEN", token).output().unwrap()
@@ -229,11 +229,11 @@ impl Cluster {
         let mut command = self.command(number);
         let (data, listen) = (self.data(number), self.listen(number));
         command.args(["serve", "--data", &data, "--cluster-listen", &listen]);
-        command.args(self.certificate(number)).args(&self.site.arguments);
-        if let Some(slow_disks) = &self.site.slow_disks {
-            slow_disks.stand_before(&mut command, number);
+        command.args(self.certificate(number)).args(&self.deployment.arguments);
+        if let Some(slow_disks) = &self.deployment.slow_disks {
+            slow_disks.preload(&mut command, number);
         }
-        let namespace = self.site.network.as_ref().map(|network| network.namespace(number));
+        let namespace = self.deployment.network.as_ref().map(|network| network.namespace(number));
         let server = Server::launch(command, namespace)?;
         self.nodes.write().unwrap()[number - 1].server = Some(server);
         Ok(())
@@ -251,7 +251,7 @@ impl Cluster {
 
     /// A node's folder.
     pub fn data(&self, number: usize) -> String {
-        self.site.place.text(&format!("node-{number}/data"))
+        self.deployment.test_dir.text(&format!("node-{number}/data"))
     }
 
     /// Where a node listens for others.
@@ -266,14 +266,14 @@ impl Cluster {
 
     /// Stops a node's process where it stands. Clients that come from now on go to others.
     pub fn pause(&self, number: usize) {
-        self.nodes.write().unwrap()[number - 1].asleep = true;
+        self.nodes.write().unwrap()[number - 1].paused = true;
         self.with(number, |server| server.signal("STOP"));
     }
 
     /// Lets a node's process go on.
-    pub fn wake(&self, number: usize) {
+    pub fn resume(&self, number: usize) {
         self.with(number, |server| server.signal("CONT"));
-        self.nodes.write().unwrap()[number - 1].asleep = false;
+        self.nodes.write().unwrap()[number - 1].paused = false;
     }
 
     /// Takes the process of a node, to end it.
@@ -294,9 +294,9 @@ impl Cluster {
 
     /// The cluster as a node knows it.
     pub fn view(&self, number: usize) -> Value {
-        let way = self.with(number, |server| server.way.clone());
+        let endpoint = self.with(number, |server| server.endpoint.clone());
         let query = "{ cluster { node leader members { node part matchedIndex lag reachable } } }";
-        let reply = post(&way, "/admin/graphql", &[], &json!({ "query": query }), PATIENCE).unwrap();
+        let reply = post(&endpoint, "/admin/graphql", &[], &json!({ "query": query }), TIMEOUT).unwrap();
         reply.json()["data"]["cluster"].take()
     }
 
@@ -308,7 +308,7 @@ impl Cluster {
         voters.map(|member| member["node"].as_str().unwrap().to_owned()).collect()
     }
 
-    /// Who leads, when these nodes agree on one of them.
+    /// The leader, once these nodes agree on one of them.
     pub fn leader(&self, among: &[usize]) -> usize {
         until("one leads", || {
             let views: Vec<Value> = among.iter().map(|number| self.view(*number)).collect();
@@ -327,10 +327,10 @@ impl Cluster {
         });
     }
 
-    fn ways(&self) -> Vec<Way> {
+    fn endpoints(&self) -> Vec<Endpoint> {
         let nodes = self.nodes.read().unwrap();
-        let awake = nodes.iter().filter(|node| !node.asleep);
-        awake.filter_map(|node| Some(node.server.as_ref()?.way.clone())).collect()
+        let awake = nodes.iter().filter(|node| !node.paused);
+        awake.filter_map(|node| Some(node.server.as_ref()?.endpoint.clone())).collect()
     }
 
     /// Every number that is there, read through a node.
@@ -402,7 +402,7 @@ impl<'a> Load<'a> {
                 });
             }
             // Also when it panics, or the writers would go on for ever.
-            let _end = Enough(&self.enough);
+            let _end = StopGuard(&self.enough);
             act();
         });
     }
@@ -415,10 +415,10 @@ impl<'a> Load<'a> {
         let began = Instant::now();
         let mut attempt = first;
         until("a write is acknowledged", || {
-            let ways = self.cluster.ways();
-            let way = &ways[attempt % ways.len()];
+            let endpoints = self.cluster.endpoints();
+            let endpoint = &endpoints[attempt % endpoints.len()];
             attempt += 1;
-            let reply = post(way, "/graphql", &[("idempotency-key", &key)], &body, ANSWER_TIME_MAX).ok()?;
+            let reply = post(endpoint, "/graphql", &[("idempotency-key", &key)], &body, ANSWER_TIME_MAX).ok()?;
             // A process that is killed may leave half an answer.
             let answer: Value = serde_json::from_slice(&reply.body).ok()?;
             if answer.get("errors").is_none() {
@@ -473,9 +473,9 @@ impl<'a> Load<'a> {
     }
 }
 
-struct Enough<'a>(&'a AtomicBool);
+struct StopGuard<'a>(&'a AtomicBool);
 
-impl Drop for Enough<'_> {
+impl Drop for StopGuard<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -28,7 +28,7 @@ impl SmallDisk {
         assert!(Command::new("mount").args(["-o", &size]).arg(&self.folder).status().unwrap().success());
     }
 
-    /// Fills it with a file that is nobody's, to the last byte.
+    /// Fills it with a ballast file, to the last byte.
     pub fn fill(&self) {
         let mut ballast = std::fs::File::create(self.ballast()).unwrap();
         for piece in PIECES_BYTES {

@@ -10,7 +10,7 @@ pub mod disk;
 pub mod network;
 pub mod slow;
 
-use network::Way;
+use network::Endpoint;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -22,7 +22,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 /// Nothing here takes this long unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The path of the binary under test.
 pub const BINARY: &str = env!("CARGO_BIN_EXE_vivarium");
@@ -92,13 +92,13 @@ pub fn fail(code: i32, arguments: &[&str]) -> String {
 }
 
 /// A folder of a test, and what lies in it.
-pub struct Place {
+pub struct TestDir {
     dir: TempDir,
 }
 
-impl Place {
-    pub fn new() -> Place {
-        Place { dir: tempfile::tempdir().unwrap() }
+impl TestDir {
+    pub fn new() -> TestDir {
+        TestDir { dir: tempfile::tempdir().unwrap() }
     }
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
@@ -121,7 +121,7 @@ impl Place {
 pub struct Server {
     child: Child,
     pub url: String,
-    pub way: Way,
+    pub endpoint: Endpoint,
     stderr: Mutex<Receiver<String>>,
 }
 
@@ -163,8 +163,8 @@ impl Server {
             let status = child.wait().unwrap();
             return Err((status, stderr.iter().collect()));
         };
-        let way = Way::new(url.trim_start_matches("http://"), namespace);
-        Ok(Server { child, url: url.to_owned(), way, stderr: Mutex::new(stderr) })
+        let endpoint = Endpoint::new(url.trim_start_matches("http://"), namespace);
+        Ok(Server { child, url: url.to_owned(), endpoint, stderr: Mutex::new(stderr) })
     }
 
     /// SIGKILL: what a power cut is to a process. What it had said until then.
@@ -198,7 +198,7 @@ impl Server {
     }
 
     /// Waits for a server that stops by itself, and asks one that does not to stop.
-    pub fn end_within_reason(self) -> (ExitStatus, String) {
+    pub fn stop_or_await_exit(self) -> (ExitStatus, String) {
         // A node that has stopped is not ready; a server that has ended answers nothing.
         let stopped = self.send(&request("GET", "/health/ready", &[], b"")).is_ok_and(|reply| reply.status == 200);
         if stopped {
@@ -208,13 +208,13 @@ impl Server {
     }
 
     /// Waits until the server says a line with this text on standard error.
-    pub fn hear(&self, text: &str) -> String {
+    pub fn await_log(&self, text: &str) -> String {
         loop {
             let line = self
                 .stderr
                 .lock()
                 .unwrap()
-                .recv_timeout(PATIENCE)
+                .recv_timeout(TIMEOUT)
                 .unwrap_or_else(|_| panic!("the server never said {text:?}"));
             if line.contains(text) {
                 return line;
@@ -223,15 +223,15 @@ impl Server {
     }
 
     pub fn connect(&self) -> TcpStream {
-        let stream = self.way.connect().unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        let stream = self.endpoint.connect().unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream
     }
 
     /// Sends a request as it stands, and reads the answer to its end.
     pub fn send(&self, request: &[u8]) -> std::io::Result<Reply> {
-        let mut stream = self.way.connect()?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let mut stream = self.endpoint.connect()?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         // The server may answer and close before it has read everything.
         let _ = stream.write_all(request);
         Reply::read(stream)
@@ -330,7 +330,7 @@ impl Reply {
     }
 }
 
-/// Waits without a condition: what a client thinks, or how long a trouble lasts.
+/// Waits without a condition: a client's think time, or how long a fault lasts.
 #[expect(clippy::disallowed_methods, reason = "the time is what is wanted")]
 pub fn pause(duration: Duration) {
     std::thread::sleep(duration);

@@ -1,4 +1,4 @@
-//! Machines of a network of our own: each a network namespace, each pair with a cable of its own that can be cut in one
+//! Machines of a network of our own: each a network namespace, each pair with a link of its own that can be cut in one
 //! direction or both. All of it is gone when it is dropped.
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
@@ -11,25 +11,25 @@ use std::time::Duration;
 
 /// Namespaces of ours are named so, with the process and a number.
 const PREFIX: &str = "vivarium-test";
-/// A machine listens for others on this port; nobody else is in its namespace.
+/// A machine listens for others on this port; it is alone in its namespace.
 const PORT: u16 = 4100;
-/// Nobody has this address: what is sent to it is lost without a word, as on a cut line.
-const NOBODY: &str = "02:00:00:00:00:99";
+/// No interface has this address: packets to it are dropped silently.
+const BLACK_HOLE: &str = "02:00:00:00:00:99";
 
-/// The way to a server: its address, as seen from inside its network namespace.
+/// A server's address, as seen from inside its network namespace.
 #[derive(Clone, Debug)]
-pub struct Way {
+pub struct Endpoint {
     address: String,
     namespace: Option<String>,
 }
 
-impl Way {
-    pub fn new(address: &str, namespace: Option<&str>) -> Way {
-        Way { address: address.to_owned(), namespace: namespace.map(str::to_owned) }
+impl Endpoint {
+    pub fn new(address: &str, namespace: Option<&str>) -> Endpoint {
+        Endpoint { address: address.to_owned(), namespace: namespace.map(str::to_owned) }
     }
 
     pub fn connect(&self) -> std::io::Result<TcpStream> {
-        self.connect_within(super::PATIENCE)
+        self.connect_within(super::TIMEOUT)
     }
 
     /// A connection. A socket stays in the namespace in which it was made; this thread does not.
@@ -51,8 +51,8 @@ pub struct Network {
 }
 
 impl Network {
-    /// So many machines, each with a cable to each other one. Needs root.
-    pub fn lay(machines: usize) -> Network {
+    /// So many machines, each with a link to each other one. Needs root.
+    pub fn create(machines: usize) -> Network {
         static SERIAL: AtomicUsize = AtomicUsize::new(0);
         sweep();
         let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
@@ -64,21 +64,21 @@ impl Network {
         network
     }
 
-    /// One machine, and its cables to those before it.
+    /// One machine, and its links to those before it.
     fn set_up(&self, machine: usize) -> Result<(), String> {
         let namespace = self.namespace(machine);
         ip(&["netns", "add", namespace])?;
         ip(&["-n", namespace, "link", "set", "lo", "up"])?;
         ip(&["-n", namespace, "address", "add", &format!("{}/32", address(machine)), "dev", "lo"])?;
         for other in 1..machine {
-            let ends = [(machine, other), (other, machine)].map(|(at, to)| (self.namespace(at), cable(to)));
+            let ends = [(machine, other), (other, machine)].map(|(at, to)| (self.namespace(at), link(to)));
             let [(here, mine), (there, theirs)] = &ends;
             ip(&["link", "add", mine, "netns", here, "type", "veth", "peer", "name", theirs, "netns", there])?;
             for (at, to) in [(machine, other), (other, machine)] {
-                let (namespace, cable) = (self.namespace(at), cable(to));
-                ip(&["-n", namespace, "link", "set", &cable, "up"])?;
+                let (namespace, link) = (self.namespace(at), link(to));
+                ip(&["-n", namespace, "link", "set", &link, "up"])?;
                 let (to, from) = (address(to), address(at));
-                ip(&["-n", namespace, "route", "add", &to, "dev", &cable, "src", &from])?;
+                ip(&["-n", namespace, "route", "add", &to, "dev", &link, "src", &from])?;
             }
         }
         Ok(())
@@ -95,15 +95,15 @@ impl Network {
 
     /// What one machine sends to another one is lost from now on.
     pub fn cut(&self, from: usize, to: usize) {
-        let words = ["neigh", "replace", &address(to), "lladdr", NOBODY, "nud", "permanent", "dev", &cable(to)];
+        let words = ["neigh", "replace", &address(to), "lladdr", BLACK_HOLE, "nud", "permanent", "dev", &link(to)];
         ip(&[&["-n", self.namespace(from)], &words[..]].concat()).unwrap();
     }
 
-    /// All cables are whole.
-    pub fn mend(&self) {
+    /// All links are whole.
+    pub fn heal(&self) {
         for from in 1..=self.namespaces.len() {
             for to in (1..=self.namespaces.len()).filter(|to| *to != from) {
-                let _ = ip(&["-n", self.namespace(from), "neigh", "del", &address(to), "dev", &cable(to)]);
+                let _ = ip(&["-n", self.namespace(from), "neigh", "del", &address(to), "dev", &link(to)]);
             }
         }
     }
@@ -121,8 +121,8 @@ fn address(machine: usize) -> String {
     format!("10.77.0.{machine}")
 }
 
-/// A machine's end of the cable to another one.
-fn cable(to: usize) -> String {
+/// A machine's end of the link to another one.
+fn link(to: usize) -> String {
     format!("to{to}")
 }
 

@@ -42,7 +42,7 @@ int fsync(int file) {
 
 /// How much longer a disk takes than it would.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Speed {
+pub struct FsyncDelay {
     pub log_ms: u32,
     pub store_ms: u32,
 }
@@ -66,7 +66,7 @@ impl SlowDisks {
     }
 
     /// Sets the disk of a node. One that was never set is as fast as it is.
-    pub fn set(&self, number: usize, speed: Speed) {
+    pub fn set(&self, number: usize, speed: FsyncDelay) {
         // As a whole: the node may be reading it.
         let next = self.dir.path().join(format!("{number}.next"));
         std::fs::write(&next, format!("{} {}\n", speed.log_ms, speed.store_ms)).unwrap();
@@ -74,7 +74,7 @@ impl SlowDisks {
     }
 
     /// Puts the library before a node's process.
-    pub fn stand_before(&self, command: &mut Command, number: usize) {
+    pub fn preload(&self, command: &mut Command, number: usize) {
         command.env("LD_PRELOAD", self.library()).env("SLOW_DISK", self.speed(number));
     }
 

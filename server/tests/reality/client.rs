@@ -1,9 +1,9 @@
 //! A client of real nodes: does its steps, keeps its idempotency keys, tries again as a simulated one does.
 
 use super::harness::cluster::Cluster;
-use super::harness::network::Way;
+use super::harness::network::Endpoint;
 use super::harness::pause;
-use super::record::{Caller, Record};
+use super::recorder::{Caller, Recorder};
 use std::time::Duration;
 use vivarium_simtests::answer::Disk;
 use vivarium_simtests::client_policy::{ATTEMPTS_MAX, ClientPolicy};
@@ -11,14 +11,14 @@ use vivarium_simtests::history::End;
 use vivarium_simtests::workload::{Sent, Step};
 
 /// How often a client looks whether a node is back.
-const KNOCK: Duration = Duration::from_millis(10);
+const RECONNECT_INTERVAL: Duration = Duration::from_millis(10);
 /// Pages of one walk: more than the workload ever fills.
 const PAGES_MAX: usize = 30;
 
 /// One client.
 pub struct Client<'r> {
     pub cluster: &'r Cluster,
-    pub record: &'r Record,
+    pub recorder: &'r Recorder,
     pub number: u64,
     /// Before each key, where clients of other workloads count their steps too.
     pub prefix: String,
@@ -32,7 +32,7 @@ impl Client<'_> {
         let pauses: u64 = steps.iter().map(|step| step.pause_micros).sum();
         for step in steps {
             pause(Duration::from_micros(step.pause_micros).mul_f64(span.as_micros() as f64 / pauses.max(1) as f64));
-            if self.record.has_enough() {
+            if self.recorder.is_stopping() {
                 return;
             }
             self.take(step);
@@ -78,14 +78,14 @@ impl Client<'_> {
     fn call_any(&mut self, step: &Step) -> Option<End> {
         let key = step.key.as_ref().map(|key| format!("{}{key}", self.prefix));
         let step = Step { key, ..step.clone() };
-        // Who does not need the newest may as well ask another one than wrote it.
+        // A read that may be stale goes to another node than the last write did.
         if !step.freshness.is_newest() {
             self.client_policy.move_on();
         }
         for attempt in 0.. {
-            let way = self.find()?;
+            let endpoint = self.find()?;
             let caller = Caller { client: self.number, patience: self.client_policy.patience(), disk: self.disk };
-            match self.record.call(&way, caller, &step) {
+            match self.recorder.call(&endpoint, caller, &step) {
                 End::Refused(_) => return None,
                 End::Lost(_) if attempt < ATTEMPTS_MAX => pause(self.client_policy.turn_away()),
                 end => return Some(end),
@@ -94,13 +94,13 @@ impl Client<'_> {
         None
     }
 
-    /// The way to a node that runs, or sleeps.
-    fn find(&mut self) -> Option<Way> {
-        while !self.record.is_lost() {
-            if let Some(way) = self.cluster.way(self.client_policy.choose() + 1) {
-                return Some(way);
+    /// The endpoint of a running or paused node.
+    fn find(&mut self) -> Option<Endpoint> {
+        while !self.recorder.has_failed() {
+            if let Some(endpoint) = self.cluster.endpoint(self.client_policy.choose() + 1) {
+                return Some(endpoint);
             }
-            pause(KNOCK);
+            pause(RECONNECT_INTERVAL);
             self.client_policy.move_on();
         }
         None

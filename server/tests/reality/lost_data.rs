@@ -2,7 +2,7 @@
 //! always whole.
 
 use super::harness::cluster::{Cluster, post, until};
-use super::record::Record;
+use super::recorder::Recorder;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
@@ -13,50 +13,50 @@ use std::time::Duration;
 const VIEW_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The store is rebuilt from the log or from a peer. No promise is lost with it, so the node keeps its id.
-pub fn wipe_store(cluster: &Cluster, record: &Record, node: usize) {
+pub fn wipe_store(cluster: &Cluster, recorder: &Recorder, node: usize) {
     let before = await_voter(cluster, node);
-    record.kill(node, cluster.take(node));
+    recorder.kill(node, cluster.take(node));
     remove(cluster, node, &["store"]);
     cluster.serve(node);
     assert_eq!(await_voter(cluster, node), before);
 }
 
 /// The node has forgotten its votes, and must return under a new id.
-pub fn wipe_log(cluster: &Cluster, record: &Record, node: usize) {
+pub fn wipe_log(cluster: &Cluster, recorder: &Recorder, node: usize) {
     let before = await_voter(cluster, node);
-    record.kill(node, cluster.take(node));
+    recorder.kill(node, cluster.take(node));
     remove(cluster, node, &["log", "store", "started"]);
     cluster.serve(node);
     let after = await_voter(cluster, node);
     assert_ne!(after, before, "a wiped node votes under its old id");
-    record.note(&format!("machine {node} was node {before} and is node {after}"));
+    recorder.note(&format!("machine {node} was node {before} and is node {after}"));
 }
 
 /// The node refuses the empty mount point and leaves it empty.
-pub fn unmount(cluster: &Cluster, record: &Record, node: usize) {
+pub fn unmount(cluster: &Cluster, recorder: &Recorder, node: usize) {
     let (folder, before) = (cluster.data(node), await_voter(cluster, node));
     let disk = format!("{folder}.unmounted");
-    record.kill(node, cluster.take(node));
+    recorder.kill(node, cluster.take(node));
     fs::rename(&folder, &disk).unwrap();
     fs::create_dir(&folder).unwrap();
-    let (_, words) = cluster.try_serve(node).expect_err("an empty mount point becomes no database");
-    assert!(words.contains("cluster init"), "{words}");
+    let (_, message) = cluster.try_serve(node).expect_err("an empty mount point becomes no database");
+    assert!(message.contains("cluster init"), "{message}");
     fs::rename(&disk, &folder).expect("the mount point is still empty");
     cluster.serve(node);
     assert_eq!(await_voter(cluster, node), before);
 }
 
 /// A leader that holds newer acknowledgements of the node stops it, and it returns under a new id. With any other leader it catches up.
-pub fn restore_older_copy(cluster: &Cluster, record: &Record, node: usize) {
+pub fn restore_older_copy(cluster: &Cluster, recorder: &Recorder, node: usize) {
     let folder = cluster.data(node);
-    let copy = cluster.site.place.text("older-copy");
-    record.kill(node, cluster.take(node));
+    let copy = cluster.deployment.test_dir.text("older-copy");
+    recorder.kill(node, cluster.take(node));
     assert!(Command::new("cp").args(["-a", &folder, &copy]).status().unwrap().success());
     cluster.serve(node);
     let before = await_voter(cluster, node);
-    record.kill(node, cluster.take(node));
+    recorder.kill(node, cluster.take(node));
     // An entry that only the leader and this node hold could be lost for good: the documented limit of what can be detected.
-    for other in (1..=cluster.site.nodes).filter(|other| *other != node) {
+    for other in (1..=cluster.deployment.nodes).filter(|other| *other != node) {
         until("the other nodes hold every commit", || strong_read(cluster, other));
     }
     fs::remove_dir_all(&folder).unwrap();
@@ -69,14 +69,14 @@ pub fn restore_older_copy(cluster: &Cluster, record: &Record, node: usize) {
             strong_read(cluster, node).map(|()| None)
         })
     });
-    if let Some((status, words)) = &exit {
-        assert!(status.code() == Some(7) && words.contains("older copy"), "{status}: {words}");
-        record.hear(node, words);
+    if let Some((status, message)) = &exit {
+        assert!(status.code() == Some(7) && message.contains("older copy"), "{status}: {message}");
+        recorder.check_log(node, message);
         cluster.serve(node);
     }
     let after = await_voter(cluster, node);
     assert_eq!(after != before, exit.is_some());
-    record.note(&format!("machine {node} was node {before} and is node {after}"));
+    recorder.note(&format!("machine {node} was node {before} and is node {after}"));
 }
 
 fn remove(cluster: &Cluster, node: usize, names: &[&str]) {
@@ -91,7 +91,8 @@ fn await_voter(cluster: &Cluster, node: usize) -> String {
         strong_read(cluster, node)?;
         let view = query(cluster, node, "/admin/graphql", "{ cluster { node members { node part } } }")?;
         let (id, members) = (view["cluster"]["node"].as_str()?, view["cluster"]["members"].as_array()?);
-        let all_vote = members.len() == cluster.site.nodes && members.iter().all(|member| member["part"] == "VOTER");
+        let all_vote =
+            members.len() == cluster.deployment.nodes && members.iter().all(|member| member["part"] == "VOTER");
         (all_vote && members.iter().any(|member| member["node"] == id)).then(|| id.to_owned())
     })
 }
@@ -102,7 +103,7 @@ fn strong_read(cluster: &Cluster, node: usize) -> Option<()> {
 }
 
 fn query(cluster: &Cluster, node: usize, path: &str, document: &str) -> Option<Value> {
-    let reply = post(&cluster.way(node)?, path, &[], &json!({ "query": document }), VIEW_TIME_MAX).ok()?;
+    let reply = post(&cluster.endpoint(node)?, path, &[], &json!({ "query": document }), VIEW_TIME_MAX).ok()?;
     let mut response: Value = serde_json::from_slice(&reply.body).ok()?;
     response.get("errors").is_none().then(|| response["data"].take())
 }

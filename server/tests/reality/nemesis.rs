@@ -2,22 +2,22 @@
 
 use super::harness::cluster::{Cluster, post, until};
 use super::harness::pause;
-use super::harness::slow::Speed;
+use super::harness::slow::FsyncDelay;
 use super::lost_data;
-use super::record::Record;
+use super::recorder::Recorder;
 use serde_json::json;
 use std::time::Duration;
 use vivarium_simtests::rng::Rng;
 
-/// A node that is asked who leads answers in this time or is passed over: it may sleep.
-const WORD_TIME_MAX: Duration = Duration::from_millis(500);
+/// A node names its leader in this time or is passed over: it may be paused.
+const VIEW_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// An fsync of the log that lasts until the fault ends.
-const STALL: Speed = Speed { log_ms: 600_000, store_ms: 0 };
+const STALL: FsyncDelay = FsyncDelay { log_ms: 600_000, store_ms: 0 };
 
 /// What goes wrong.
 #[derive(Clone, Copy, Debug)]
-pub enum Mischief {
+pub enum Fault {
     /// `kill -9`.
     KillLeader,
     KillOne,
@@ -32,18 +32,18 @@ pub enum Mischief {
     /// The disk below it is full, and then it is not.
     FillLeader,
     FillOne,
-    /// Nobody hears the leader, nor does it hear anybody.
-    LeaderAlone,
-    /// One that does not lead is alone.
-    OtherAlone,
-    /// Nobody hears the leader; it hears all.
-    LeaderMute,
-    /// The leader hears nobody; all hear it.
-    LeaderDeaf,
-    /// Two do not hear each other; the leader hears both.
-    OthersApart,
-    /// The leader and one other do not hear each other; the third hears both.
-    LeaderApart,
+    /// All packets to and from the leader are dropped.
+    IsolateLeader,
+    /// The same for a follower.
+    IsolateFollower,
+    /// Only the leader's outgoing packets are dropped.
+    DropFromLeader,
+    /// Only its incoming packets are dropped.
+    DropToLeader,
+    /// The followers do not reach each other; the leader reaches both.
+    SplitFollowers,
+    /// The leader and one follower do not reach each other; the third node reaches both.
+    SplitLeaderAndFollower,
     /// The fsyncs of one node's log do not return.
     StallLeader,
     StallFollower,
@@ -64,60 +64,54 @@ pub enum Mischief {
 }
 
 /// What happens to processes.
-pub const PROCESSES: [Mischief; 7] = [
-    Mischief::KillLeader,
-    Mischief::KillOne,
-    Mischief::KillTwo,
-    Mischief::KillAll,
-    Mischief::PauseLeader,
-    Mischief::PauseTwo,
-    Mischief::RestartEach,
+pub const PROCESSES: [Fault; 7] = [
+    Fault::KillLeader,
+    Fault::KillOne,
+    Fault::KillTwo,
+    Fault::KillAll,
+    Fault::PauseLeader,
+    Fault::PauseTwo,
+    Fault::RestartEach,
 ];
 /// What happens to disks and processes: a node of a full disk has to be started again.
-pub const DISKS_AND_PROCESSES: [Mischief; 9] = {
+pub const DISKS_AND_PROCESSES: [Fault; 9] = {
     let [one, two, three, four, five, six, seven] = PROCESSES;
-    [one, two, three, four, five, six, seven, Mischief::FillLeader, Mischief::FillOne]
+    [one, two, three, four, five, six, seven, Fault::FillLeader, Fault::FillOne]
 };
 /// What happens between machines.
-pub const NETWORKS: [Mischief; 6] = [
-    Mischief::LeaderAlone,
-    Mischief::OtherAlone,
-    Mischief::LeaderMute,
-    Mischief::LeaderDeaf,
-    Mischief::OthersApart,
-    Mischief::LeaderApart,
+pub const NETWORKS: [Fault; 6] = [
+    Fault::IsolateLeader,
+    Fault::IsolateFollower,
+    Fault::DropFromLeader,
+    Fault::DropToLeader,
+    Fault::SplitFollowers,
+    Fault::SplitLeaderAndFollower,
 ];
 
 /// Faults of a machine's resources. None of them may stop a node.
-pub const RESOURCES: [Mischief; 5] = [
-    Mischief::StallLeader,
-    Mischief::StallFollower,
-    Mischief::SlowLogs,
-    Mischief::SlowStore,
-    Mischief::IdleConnections,
-];
+pub const RESOURCES: [Fault; 5] =
+    [Fault::StallLeader, Fault::StallFollower, Fault::SlowLogs, Fault::SlowStore, Fault::IdleConnections];
 /// Faults of one data folder at a time.
-pub const FOLDERS: [Mischief; 4] =
-    [Mischief::WipeStore, Mischief::WipeLog, Mischief::RestoreOlderCopy, Mischief::Unmount];
+pub const FOLDERS: [Fault; 4] = [Fault::WipeStore, Fault::WipeLog, Fault::RestoreOlderCopy, Fault::Unmount];
 
 /// All of these once, in the order of the seed.
-pub fn disturb(cluster: &Cluster, record: &Record, mischiefs: &[Mischief], rng: &mut Rng) {
-    let mut left = mischiefs.to_vec();
+pub fn inject(cluster: &Cluster, recorder: &Recorder, faults: &[Fault], rng: &mut Rng) {
+    let mut left = faults.to_vec();
     while !left.is_empty() {
-        let mischief = left.swap_remove(rng.below(left.len() as u64) as usize);
+        let fault = left.swap_remove(rng.below(left.len() as u64) as usize);
         pause(Duration::from_millis(rng.between(100, 600)));
         let leader = until("one leads", || leader(cluster));
-        record.note(&format!("{mischief:?}; node {leader} leads"));
-        let scene = Scene { cluster, record, leader };
-        scene.play(mischief, rng);
+        recorder.note(&format!("{fault:?}; node {leader} leads"));
+        let injector = Injector { cluster, recorder, leader };
+        injector.inject(fault, rng);
     }
 }
 
 /// The first machine whose node takes itself for the leader.
 fn leader(cluster: &Cluster) -> Option<usize> {
-    (1..=cluster.site.nodes).find_map(|node| {
+    (1..=cluster.deployment.nodes).find_map(|node| {
         let body = json!({ "query": "{ cluster { node leader } }" });
-        let reply = post(&cluster.way(node)?, "/admin/graphql", &[], &body, WORD_TIME_MAX).ok()?;
+        let reply = post(&cluster.endpoint(node)?, "/admin/graphql", &[], &body, VIEW_TIME_MAX).ok()?;
         // A process that is killed may leave half a response.
         let response: serde_json::Value = serde_json::from_slice(&reply.body).ok()?;
         let view = &response["data"]["cluster"];
@@ -125,109 +119,109 @@ fn leader(cluster: &Cluster) -> Option<usize> {
     })
 }
 
-struct Scene<'a> {
+struct Injector<'a> {
     cluster: &'a Cluster,
-    record: &'a Record,
+    recorder: &'a Recorder,
     leader: usize,
 }
 
-impl Scene<'_> {
-    fn play(&self, mischief: Mischief, rng: &mut Rng) {
+impl Injector<'_> {
+    fn inject(&self, fault: Fault, rng: &mut Rng) {
         // Often longer than an election takes.
-        let lasts = Duration::from_millis(rng.between(300, 1800));
-        let any = rng.between(1, self.cluster.site.nodes as u64) as usize;
-        let all: Vec<usize> = (1..=self.cluster.site.nodes).collect();
+        let duration = Duration::from_millis(rng.between(300, 1800));
+        let any = rng.between(1, self.cluster.deployment.nodes as u64) as usize;
+        let all: Vec<usize> = (1..=self.cluster.deployment.nodes).collect();
         let others: Vec<usize> = all.iter().copied().filter(|node| *node != self.leader).collect();
         let other = *rng.pick(&others);
-        match mischief {
-            Mischief::KillLeader => self.kill(&[self.leader], lasts),
-            Mischief::KillOne => self.kill(&[any], lasts),
-            Mischief::KillTwo => self.kill(&[self.leader, other], lasts),
-            Mischief::KillAll => self.kill(&all, lasts),
-            Mischief::PauseLeader => self.pause(&[self.leader], lasts),
-            Mischief::PauseTwo => self.pause(&[any, if any == other { self.leader } else { other }], lasts),
-            Mischief::RestartEach => self.restart(&all),
-            Mischief::FillLeader => self.fill(self.leader, lasts),
-            Mischief::FillOne => self.fill(any, lasts),
-            Mischief::LeaderAlone => self.cut(&both_ways(&[self.leader], &others), lasts),
-            Mischief::OtherAlone => {
+        match fault {
+            Fault::KillLeader => self.kill(&[self.leader], duration),
+            Fault::KillOne => self.kill(&[any], duration),
+            Fault::KillTwo => self.kill(&[self.leader, other], duration),
+            Fault::KillAll => self.kill(&all, duration),
+            Fault::PauseLeader => self.pause(&[self.leader], duration),
+            Fault::PauseTwo => self.pause(&[any, if any == other { self.leader } else { other }], duration),
+            Fault::RestartEach => self.restart(&all),
+            Fault::FillLeader => self.fill(self.leader, duration),
+            Fault::FillOne => self.fill(any, duration),
+            Fault::IsolateLeader => self.cut(&both_ways(&[self.leader], &others), duration),
+            Fault::IsolateFollower => {
                 let rest: Vec<usize> = all.into_iter().filter(|node| *node != other).collect();
-                self.cut(&both_ways(&[other], &rest), lasts);
+                self.cut(&both_ways(&[other], &rest), duration);
             }
-            Mischief::LeaderMute => self.cut(&one_way(&[self.leader], &others), lasts),
-            Mischief::LeaderDeaf => self.cut(&one_way(&others, &[self.leader]), lasts),
-            Mischief::OthersApart => self.cut(&both_ways(&others[..1], &others[1..]), lasts),
-            Mischief::LeaderApart => self.cut(&both_ways(&[self.leader], &[other]), lasts),
-            Mischief::StallLeader => self.slow_down(&[self.leader], STALL, lasts),
-            Mischief::StallFollower => self.slow_down(&[other], STALL, 2 * lasts),
-            Mischief::SlowLogs => self.slow_down(&all, Speed { log_ms: 100, store_ms: 0 }, 2 * lasts),
-            Mischief::SlowStore => self.slow_down(&[any], Speed { log_ms: 0, store_ms: 400 }, 2 * lasts),
-            Mischief::IdleConnections => self.hold_connections(any, lasts),
-            Mischief::WipeStore => lost_data::wipe_store(self.cluster, self.record, any),
-            Mischief::WipeLog => lost_data::wipe_log(self.cluster, self.record, any),
-            Mischief::RestoreOlderCopy => lost_data::restore_older_copy(self.cluster, self.record, other),
-            Mischief::Unmount => lost_data::unmount(self.cluster, self.record, any),
+            Fault::DropFromLeader => self.cut(&one_way(&[self.leader], &others), duration),
+            Fault::DropToLeader => self.cut(&one_way(&others, &[self.leader]), duration),
+            Fault::SplitFollowers => self.cut(&both_ways(&others[..1], &others[1..]), duration),
+            Fault::SplitLeaderAndFollower => self.cut(&both_ways(&[self.leader], &[other]), duration),
+            Fault::StallLeader => self.slow_down(&[self.leader], STALL, duration),
+            Fault::StallFollower => self.slow_down(&[other], STALL, 2 * duration),
+            Fault::SlowLogs => self.slow_down(&all, FsyncDelay { log_ms: 100, store_ms: 0 }, 2 * duration),
+            Fault::SlowStore => self.slow_down(&[any], FsyncDelay { log_ms: 0, store_ms: 400 }, 2 * duration),
+            Fault::IdleConnections => self.hold_connections(any, duration),
+            Fault::WipeStore => lost_data::wipe_store(self.cluster, self.recorder, any),
+            Fault::WipeLog => lost_data::wipe_log(self.cluster, self.recorder, any),
+            Fault::RestoreOlderCopy => lost_data::restore_older_copy(self.cluster, self.recorder, other),
+            Fault::Unmount => lost_data::unmount(self.cluster, self.recorder, any),
         }
     }
 
-    fn slow_down(&self, nodes: &[usize], delay: Speed, lasts: Duration) {
+    fn slow_down(&self, nodes: &[usize], delay: FsyncDelay, duration: Duration) {
         for node in nodes {
             self.cluster.delay_fsync(*node, delay);
         }
-        pause(lasts);
+        pause(duration);
         for node in nodes {
-            self.cluster.delay_fsync(*node, Speed::default());
+            self.cluster.delay_fsync(*node, FsyncDelay::default());
         }
-        self.record.note(&format!("the disks of {nodes:?} are fast again"));
+        self.recorder.note(&format!("the disks of {nodes:?} are fast again"));
     }
 
-    fn hold_connections(&self, node: usize, lasts: Duration) {
-        let way = until("the node runs", || self.cluster.way(node));
-        let files = self.cluster.site.files_max.expect("the nodes have a limit of open files");
+    fn hold_connections(&self, node: usize, duration: Duration) {
+        let endpoint = until("the node runs", || self.cluster.endpoint(node));
+        let files = self.cluster.deployment.files_max.expect("the nodes have a limit of open files");
         // Connecting fails when the listener's backlog is full, or another fault has killed the node.
-        let idle: Vec<_> = (0..files).map_while(|_| way.connect_within(lasts).ok()).collect();
-        pause(lasts);
-        self.record.note(&format!("{} idle connections to {node} close", idle.len()));
+        let idle: Vec<_> = (0..files).map_while(|_| endpoint.connect_within(duration).ok()).collect();
+        pause(duration);
+        self.recorder.note(&format!("{} idle connections to {node} close", idle.len()));
     }
 
-    fn kill(&self, nodes: &[usize], lasts: Duration) {
+    fn kill(&self, nodes: &[usize], duration: Duration) {
         let servers: Vec<_> = nodes.iter().map(|node| self.cluster.take(*node)).collect();
         for (node, server) in nodes.iter().zip(servers) {
-            self.record.kill(*node, server);
+            self.recorder.kill(*node, server);
         }
-        pause(lasts);
+        pause(duration);
         for node in nodes {
             self.cluster.serve(*node);
         }
-        self.record.note(&format!("{nodes:?} run again"));
+        self.recorder.note(&format!("{nodes:?} run again"));
     }
 
-    fn pause(&self, nodes: &[usize], lasts: Duration) {
+    fn pause(&self, nodes: &[usize], duration: Duration) {
         for node in nodes {
             self.cluster.pause(*node);
         }
-        pause(lasts);
+        pause(duration);
         for node in nodes {
-            self.cluster.wake(*node);
+            self.cluster.resume(*node);
         }
-        self.record.note(&format!("{nodes:?} woke"));
+        self.recorder.note(&format!("{nodes:?} woke"));
     }
 
     fn restart(&self, nodes: &[usize]) {
         for node in nodes {
-            let (status, words) = self.cluster.take(*node).stop();
-            assert!(status.success(), "node {node}: {status}: {words}");
-            self.record.hear(*node, &words);
+            let (status, message) = self.cluster.take(*node).stop();
+            assert!(status.success(), "node {node}: {status}: {message}");
+            self.recorder.check_log(*node, &message);
             self.cluster.serve(*node);
             self.cluster.ready(*node);
         }
-        self.record.note("all have been restarted");
+        self.recorder.note("all have been restarted");
     }
 
-    fn fill(&self, node: usize, lasts: Duration) {
-        let disk = &self.cluster.site.disks[node - 1];
+    fn fill(&self, node: usize, duration: Duration) {
+        let disk = &self.cluster.deployment.disks[node - 1];
         disk.fill();
-        pause(lasts);
+        pause(duration);
         disk.empty();
         // One that had nothing to write meanwhile goes on.
         let ended = until("it ends or goes on", || {
@@ -235,23 +229,23 @@ impl Scene<'_> {
             (ended || self.cluster.is_ready(node)).then_some(ended)
         });
         if ended {
-            let (status, words) = self.cluster.take(node).end();
-            assert_eq!(status.code(), Some(7), "node {node}: {words}");
-            assert!(words.contains("No space left"), "node {node}: {words}");
-            self.record.hear(node, &words);
+            let (status, message) = self.cluster.take(node).end();
+            assert_eq!(status.code(), Some(7), "node {node}: {message}");
+            assert!(message.contains("No space left"), "node {node}: {message}");
+            self.recorder.check_log(node, &message);
             self.cluster.serve(node);
         }
-        self.record.note(&format!("there is room on {node} again; it had ended: {ended}"));
+        self.recorder.note(&format!("there is room on {node} again; it had ended: {ended}"));
     }
 
-    fn cut(&self, links: &[(usize, usize)], lasts: Duration) {
-        let network = self.cluster.site.network.as_ref().expect("only nodes of a network are cut off");
+    fn cut(&self, links: &[(usize, usize)], duration: Duration) {
+        let network = self.cluster.deployment.network.as_ref().expect("only nodes of a network are cut off");
         for (from, to) in links {
             network.cut(*from, *to);
         }
-        pause(lasts);
-        network.mend();
-        self.record.note("the network is whole");
+        pause(duration);
+        network.heal();
+        self.recorder.note("the network is whole");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::client::Client;
 use super::harness::cluster::{Cluster, post, until};
-use super::record::{Caller, Keeper, Record};
+use super::recorder::{Caller, HistoryGuard, Recorder};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use vivarium_simtests::answer::Disk;
@@ -15,7 +15,7 @@ use vivarium_simtests::rng::Rng;
 use vivarium_simtests::workload::{Action, Step, Workload};
 
 /// A healthy node answers in this time.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Writes, and reads after them, that each node of a healed cluster must answer.
 const PROBES: usize = 3;
 /// Fewer calls that were done prove nothing.
@@ -89,7 +89,7 @@ impl Load {
 /// A run of a cluster.
 pub struct Run<'a> {
     pub cluster: &'a Cluster,
-    pub record: &'a Record,
+    pub recorder: &'a Recorder,
     pub load: Load,
     pub seed: u64,
     /// Whether nodes may say that they are in trouble of their own.
@@ -102,63 +102,63 @@ impl Run<'_> {
         let clients = self.load.draw(self.seed);
         std::thread::scope(|scope| {
             for (number, prefix, steps) in clients {
-                let client_policy = ClientPolicy::new(number, self.cluster.site.nodes as u64, self.seed);
-                let (cluster, record, disk) = (self.cluster, self.record, self.disk);
-                let client = Client { cluster, record, number, prefix, client_policy, disk };
+                let client_policy = ClientPolicy::new(number, self.cluster.deployment.nodes as u64, self.seed);
+                let (cluster, recorder, disk) = (self.cluster, self.recorder, self.disk);
+                let client = Client { cluster, recorder, number, prefix, client_policy, disk };
                 scope.spawn(move || client.run(&steps, self.load.span));
             }
             // Also when it panics, or the clients would go on.
-            let _end = Keeper(self.record);
+            let _end = HistoryGuard(self.recorder);
             act();
         });
-        self.record.note("the clients are done");
+        self.recorder.note("the clients are done");
     }
 
     /// All nodes agree on a leader, and each of them writes and reads.
     pub fn recover(&self) {
-        let all: Vec<usize> = (1..=self.cluster.site.nodes).collect();
+        let all: Vec<usize> = (1..=self.cluster.deployment.nodes).collect();
         let since = Instant::now();
         for node in &all {
             self.cluster.ready(*node);
         }
         let leader = self.cluster.leader(&all);
-        self.record.note(&format!("all are ready after {} ms, node {leader} leads", since.elapsed().as_millis()));
+        self.recorder.note(&format!("all are ready after {} ms, node {leader} leads", since.elapsed().as_millis()));
     }
 
     /// Each node writes and reads. `round` tells these probes from others.
     pub fn probe(&self, round: usize) {
         let workload = self.load.workloads[0];
-        for node in 1..=self.cluster.site.nodes {
+        for node in 1..=self.cluster.deployment.nodes {
             for number in 0..PROBES {
-                let number = ((round * self.cluster.site.nodes + node) * PROBES + number) as u64;
-                self.insist(node, Some(format!("probe-{number}")), workload.probe(number));
-                self.insist(node, None, workload.look());
+                let number = ((round * self.cluster.deployment.nodes + node) * PROBES + number) as u64;
+                self.call_until_done(node, Some(format!("probe-{number}")), workload.probe(number));
+                self.call_until_done(node, None, workload.look());
             }
         }
     }
 
     /// Makes a call through a node until it is done.
-    fn insist(&self, node: usize, key: Option<String>, action: Action) {
+    fn call_until_done(&self, node: usize, key: Option<String>, action: Action) {
         let step = Step::at_once(key, action);
-        let caller = Caller { client: 0, patience: PATIENCE, disk: Disk::Sound };
+        let caller = Caller { client: 0, patience: TIMEOUT, disk: Disk::Sound };
         until("a healthy node answers", || {
-            let end = self.record.call(&self.cluster.way(node)?, caller, &step);
+            let end = self.recorder.call(&self.cluster.endpoint(node)?, caller, &step);
             assert!(!matches!(end, End::Refused(_)), "{step:?}: {end:?}");
             matches!(end, End::Done { .. }).then_some(())
         });
     }
 
-    /// Everything that was told is there, through every node, and each index says what the documents say.
+    /// Every acknowledged write is there, through every node, and each index says what the documents say.
     pub fn audit(&self) {
-        for node in 1..=self.cluster.site.nodes {
+        for node in 1..=self.cluster.deployment.nodes {
             let audited = self.audit_node(node);
             audited.unwrap_or_else(|violation| panic!("node {node}: {violation}"));
         }
-        self.record.note("every node was audited");
+        self.recorder.note("every node was audited");
     }
 
     fn audit_node(&self, node: usize) -> Result<(), Violation> {
-        let known = self.record.known();
+        let known = self.recorder.known();
         self.verify(node);
         let (version, found) = self.read_all(node)?;
         content::check_told(&known, version)?;
@@ -174,14 +174,14 @@ impl Run<'_> {
 
     fn verify(&self, node: usize) {
         let body = json!({ "query": "{ verify { problems } }" });
-        let reply = post(&self.cluster.way(node).unwrap(), "/admin/graphql", &[], &body, PATIENCE).unwrap();
+        let reply = post(&self.cluster.endpoint(node).unwrap(), "/admin/graphql", &[], &body, TIMEOUT).unwrap();
         assert_eq!(reply.json()["data"]["verify"]["problems"], json!([]), "node {node}: {}", reply.text());
     }
 
     fn read_all(&self, node: usize) -> Result<(u64, State), Violation> {
         let document = dump::document(self.load.workloads[0]);
         let body = json!({ "query": document });
-        let reply = post(&self.cluster.way(node).unwrap(), "/graphql", &[], &body, PATIENCE).unwrap();
+        let reply = post(&self.cluster.endpoint(node).unwrap(), "/graphql", &[], &body, TIMEOUT).unwrap();
         let answer = reply.json();
         assert!(answer.get("errors").is_none(), "node {node}: {answer}");
         let version = reply.header("vivarium-version").and_then(|version| version.parse().ok());
@@ -193,20 +193,20 @@ impl Run<'_> {
     /// Sends a mutation that had no answer again, under its key, until it has one.
     fn repeat(&self, node: usize, key: &str, action: &Action) -> End {
         let step = Step::at_once(Some(key.to_owned()), action.clone());
-        let caller = Caller { client: 0, patience: PATIENCE, disk: Disk::Sound };
+        let caller = Caller { client: 0, patience: TIMEOUT, disk: Disk::Sound };
         until("a lost call is resolved", || {
-            let end = self.record.call(&self.cluster.way(node)?, caller, &step);
+            let end = self.recorder.call(&self.cluster.endpoint(node)?, caller, &step);
             (!matches!(end, End::Lost(_))).then_some(end)
         })
     }
 
-    /// All that anybody was answered is what the model says, in some order that keeps real time.
+    /// Every response is what the model says, in some order that keeps real time.
     pub fn check(&self) {
-        let found = self.record.violation().map_or_else(|| self.record.with_history(|history| check(history)), Err);
+        let found = self.recorder.violation().map_or_else(|| self.recorder.with_history(|history| check(history)), Err);
         found.unwrap_or_else(|violation| panic!("{violation}"));
-        let tally = self.record.with_history(|history| Tally::of(history));
-        self.record.note(&format!("seed {}: {tally:?}", self.seed));
-        assert!(tally.done >= DONE_MIN, "so few answers prove nothing: {tally:?}");
+        let counts = self.recorder.with_history(|history| CallCounts::of(history));
+        self.recorder.note(&format!("seed {}: {counts:?}", self.seed));
+        assert!(counts.done >= DONE_MIN, "so few answers prove nothing: {counts:?}");
     }
 }
 
@@ -217,24 +217,24 @@ pub fn check(history: &History) -> Result<(), Violation> {
 
 /// How the calls of clients ended.
 #[derive(Debug, Default)]
-struct Tally {
+struct CallCounts {
     of: u64,
     done: u64,
     refused: u64,
     lost: u64,
 }
 
-impl Tally {
-    fn of(history: &History) -> Tally {
-        let mut tally = Tally::default();
+impl CallCounts {
+    fn of(history: &History) -> CallCounts {
+        let mut counts = CallCounts::default();
         for call in history.calls.iter().filter(|call| call.client > 0) {
-            tally.of += 1;
+            counts.of += 1;
             match call.end {
-                End::Done { .. } => tally.done += 1,
-                End::Refused(_) => tally.refused += 1,
-                End::Lost(_) | End::Open => tally.lost += 1,
+                End::Done { .. } => counts.done += 1,
+                End::Refused(_) => counts.refused += 1,
+                End::Lost(_) | End::Open => counts.lost += 1,
             }
         }
-        tally
+        counts
     }
 }

@@ -1,10 +1,10 @@
 //! The last release and this one in one cluster. `VIVARIUM_LAST_RELEASE` names the older binary, which `make upgrade` builds.
 
-use super::harness::cluster::{Cluster, Site, until};
+use super::harness::cluster::{Cluster, Deployment, until};
 use super::harness::{BINARY, NOTES, run, succeed};
-use super::record::Record;
+use super::recorder::Recorder;
 use super::run::{Load, TASKS};
-use super::{NODES, run_and_check, site};
+use super::{NODES, deployment, run_and_check};
 use serde_json::json;
 
 /// Calls that clients complete under each leader, in each mix of releases.
@@ -19,22 +19,22 @@ fn url(cluster: &Cluster, node: usize) -> String {
 }
 
 fn restart_with(cluster: &Cluster, node: usize, binary: &str) {
-    let (status, words) = cluster.take(node).stop();
-    assert!(status.success() && !words.contains("panicked"), "node {node}: {status}: {words}");
+    let (status, message) = cluster.take(node).stop();
+    assert!(status.success() && !message.contains("panicked"), "node {node}: {status}: {message}");
     cluster.install(node, binary);
     cluster.serve(node);
     cluster.ready(node);
 }
 
 /// Lets each node lead for some calls, so that commits are forwarded from each release to the other.
-fn rotate_leader(cluster: &Cluster, record: &Record) {
+fn rotate_leader(cluster: &Cluster, recorder: &Recorder) {
     for node in 1..=NODES {
         until("the node leads", || {
             run(&["cluster", "transfer-leader", &node.to_string(), "--url", &url(cluster, node)]);
             (cluster.leader(&[1, 2, 3]) == node).then_some(())
         });
-        let done = record.done();
-        until("clients complete calls", || (record.done() >= done + CALLS_PER_LEADER).then_some(()));
+        let done = recorder.done();
+        until("clients complete calls", || (recorder.done() >= done + CALLS_PER_LEADER).then_some(()));
     }
 }
 
@@ -43,15 +43,15 @@ fn rotate_leader(cluster: &Cluster, record: &Record) {
 fn a_cluster_under_load_goes_up_and_back_node_by_node() {
     let old = last_release();
     let load = Load { name: "upgrade", ..TASKS.stretched(4) };
-    run_and_check(Site { binary: old.clone(), ..site(load) }, load, 8, |cluster, record| {
+    run_and_check(Deployment { binary: old.clone(), ..deployment(load) }, load, 8, |cluster, recorder| {
         for binary in [BINARY, &old] {
             for node in 1..=NODES {
                 restart_with(cluster, node, binary);
-                record.note(&format!("node {node} runs {binary}"));
-                rotate_leader(cluster, record);
+                recorder.note(&format!("node {node} runs {binary}"));
+                rotate_leader(cluster, recorder);
                 if node == 1 {
                     // Its store then comes from a node of the other release.
-                    super::lost_data::wipe_store(cluster, record, node);
+                    super::lost_data::wipe_store(cluster, recorder, node);
                 }
             }
         }
@@ -61,11 +61,11 @@ fn a_cluster_under_load_goes_up_and_back_node_by_node() {
 #[test]
 #[ignore = "needs the last release: make upgrade"]
 fn a_conversion_waits_for_the_last_node_of_the_older_release() {
-    let cluster = Cluster::found(Site { binary: last_release(), ..Site::new(NODES, NOTES) });
+    let cluster = Cluster::bootstrap(Deployment { binary: last_release(), ..Deployment::new(NODES, NOTES) });
     let create = r#"mutation { createNote(data: { number: 1, text: "", pair: 7 }) { note { id } } }"#;
     cluster.with(1, |server| server.data(create, json!({})));
     let apply = |sdl: &str| {
-        let file = cluster.site.place.write("next.graphql", sdl);
+        let file = cluster.deployment.test_dir.write("next.graphql", sdl);
         run(&["schema", "apply", &file, "--force", "--url", &url(&cluster, 1)])
     };
     let read = r#"{ notes(where: { text: { eq: "" } }) { nodes { pair } } }"#;
@@ -95,14 +95,19 @@ fn a_conversion_waits_for_the_last_node_of_the_older_release() {
 fn an_older_node_sees_none_of_many_links_that_a_newer_one_deleted() {
     // More than a delete removes one by one when it may write a tombstone.
     const LINKS: usize = 2_500;
-    let cluster = Cluster::found(Site { binary: last_release(), ..Site::new(NODES, NOTES) });
+    let cluster = Cluster::bootstrap(Deployment { binary: last_release(), ..Deployment::new(NODES, NOTES) });
     restart_with(&cluster, 2, BINARY);
     let data = |node, document: &str| cluster.with(node, |server| server.data(document, json!({})));
     data(2, r#"mutation { createTag(data: { slug: "all" }) { tag { id } } }"#);
     let lines: Vec<_> = (0..LINKS)
         .map(|number| json!({ "number": number, "text": "", "tags": [{ "slug": "all" }] }).to_string())
         .collect();
-    succeed(&["import", &cluster.site.place.write("Note.jsonl", &lines.join("\n")), "--url", &url(&cluster, 2)]);
+    succeed(&[
+        "import",
+        &cluster.deployment.test_dir.write("Note.jsonl", &lines.join("\n")),
+        "--url",
+        &url(&cluster, 2),
+    ]);
     let tags =
         || data(3, "{ note(by: { number: 2000 }) { tags { totalCount } } }")["note"]["tags"]["totalCount"].take();
     assert_eq!(tags(), 1);

@@ -4,7 +4,7 @@
 
 use super::harness::Server;
 use super::harness::cluster::post;
-use super::harness::network::Way;
+use super::harness::network::Endpoint;
 use serde_json::json;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,12 +16,12 @@ use vivarium_simtests::history::{End, History, Known, Moment};
 use vivarium_simtests::workload::{Action, Asked, Reply, Step};
 
 /// All calls of a run, and what went wrong with its nodes meanwhile.
-pub struct Record {
+pub struct Recorder {
     name: String,
     since: Instant,
     inner: Mutex<Inner>,
     /// Clients begin no more steps.
-    enough: AtomicBool,
+    stopping: AtomicBool,
     /// Clients give up what they do: the run has failed.
     lost: AtomicBool,
 }
@@ -30,10 +30,10 @@ pub struct Record {
 struct Inner {
     history: History,
     violation: Option<Violation>,
-    diary: Vec<String>,
+    events: Vec<String>,
 }
 
-/// Who calls, and what is to be expected below the one that answers.
+/// The calling client, and whether the node's disk may fail.
 #[derive(Clone, Copy)]
 pub struct Caller {
     /// 0 is the test itself.
@@ -42,11 +42,11 @@ pub struct Caller {
     pub disk: Disk,
 }
 
-impl Record {
+impl Recorder {
     /// `name` says which run this is, where its history is kept.
-    pub fn new(name: &str) -> Record {
-        let (enough, lost) = (AtomicBool::new(false), AtomicBool::new(false));
-        Record { name: name.to_owned(), since: Instant::now(), inner: Mutex::default(), enough, lost }
+    pub fn new(name: &str) -> Recorder {
+        let (stopping, lost) = (AtomicBool::new(false), AtomicBool::new(false));
+        Recorder { name: name.to_owned(), since: Instant::now(), inner: Mutex::default(), stopping, lost }
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -64,10 +64,10 @@ impl Record {
         self.inner().history.moment(0, micros)
     }
 
-    /// Looks through what a node said while it ran.
-    pub fn hear(&self, node: usize, words: &str) {
-        assert!(!words.contains("panicked"), "node {node}: {words}");
-        let installed = words.matches("a checkpoint is installed").count();
+    /// Checks a node's log for panics.
+    pub fn check_log(&self, node: usize, message: &str) {
+        assert!(!message.contains("panicked"), "node {node}: {message}");
+        let installed = message.matches("a checkpoint is installed").count();
         if installed > 0 {
             self.note(&format!("node {node} had installed {installed} checkpoints"));
         }
@@ -76,9 +76,9 @@ impl Record {
     /// Kills a node, which must not have stopped by itself, and checks its log.
     pub fn kill(&self, node: usize, mut server: Server) {
         let had_ended = server.has_ended();
-        let words = server.kill();
-        assert!(!had_ended, "node {node} had stopped by itself: {words}");
-        self.hear(node, &words);
+        let message = server.kill();
+        assert!(!had_ended, "node {node} had stopped by itself: {message}");
+        self.check_log(node, &message);
     }
 
     /// How many calls were done until now.
@@ -92,10 +92,10 @@ impl Record {
     }
 
     /// Notes what happens to the nodes.
-    pub fn note(&self, words: &str) {
-        let line = format!("{:>6} ms  {words}", self.since.elapsed().as_millis());
+    pub fn note(&self, message: &str) {
+        let line = format!("{:>6} ms  {message}", self.since.elapsed().as_millis());
         println!("{line}");
-        self.inner().diary.push(line);
+        self.inner().events.push(line);
     }
 
     /// What an answer proved by itself to be wrong.
@@ -103,32 +103,32 @@ impl Record {
         self.inner().violation.clone()
     }
 
-    fn accuse(&self, violation: Violation) {
+    fn report(&self, violation: Violation) {
         self.inner().violation.get_or_insert(violation);
     }
 
     pub fn end_steps(&self) {
-        self.enough.store(true, Ordering::Relaxed);
+        self.stopping.store(true, Ordering::Relaxed);
     }
 
-    pub fn has_enough(&self) -> bool {
-        self.enough.load(Ordering::Relaxed)
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
     }
 
-    pub fn is_lost(&self) -> bool {
+    pub fn has_failed(&self) -> bool {
         self.lost.load(Ordering::Relaxed)
     }
 
     /// Makes one call and notes it. How it ended.
-    pub fn call(&self, way: &Way, caller: Caller, step: &Step) -> End {
+    pub fn call(&self, endpoint: &Endpoint, caller: Caller, step: &Step) -> End {
         let begun = self.moment();
         let Step { action, key, .. } = step;
         let (call, asked) = self.with_history(|history| history.take(caller.client, step, begun));
-        let end = match ask(way, (action, asked), key.as_deref(), caller.patience) {
+        let end = match ask(endpoint, (action, asked), key.as_deref(), caller.patience) {
             Ok(reply) => self.judge(action, reply, caller.disk),
-            Err(Unheard::Silence(reason)) => End::Lost(reason),
-            Err(Unheard::Garbage(reason)) => {
-                self.accuse(Violation::new("certificate", "malformed-answer", reason.clone()));
+            Err(CallError::NoResponse(reason)) => End::Lost(reason),
+            Err(CallError::Malformed(reason)) => {
+                self.report(Violation::new("certificate", "malformed-answer", reason.clone()));
                 End::Lost(reason)
             }
         };
@@ -140,26 +140,26 @@ impl Record {
     fn judge(&self, action: &Action, reply: Reply, disk: Disk) -> End {
         let meaning = answer::judge(action, reply, disk);
         if let Some(violation) = meaning.violation {
-            self.accuse(violation);
+            self.report(violation);
         }
         meaning.end
     }
 
-    /// Keeps the history for `vivarium-sim check`, and the diary beside it.
+    /// Keeps the history for `vivarium-sim check`, and the events beside it.
     pub fn keep(&self) -> PathBuf {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
         let path = folder.join(format!("reality-{}.jsonl", self.name));
         let inner = self.inner();
         std::fs::write(&path, inner.history.print()).unwrap();
-        std::fs::write(path.with_extension("txt"), inner.diary.join("\n")).unwrap();
+        std::fs::write(path.with_extension("txt"), inner.events.join("\n")).unwrap();
         path
     }
 }
 
 /// Keeps the history of a run that fails in whatever way, and lets its clients go.
-pub struct Keeper<'a>(pub &'a Record);
+pub struct HistoryGuard<'a>(pub &'a Recorder);
 
-impl Drop for Keeper<'_> {
+impl Drop for HistoryGuard<'_> {
     fn drop(&mut self) {
         self.0.end_steps();
         if std::thread::panicking() {
@@ -170,24 +170,29 @@ impl Drop for Keeper<'_> {
 }
 
 /// Why there is no answer.
-enum Unheard {
+enum CallError {
     /// None came, or not all of it.
-    Silence(String),
+    NoResponse(String),
     /// It came, and is none.
-    Garbage(String),
+    Malformed(String),
 }
 
 /// Sends an action over HTTP, as an application does.
-fn ask(way: &Way, (action, asked): (&Action, Asked), key: Option<&str>, patience: Duration) -> Result<Reply, Unheard> {
+fn ask(
+    endpoint: &Endpoint,
+    (action, asked): (&Action, Asked),
+    key: Option<&str>,
+    patience: Duration,
+) -> Result<Reply, CallError> {
     let body = json!({ "query": asked.document(action), "variables": action.variables() });
     let at_least = asked.at_least.map(|version| version.to_string());
     let at_least = at_least.as_deref().map(|version| ("prefer-version", version));
     let headers: Vec<(&str, &str)> = key.map(|key| ("idempotency-key", key)).into_iter().chain(at_least).collect();
-    let reply = post(way, "/graphql", &headers, &body, patience);
-    let reply = reply.map_err(|error| Unheard::Silence(error.to_string()))?;
+    let reply = post(endpoint, "/graphql", &headers, &body, patience);
+    let reply = reply.map_err(|error| CallError::NoResponse(error.to_string()))?;
     if reply.body.is_empty() {
-        return Err(Unheard::Silence("the answer ends after its head".into()));
+        return Err(CallError::NoResponse("the answer ends after its head".into()));
     }
     let version = reply.header("vivarium-version").and_then(|version| version.parse().ok());
-    Reply::parse(&reply.body, version).map_err(Unheard::Garbage)
+    Reply::parse(&reply.body, version).map_err(CallError::Malformed)
 }
