@@ -1,6 +1,6 @@
 //! The last release and this one in one cluster. `VIVARIUM_LAST_RELEASE` names the older binary, which `make upgrade` builds.
 
-use super::harness::cluster::{Cluster, Deployment, until};
+use super::harness::cluster::{self, Cluster, Deployment, until};
 use super::harness::{BINARY, NOTES, run, succeed};
 use super::recorder::Recorder;
 use super::run::{Load, TASKS};
@@ -113,5 +113,26 @@ fn an_older_node_sees_none_of_many_links_that_a_newer_one_deleted() {
     assert_eq!(tags(), 1);
     data(2, r#"mutation { deleteTag(by: { slug: "all" }) { __typename } }"#);
     assert_eq!(tags(), 0);
+    cluster.stop_and_check(&[1, 2, 3]);
+}
+
+#[test]
+#[ignore = "needs the last release: make upgrade"]
+fn an_index_that_a_newer_node_builds_has_the_concurrent_writes_of_older_ones() {
+    let cluster = Cluster::bootstrap(Deployment { binary: last_release(), ..Deployment::new(NODES, NOTES) });
+    restart_with(&cluster, 2, BINARY);
+    let file =
+        cluster.deployment.test_dir.write("next.graphql", &NOTES.replace("text: String!", "text: String! @index"));
+    let writers = cluster::Load::new(&cluster);
+    writers.during(6, || {
+        writers.resumes(600);
+        succeed(&["schema", "apply", &file, "--url", &url(&cluster, 2)]);
+        writers.resumes(20);
+    });
+    let count = r#"{ notes(where: { text: { eq: "text" } }) { totalCount } }"#;
+    for node in 1..=NODES {
+        let data = cluster.with(node, |server| server.data(count, json!({})));
+        assert_eq!(data["notes"]["totalCount"], writers.acknowledged().len());
+    }
     cluster.stop_and_check(&[1, 2, 3]);
 }
