@@ -115,7 +115,7 @@ fn the_next_page_starts_at_the_cursor_whatever_was_written() {
 
 #[test]
 fn the_whole_database_equals_the_model_after_each_mutation() {
-    for seed in seeds(1) {
+    for seed in seeds(ROUNDS) {
         run(async {
             let mut round = Round::open(seed).await;
             round.fill_to_scale(1).await;
