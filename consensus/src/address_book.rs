@@ -99,7 +99,7 @@ impl AddressBook {
         if self.others()?.is_empty() {
             return Ok(false);
         }
-        network.folder.begin_replacement(&Replacement { node: network.own, card: join_id })?;
+        network.folder.begin_replacement(&Replacement { node: network.own, join_id })?;
         Ok(true)
     }
 

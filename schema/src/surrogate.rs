@@ -19,7 +19,7 @@ pub(crate) fn find(json: &str) -> Option<Vec<PathItem>> {
 }
 
 /// Whether a JSON text contains a lone surrogate.
-pub fn has_half(json: &str) -> bool {
+pub fn has_lone_surrogate(json: &str) -> bool {
     marked(json).is_some()
 }
 
@@ -88,7 +88,7 @@ mod tests {
         for whole in
             [r#"{"a": "\ud83d\ude80"}"#, r#"{"a": "\\ud83d"}"#, r#"{"a": "\u00e9"}"#, "{}", "", "\\", "\\é", "\\u12"]
         {
-            assert!(!has_half(whole), "{whole}");
+            assert!(!has_lone_surrogate(whole), "{whole}");
         }
         assert_eq!(find(r#"{"a": "\ud83d""#), None, "no JSON for another reason");
     }

@@ -1,4 +1,6 @@
 //! What can go wrong with data on disk, one variant per reaction.
+//!
+//! This file and `key` import each other: errors name versions, and key functions return errors.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

@@ -69,7 +69,7 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
 /// # Errors
 /// `Refused`; storage errors for a folder of a release that this one cannot read.
 pub(crate) fn expect_node(dir: &Path) -> Result<()> {
-    let is_empty = match DataFolder::look(dir)? {
+    let is_empty = match DataFolder::inspect(dir)? {
         Some(folder) => folder.identity()?.is_none() && folder.leftovers().is_none(),
         None => DataFolder::is_vacant(dir)?,
     };
@@ -117,7 +117,7 @@ pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Reco
     };
     if let Some(identity) = identity {
         // From now on the log may hold votes and acknowledgements, so its loss must be detectable.
-        folder.note_start(identity.node)?;
+        folder.mark_started(identity.node)?;
     }
     let recovered = wal.recovered(GROUP);
     roll_forward(folder, store, &recovered)?;

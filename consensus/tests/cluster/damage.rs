@@ -614,7 +614,7 @@ async fn an_interrupted_first_start_resumes() {
     }
     // An incomplete join must not found a new cluster.
     let path = cluster.path(7);
-    vivarium_storage::DataFolder::open(&path).unwrap().card(|| [7; 16]).unwrap();
+    vivarium_storage::DataFolder::open(&path).unwrap().join_id(|| [7; 16]).unwrap();
     let Err(refused) = Node::open(NodeOptions { dir: path, ..cluster.options(1) }).await else { panic!("it opens") };
     assert!(refused.to_string().contains("cluster join"), "{refused}");
 }

@@ -13,7 +13,7 @@ pub use aggregation::{Aggregation, KeyForm};
 pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
 pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use names::capitalize;
-pub(crate) use names::is_made_whole;
+pub(crate) use names::is_create_input;
 
 use crate::Input;
 use serde::{Deserialize, Serialize};
@@ -49,8 +49,8 @@ pub struct Catalog {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conversions: Vec<Conversion>,
     /// The catalog that replaces this one when the running backfill completes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub becoming: Option<Box<PendingCatalog>>,
+    #[serde(default, rename = "becoming", skip_serializing_if = "Option::is_none")]
+    pub pending: Option<Box<PendingCatalog>>,
 }
 
 /// A type with `@collection`: its records are stored on their own.

@@ -48,7 +48,7 @@ fn enum_names<T>(names: impl Iterator<Item = (String, T)>) -> Vec<(String, T)> {
 
 /// Whether an input type creates a record or embedded value. The writer applies those defaults itself, because it must
 /// know which fields were given.
-pub(crate) fn is_made_whole(type_name: &str) -> bool {
+pub(crate) fn is_create_input(type_name: &str) -> bool {
     type_name.ends_with("Create") || type_name.ends_with("Input") || type_name.contains("CreateWithout")
 }
 

@@ -31,7 +31,9 @@ use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtim
 
 pub use index_usage::IndexUse;
 pub use request::{Explain, Request, Response, Session, Timing};
-pub use schema_change::{Applied, ApplyOptions, Board, Change, Progress, Safety, SchemaVersion, Step, apply, resume};
+pub use schema_change::{
+    Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaVersion, Step, apply, resume,
+};
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
 

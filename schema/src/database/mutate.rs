@@ -243,7 +243,7 @@ impl<'a> Mutation<'a> {
             }
             return Err(abort);
         }
-        schema_change::follow(database, &mut transaction, &ready.compiled_schema.catalog).await?;
+        schema_change::dual_write(database, &mut transaction, &ready.compiled_schema.catalog).await?;
         let extensions = ready.extensions(self.request);
         let options = CommitOptions {
             idempotency: self.key.clone(),

@@ -5,7 +5,7 @@
 use super::{Database, Error};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, TypeId};
 use crate::field_path::collect;
-use crate::write::delete::{LinkSide, holders, link_sides};
+use crate::write::delete::{LinkSide, foreign_keys, link_sides};
 use crate::write::entries::{of_document, of_link};
 use crate::{GlobalId, compute};
 use serde::Serialize;
@@ -88,7 +88,7 @@ impl Database {
         };
         let mut found = all(&catalog, |_| true);
         // Add the indexes being built. Under the legacy protocol they are in the served catalog already.
-        let building = catalog.becoming.iter().flat_map(|becoming| all(&becoming.target, |index| !index.ready));
+        let building = catalog.pending.iter().flat_map(|pending| all(&pending.target, |index| !index.ready));
         let building: Vec<_> = building.filter(|index| found.iter().all(|known| known.id != index.id)).collect();
         found.extend(building);
         Ok(found)
@@ -253,7 +253,7 @@ impl<'c> Verification<'c> {
         document: Document<'_>,
     ) -> impl Iterator<Item = (String, CollectionId, DocumentId)> + use<> {
         let mut found = Vec::new();
-        for holder in holders(self.catalog).into_iter().filter(|holder| holder.collection.id == collection.id) {
+        for holder in foreign_keys(self.catalog).into_iter().filter(|holder| holder.collection.id == collection.id) {
             let mut values = Vec::new();
             collect(document, &holder.path, &mut values);
             let path = collection.path_names(self.catalog, &holder.path).join(".");

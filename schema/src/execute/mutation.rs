@@ -92,7 +92,7 @@ impl Attempt<'_> {
                 return Err(abort_at_root(failure.into(), root));
             }
         }
-        self.writer().settle().await?;
+        self.writer().check_deferred().await?;
         out.answer.data.push(b'}');
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Arguments as a document writes them: constants folded, defaults filled in, variables still open.
 
 use super::variables::Variables;
-use crate::catalog::is_made_whole;
+use crate::catalog::is_create_input;
 use crate::{Input, PathItem};
 use apollo_compiler::ast::{Type, Value};
 use apollo_compiler::executable::VariableDefinition;
@@ -182,11 +182,11 @@ impl Templates<'_> {
         let mut fields = Vec::with_capacity(given.len());
         for (field, value) in given {
             let Some(definition) = definition.fields.get(field) else { continue };
-            let default = definition.default_value.as_ref().filter(|_| !is_made_whole(name));
+            let default = definition.default_value.as_ref().filter(|_| !is_create_input(name));
             fields.push((field.to_string(), self.given(&definition.ty, default, value)));
         }
         // The writer applies the defaults of new records, because it must know which fields were given.
-        for (field, definition) in definition.fields.iter().filter(|_| !is_made_whole(name)) {
+        for (field, definition) in definition.fields.iter().filter(|_| !is_create_input(name)) {
             if let Some(default) = &definition.default_value
                 && !given.iter().any(|(name, _)| name == field)
             {

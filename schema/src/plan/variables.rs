@@ -1,6 +1,6 @@
 //! The values of an operation's variables: from JSON to inputs of their declared types.
 
-use crate::catalog::{Scalar, is_made_whole};
+use crate::catalog::{Scalar, is_create_input};
 use crate::error::FailureCollector;
 use crate::scalar::is_whole;
 use crate::suggest::{did_you_mean, nearest};
@@ -274,7 +274,7 @@ impl Coercion<'_> {
             }
             if let Some(default) = &known.default_value {
                 // The writer applies the defaults of new records, because it must know which fields were given.
-                if is_made_whole(name) {
+                if is_create_input(name) {
                     continue;
                 }
                 let templates = Templates { schema: self.schema, variables: self.definitions };

@@ -75,7 +75,7 @@ pub(super) fn catalog(
         next_type: numbers.next_type,
         next_index: builder.next_index,
         conversions: builder.conversions(),
-        becoming: None,
+        pending: None,
     };
     for (at, shape) in shapes.objects.iter().enumerate() {
         let description = shape.object.definition.description.as_ref().map(|text| text.to_string());

@@ -102,7 +102,7 @@ impl View<'_> {
 
     /// What forbids [`View::put_tombstone`], if anything. May ask other nodes, so call it only when a tombstone is due.
     pub(crate) async fn tombstone_obstacle(&mut self) -> Result<Option<TombstoneObstacle>, Abort> {
-        if self.catalog.becoming.is_some() {
+        if self.catalog.pending.is_some() {
             return Ok(Some(TombstoneObstacle::SchemaChange));
         }
         let outdated = self.node.outdated_members().await?;

@@ -8,9 +8,10 @@ use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
 use super::relation::{Action, Change, Many, One};
 use super::update::update_one;
 use super::working_set::{WorkingSet, holder};
-use super::{create, delete, entries, links, violation};
+use super::{create, delete, links, violation};
 use crate::catalog::{Collection, Field, FieldKind};
 use crate::input_path::InputPath;
+use crate::view::relation_prefix;
 use crate::view::{IndexRef, LinkIndexes};
 use crate::{Abort, Code, Failure};
 use std::collections::BTreeSet;
@@ -258,7 +259,7 @@ async fn change_one(
     if let Some(left) = left {
         let failure =
             violation::orphaned(working_set.collection(inverse_side.collection), inverse_side.reference, left);
-        let shared = entries::under(working_set.database, inverse_side.index.id, id).into_boxed_slice();
+        let shared = relation_prefix(working_set.database, inverse_side.index.id, id).into_boxed_slice();
         working_set.deferred.blame(&shared, place.blame(failure));
     }
     Ok(())

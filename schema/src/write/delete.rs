@@ -106,7 +106,7 @@ impl ForeignKey<'_> {
 }
 
 /// Every reference to a record of any collection, inside embedded values too.
-pub(crate) fn holders(catalog: &Catalog) -> Vec<ForeignKey<'_>> {
+pub(crate) fn foreign_keys(catalog: &Catalog) -> Vec<ForeignKey<'_>> {
     let mut found = Vec::new();
     for collection in &catalog.collections {
         holders_below(catalog, collection, &collection.fields, &mut Vec::new(), &mut found);
@@ -151,7 +151,7 @@ async fn cascade(
     budget: &mut Budget<'_>,
 ) -> Result<Records, Abort> {
     let cascading: Vec<ForeignKey<'_>> =
-        holders(working_set.catalog).into_iter().filter(|holder| holder.on_delete == OnDelete::Cascade).collect();
+        foreign_keys(working_set.catalog).into_iter().filter(|holder| holder.on_delete == OnDelete::Cascade).collect();
     let mut to_delete = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
     let mut level = to_delete.clone();
     while !level.is_empty() {
@@ -183,7 +183,7 @@ async fn cascade(
 
 /// Fails if a surviving record has a restricting reference to a deleted one.
 async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: &InputPath<'_>) -> Result<(), Abort> {
-    for holder in holders(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
+    for holder in foreign_keys(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
         let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
         let going = to_delete.get(&holder.collection.id);
@@ -217,7 +217,7 @@ async fn set_null(
     budget: &mut Budget<'_>,
 ) -> Result<SetNull, Abort> {
     let mut set_null = SetNull::new();
-    for holder in holders(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::SetNull) {
+    for holder in foreign_keys(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::SetNull) {
         let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
         let going = to_delete.get(&holder.collection.id);

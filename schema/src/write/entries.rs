@@ -10,8 +10,6 @@ use crate::{Code, Failure, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
 use vivarium_storage::{DatabaseId, Document, DocumentId, IndexId, Key, ValueRef};
 
-pub(crate) use crate::view::relation_prefix as under;
-
 /// The entries of one index for one document, ascending by key, each key once.
 ///
 /// # Errors

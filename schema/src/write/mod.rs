@@ -61,7 +61,7 @@ pub struct Writer<'a> {
     pub sequences: &'a Sequences,
     /// The transaction's time, in microseconds: `@default(now: true)`, `@updatedAt`.
     pub now_micros: i64,
-    /// The constraints that are checked before the commit, across all calls: see [`Writer::settle`].
+    /// The constraints that are checked before the commit, across all calls: see [`Writer::check_deferred`].
     pub deferred: &'a mut Deferred,
     /// Whether server-managed fields may be given.
     pub origin: Origin,
@@ -161,7 +161,7 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION` of the writes that are to blame.
-    pub async fn settle(&mut self) -> Result<(), Abort> {
+    pub async fn check_deferred(&mut self) -> Result<(), Abort> {
         Ok(self.deferred.check()?)
     }
 

@@ -5,11 +5,12 @@
 use super::checks::Checks;
 use super::coerce::{Coercer, Target};
 use super::deferred::Deferred;
-use super::{Origin, Sequences, Writer, entries, violation};
+use super::{Origin, Sequences, Writer, violation};
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
+use crate::view::relation_prefix;
 use crate::view::{EntryKey, LinkIndexes, Record, View};
 use crate::{Abort, Failure, PathItem, compute};
 use std::collections::BTreeMap;
@@ -228,7 +229,7 @@ impl<'a> WorkingSet<'a> {
     pub(super) fn put_tombstone(&mut self, indexes: LinkIndexes, id: DocumentId) -> Result<(), Abort> {
         sometimes("links are left to a sweep");
         self.view.put_tombstone(indexes, id)?;
-        let forward = entries::under(self.database, indexes.forward.id, id);
+        let forward = relation_prefix(self.database, indexes.forward.id, id);
         let inverse = key::index(self.database, indexes.inverse.id);
         let is_dead = |key: &Key| key.starts_with(&forward) || key.starts_with(&inverse) && key.ends_with(&id.0);
         self.entries.iter_mut().filter(|(key, _)| is_dead(key)).for_each(|(_, cached)| *cached = None);

@@ -90,7 +90,7 @@ impl Backup {
 
 /// Opens a folder as a server would, and copies it. Returns what was copied, as a sentence.
 fn back_up_folder(folder: &Path, writer: BackupWriter) -> Result<String, Failure> {
-    let looked = DataFolder::look(folder).map_err(|error| folder_failure(folder, &error.into()))?;
+    let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
     if looked.is_none() {
         // Opening would create one.
         return Err(Failure::new(Exit::Folder, format!("There is no data folder {}.", folder.display())));

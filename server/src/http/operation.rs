@@ -117,7 +117,7 @@ fn string(member: &str, raw: &RawValue) -> Result<String, Refusal> {
     if !raw.get().starts_with('"') {
         return Err(wrong(format!("\"{member}\" must be a string.")));
     }
-    serde_json::from_str(raw.get()).map_err(|error| match surrogate::has_half(raw.get()) {
+    serde_json::from_str(raw.get()).map_err(|error| match surrogate::has_lone_surrogate(raw.get()) {
         true => wrong(format!("\"{member}\" {}.", surrogate::HALF)),
         false => wrong(format!("\"{member}\" is not a JSON string: {error}.")),
     })

@@ -57,7 +57,7 @@ impl DataFolder {
     ///
     /// # Errors
     /// [`crate::Error::Io`].
-    pub fn note_start(&self, node: u64) -> Result<()> {
+    pub fn mark_started(&self, node: u64) -> Result<()> {
         if !self.has_started() {
             write_whole(&self.dir.join(STARTED_FILE), with_checksum(format!("node {node}\n")).as_bytes())?;
         }
@@ -65,8 +65,8 @@ impl DataFolder {
         self.remove_file(FOUNDING_FILE)
     }
     /// Allows a replacement node to create its first log.
-    pub(super) fn expect_first_log(&self, card: &[u8; 16]) -> Result<()> {
-        write_whole(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(card))).as_bytes())
+    pub(super) fn expect_first_log(&self, join_id: &[u8; 16]) -> Result<()> {
+        write_whole(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(join_id))).as_bytes())
     }
     /// Clears the start marker of a node that is being replaced.
     pub(super) fn clear_started(&self) -> Result<()> {
@@ -95,9 +95,9 @@ mod tests {
         assert!(!folder.awaits_first_log());
         folder.begin_founding().unwrap();
         assert!(folder.awaits_first_log());
-        folder.card(|| [5; 16]).unwrap();
+        folder.join_id(|| [5; 16]).unwrap();
         for _ in 0..2 {
-            folder.note_start(3).unwrap();
+            folder.mark_started(3).unwrap();
             assert!(folder.has_started() && !folder.awaits_first_log());
         }
         insta::assert_snapshot!(std::fs::read_to_string(dir.path().join(STARTED_FILE)).unwrap(), @r"

@@ -88,14 +88,14 @@ impl DataFolder {
     ///
     /// # Errors
     /// [`Error::Corrupt`] when the file is not as it was written, [`Error::Io`].
-    pub fn card(&self, make: impl FnOnce() -> [u8; 16]) -> Result<[u8; 16]> {
+    pub fn join_id(&self, make: impl FnOnce() -> [u8; 16]) -> Result<[u8; 16]> {
         if let Some(text) = self.read_checked(JOIN_ID_FILE, "card")? {
             let bytes = text.strip_prefix("card ").and_then(|rest| unhex(rest.trim_end()));
             return bytes.ok_or_else(|| self.corrupt(JOIN_ID_FILE, "card", "it is no card"));
         }
-        let card = make();
-        write_whole(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(&card))).as_bytes())?;
-        Ok(card)
+        let join_id = make();
+        write_whole(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(&join_id))).as_bytes())?;
+        Ok(join_id)
     }
     /// Durably sets the identity.
     ///

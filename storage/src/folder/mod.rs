@@ -77,7 +77,7 @@ impl DataFolder {
     ///
     /// # Errors
     /// [`Error::Foreign`] when it was written by a release that this one cannot read, [`Error::Io`].
-    pub fn look(dir: &Path) -> Result<Option<DataFolder>> {
+    pub fn inspect(dir: &Path) -> Result<Option<DataFolder>> {
         if !dir.join(FORMAT_FILE).exists() {
             return Ok(None);
         }

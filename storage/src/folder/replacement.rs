@@ -17,7 +17,7 @@ pub struct Replacement {
     /// The number that it gives up.
     pub node: u64,
     /// Names the attempt, so that a repetition gets the same new number.
-    pub card: [u8; 16],
+    pub join_id: [u8; 16],
 }
 
 impl DataFolder {
@@ -35,8 +35,8 @@ impl DataFolder {
     /// # Errors
     /// [`crate::Error::Io`].
     pub fn begin_replacement(&self, replacement: &Replacement) -> Result<()> {
-        let Replacement { node, card } = replacement;
-        let text = with_checksum(format!("node {node}\ncard {}\n", hex(card)));
+        let Replacement { node, join_id } = replacement;
+        let text = with_checksum(format!("node {node}\ncard {}\n", hex(join_id)));
         write_whole(&self.dir.join(FILE), text.as_bytes())
     }
     /// Gives the folder its new identity, and returns where the old data was moved. After a crash at any point, the
@@ -58,7 +58,7 @@ impl DataFolder {
                 }
             }
             self.clear_started()?;
-            self.expect_first_log(&begun.card)?;
+            self.expect_first_log(&begun.join_id)?;
             self.write_identity(new)?;
         }
         let path = self.dir.join(FILE);
@@ -69,8 +69,8 @@ impl DataFolder {
 }
 
 fn parse(text: &str) -> Option<Replacement> {
-    let (node, card) = text.strip_prefix("node ")?.split_once("\ncard ")?;
-    Some(Replacement { node: node.parse().ok()?, card: unhex(card.strip_suffix('\n')?)? })
+    let (node, join_id) = text.strip_prefix("node ")?.split_once("\ncard ")?;
+    Some(Replacement { node: node.parse().ok()?, join_id: unhex(join_id.strip_suffix('\n')?)? })
 }
 
 #[cfg(test)]
@@ -89,8 +89,8 @@ mod tests {
         folder.set_identity(&identity(3)).unwrap();
         std::fs::create_dir(folder.log()).unwrap();
         std::fs::create_dir(folder.store()).unwrap();
-        folder.note_start(3).unwrap();
-        folder.begin_replacement(&Replacement { node: 3, card: [9; 16] }).unwrap();
+        folder.mark_started(3).unwrap();
+        folder.begin_replacement(&Replacement { node: 3, join_id: [9; 16] }).unwrap();
         (dir, folder)
     }
 
@@ -102,7 +102,7 @@ mod tests {
         card 09090909090909090909090909090909
         crc32c 0b0340c5
         ");
-        assert_eq!(folder.replacement().unwrap(), Some(Replacement { node: 3, card: [9; 16] }));
+        assert_eq!(folder.replacement().unwrap(), Some(Replacement { node: 3, join_id: [9; 16] }));
         let aside = folder.complete_replacement(&identity(4)).unwrap();
         assert_eq!(aside, [dir.path().join("log.damaged-1"), dir.path().join("store.damaged-1")]);
         assert!(aside.iter().all(|aside| aside.exists()) && !folder.log().exists() && !folder.store().exists());

@@ -144,7 +144,7 @@ mod tests {
         fill(&restoring);
         let refused = DataFolder::open(&dir).unwrap_err();
         assert!(refused.to_string().contains("has not ended"), "{refused}");
-        assert!(DataFolder::look(&dir).unwrap().is_none());
+        assert!(DataFolder::inspect(&dir).unwrap().is_none());
         restoring.end().unwrap();
         assert_eq!(DataFolder::open(&dir).unwrap().identity().unwrap(), None);
         let refused = Restoring::begin(&dir).unwrap_err();

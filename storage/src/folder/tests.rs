@@ -11,8 +11,8 @@ fn a_new_folder_is_initialized_and_locked() {
     let folder = DataFolder::open(&path).unwrap();
     assert!(matches!(DataFolder::open(&path), Err(Error::Locked { .. })));
     assert_eq!(folder.identity().unwrap(), None);
-    assert!(DataFolder::look(&path).unwrap().is_some_and(|looked| looked.dir() == path));
-    assert!(DataFolder::look(dir.path()).unwrap().is_none());
+    assert!(DataFolder::inspect(&path).unwrap().is_some_and(|looked| looked.dir() == path));
+    assert!(DataFolder::inspect(dir.path()).unwrap().is_none());
     let identity = Identity { cluster: uuid::Uuid::from_u128(0x1234 << 64), node: 3, epoch: Epoch::default() };
     folder.set_identity(&identity).unwrap();
     drop(folder);
@@ -48,7 +48,7 @@ fn a_later_format_is_refused() {
         assert!(matches!(DataFolder::open(dir.path()), Err(Error::Foreign { .. })), "{text:?}");
     }
     std::fs::write(dir.path().join(FORMAT_FILE), "vivarium data folder\nformat 2\n").unwrap();
-    for refused in [DataFolder::open(dir.path()).err(), DataFolder::look(dir.path()).err()] {
+    for refused in [DataFolder::open(dir.path()).err(), DataFolder::inspect(dir.path()).err()] {
         assert!(matches!(refused, Some(Error::Newer { found: 2, .. })), "{refused:?}");
     }
 }
@@ -60,8 +60,8 @@ fn the_secret_and_join_id_are_saved_and_checksummed() {
     let folder = DataFolder::open(dir.path()).unwrap();
     assert_eq!(folder.secret().unwrap(), None);
     folder.set_secret(&[0xAB; 32]).unwrap();
-    assert_eq!(folder.card(|| [5; 16]).unwrap(), [5; 16]);
-    assert_eq!(folder.card(|| [6; 16]).unwrap(), [5; 16], "a second attempt is the same attempt");
+    assert_eq!(folder.join_id(|| [5; 16]).unwrap(), [5; 16]);
+    assert_eq!(folder.join_id(|| [6; 16]).unwrap(), [5; 16], "a second attempt is the same attempt");
     assert_eq!(folder.secret().unwrap(), Some([0xAB; 32]));
     let mode = std::fs::metadata(dir.path().join("secret")).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
@@ -71,7 +71,7 @@ fn the_secret_and_join_id_are_saved_and_checksummed() {
         std::fs::write(&path, text.replacen(from, to, 1)).unwrap();
     }
     assert!(matches!(folder.secret(), Err(Error::Corrupt { what: "secret", .. })));
-    assert!(matches!(folder.card(|| [6; 16]), Err(Error::Corrupt { what: "card", .. })));
+    assert!(matches!(folder.join_id(|| [6; 16]), Err(Error::Corrupt { what: "card", .. })));
 }
 
 #[test]

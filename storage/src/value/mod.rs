@@ -1,6 +1,7 @@
 //! The values of documents, keys and plans, owned and borrowed.
 //!
-//! Their one order is that of the key codec; here it is computed without encoding anything.
+//! Their one order is that of the key codec; here it is computed without encoding anything. The two modules import each other: the
+//! codec encodes values, and a float is compared with a decimal through it, so that both orders agree by construction.
 
 #[cfg(test)]
 pub(crate) mod sample;

@@ -29,7 +29,7 @@ pub fn initialise(dir: &Path, runtime: &Runtime) -> Result<Token> {
 /// # Errors
 /// Data folder errors.
 pub fn token(dir: &Path) -> Result<Option<Token>> {
-    let Some(folder) = DataFolder::look(dir)? else { return Ok(None) };
+    let Some(folder) = DataFolder::inspect(dir)? else { return Ok(None) };
     let identity = folder.identity()?.zip(folder.secret()?);
     Ok(identity.map(|(identity, secret)| Token { cluster: identity.cluster, secret: Secret(secret) }))
 }
@@ -103,7 +103,7 @@ pub async fn join(
             path.display()
         )));
     }
-    let join_id = folder.card(|| runtime.document_id().0)?;
+    let join_id = folder.join_id(|| runtime.document_id().0)?;
     let request = Request::Join { join_id, address: options.address().to_owned(), level: FeatureLevel::CURRENT };
     let NodeAssignment { node, epoch, peers } =
         JoinClient { options, token, runtime }.request_id(&request, member, deadline).await?;

@@ -33,7 +33,7 @@ pub(crate) fn begin_replacement(folder: &DataFolder, identity: &Identity, option
     }
     let Some(reason) = recovery::lost_log(folder, options)? else { return Ok(false) };
     let join_id = options.runtime.document_id().0;
-    folder.begin_replacement(&Replacement { node: identity.node, card: join_id })?;
+    folder.begin_replacement(&Replacement { node: identity.node, join_id })?;
     tracing::error!(
         %reason,
         node = identity.node,
@@ -54,7 +54,7 @@ pub(crate) async fn replace(
     token: &Token,
     runtime: &Runtime,
 ) -> Result<Identity> {
-    let Some(Replacement { node: old, card: join_id }) = folder.replacement()? else { return Ok(identity) };
+    let Some(Replacement { node: old, join_id }) = folder.replacement()? else { return Ok(identity) };
     let new = if mutant("raft-10") {
         // A planted bug: the node starts empty under its old id.
         identity

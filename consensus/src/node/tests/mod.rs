@@ -82,7 +82,7 @@ impl Cluster {
         let folder = Arc::new(DataFolder::open(&options.dir).unwrap());
         let identity =
             Identity { cluster: uuid::Uuid::from_u128(7), node: id, epoch: vivarium_storage::Epoch::default() };
-        folder.card(|| [0; 16]).unwrap();
+        folder.join_id(|| [0; 16]).unwrap();
         folder.set_identity(&identity).unwrap();
         let node = Node::open_with(folder, identity, options, access).await.unwrap();
         self.network.connect(id, Arc::downgrade(&node.handle.lifecycle));

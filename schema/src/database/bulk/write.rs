@@ -10,8 +10,9 @@ use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::database::{Database, response, schema_change};
 use crate::input_path::InputPath;
 use crate::view::View;
-use crate::write::delete::holders;
-use crate::write::{Deferred, Edit, Origin, Sequences, Writer, entries};
+use crate::view::relation_prefix;
+use crate::write::delete::foreign_keys;
+use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
 use crate::{Abort, Code, Failure, Input};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -101,7 +102,7 @@ impl Database {
         };
         load.run().await?;
         let mut written = load.written;
-        match schema_change::follow(self, &mut transaction, &catalog).await {
+        match schema_change::dual_write(self, &mut transaction, &catalog).await {
             Err(Abort::Failed(failure)) => return Ok(Err(failure)),
             followed => followed?,
         }
@@ -192,7 +193,7 @@ impl<'a> BatchImport<'a> {
         let mut deferred = Deferred::default();
         let mut writer = self.writer(&mut deferred);
         let created = match writer.create(collection, &inputs, &[]).await {
-            Ok(ids) => writer.settle().await.map(|()| ids),
+            Ok(ids) => writer.check_deferred().await.map(|()| ids),
             refused => refused,
         };
         match created {
@@ -252,7 +253,7 @@ impl<'a> BatchImport<'a> {
         let mut deferred = Deferred::default();
         let mut writer = self.writer(&mut deferred);
         let created = match writer.create_one(collection, input, &[]).await {
-            Ok(id) => writer.settle().await.map(|()| id),
+            Ok(id) => writer.check_deferred().await.map(|()| id),
             refused => refused,
         };
         self.roll_back_if_refused(created)
@@ -264,7 +265,7 @@ impl<'a> BatchImport<'a> {
         let mut deferred = Deferred::default();
         let mut writer = self.writer(&mut deferred);
         let updated = match writer.update(collection, &[id], &Edit::of(data)).await {
-            Ok(()) => writer.settle().await,
+            Ok(()) => writer.check_deferred().await,
             refused => refused,
         };
         self.roll_back_if_refused(updated)
@@ -371,7 +372,7 @@ impl<'a> BatchImport<'a> {
                 let mut deferred = Deferred::default();
                 let mut writer = self.writer(&mut deferred);
                 let deleted = match writer.delete(collection, &[id], &[]).await {
-                    Ok(()) => writer.settle().await,
+                    Ok(()) => writer.check_deferred().await,
                     refused => refused,
                 };
                 if self.roll_back_if_refused(deleted)?.is_ok() {
@@ -386,7 +387,7 @@ impl<'a> BatchImport<'a> {
     /// Whether another record leads to this one.
     async fn is_needed(&mut self, id: DocumentId) -> Result<bool, Abort> {
         let own = self.collection.id;
-        let references = holders(self.catalog).into_iter().filter(|holder| holder.target == own);
+        let references = foreign_keys(self.catalog).into_iter().filter(|holder| holder.target == own);
         let references = references.map(|holder| holder.index.id);
         let fields =
             self.catalog.collections.iter().flat_map(|one| one.fields.iter().map(move |field| (one.id, field)));
@@ -397,7 +398,7 @@ impl<'a> BatchImport<'a> {
             _ => [None, None],
         });
         let scan = |index| {
-            let range = KeyRange::prefix(&entries::under(self.database, index, id));
+            let range = KeyRange::prefix(&relation_prefix(self.database, index, id));
             // It may lead to itself.
             Scan { range, reverse: false, limit: 2 }
         };

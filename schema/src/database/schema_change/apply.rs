@@ -6,7 +6,7 @@
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::document_migrator::Migration;
-use super::progress::Board;
+use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, resume};
 use super::transition;
 use super::validate::Validator;
@@ -32,7 +32,7 @@ enum Attempt {
 pub async fn apply(
     node: &Node,
     database: DatabaseId,
-    report: &Board,
+    report: &ProgressReport,
     sdl: &str,
     options: ApplyOptions,
 ) -> Result<Applied, Error> {
@@ -48,7 +48,7 @@ pub async fn apply(
 }
 
 async fn try_apply(
-    (node, database, report): (&Node, DatabaseId, &Board),
+    (node, database, report): (&Node, DatabaseId, &ProgressReport),
     sdl: &str,
     options: &ApplyOptions,
     unconfirmed: &mut Option<Vec<Change>>,

@@ -6,7 +6,7 @@
 
 use super::catalog_store::{self, ResumePoint};
 use super::pairs::{self, LinkState};
-use super::progress::{Board, Step};
+use super::progress::{ProgressReport, Step};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use super::throttle::{TINY_BATCH_ROWS, Throttle};
 use crate::catalog::{Collection, Conversion, Pairs};
@@ -65,7 +65,7 @@ pub(super) fn deadline() -> Instant {
 pub(super) struct Backfill<'a> {
     node: &'a Node,
     database: DatabaseId,
-    report: &'a Board,
+    report: &'a ProgressReport,
     /// The version of the pending change's cell. The backfill is superseded when it changes.
     pending_version: Version,
     /// Progress so far.
@@ -108,7 +108,7 @@ struct Batch {
 impl<'a> Backfill<'a> {
     /// Continues a pending change at a resume point.
     pub(super) fn new(
-        (node, database, report): (&'a Node, DatabaseId, &'a Board),
+        (node, database, report): (&'a Node, DatabaseId, &'a ProgressReport),
         pending_version: Version,
         resume_point: ResumePoint,
     ) -> Backfill<'a> {

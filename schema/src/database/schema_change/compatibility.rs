@@ -1,6 +1,6 @@
 //! Schema changes in a cluster that has outdated members, which run a release of feature level 0.
 //!
-//! Those members ignore `Catalog::becoming` and `Catalog::conversions`: their writes maintain only the catalog being served.
+//! Those members ignore `Catalog::pending` and `Catalog::conversions`: their writes maintain only the catalog being served.
 //! A backfill therefore uses their protocol, which serves the target catalog with its unfinished parts hidden, and changes
 //! that this protocol cannot make safely are refused.
 

@@ -17,19 +17,19 @@ use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, key};
 ///
 /// # Errors
 /// `CHECK_VIOLATION` or `UNIQUE_VIOLATION` where a write does not fit the next schema, and node errors.
-pub(in crate::database) async fn follow(
+pub(in crate::database) async fn dual_write(
     database: &Database,
     transaction: &mut Transaction,
     catalog: &Catalog,
 ) -> Result<(), Abort> {
-    let Some(becoming) = &catalog.becoming else { return Ok(()) };
+    let Some(pending) = &catalog.pending else { return Ok(()) };
     // Planted bug: writes during a schema change are not migrated.
     if transaction.is_read_only() || mutant("idx-06") {
         return Ok(());
     }
     sometimes("a write is followed while the schema changes");
     let now_micros = i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX);
-    migrate_writes(transaction, database.id(), (catalog, becoming), now_micros).await.map_err(|invalid| match invalid {
+    migrate_writes(transaction, database.id(), (catalog, pending), now_micros).await.map_err(|invalid| match invalid {
         InvalidDocument::Consensus(error) => error.into(),
         InvalidDocument::Data(code, sentence) => {
             let message = format!("The schema is being changed, and this write does not fit the next one: {sentence}");
@@ -41,10 +41,10 @@ pub(in crate::database) async fn follow(
 async fn migrate_writes(
     transaction: &mut Transaction,
     database: DatabaseId,
-    (previous, becoming): (&Catalog, &PendingCatalog),
+    (previous, pending): (&Catalog, &PendingCatalog),
     now_micros: i64,
 ) -> Result<(), InvalidDocument> {
-    let target = &becoming.target;
+    let target = &pending.target;
     let mut records = written_records(transaction, database, target);
     let mut related = BTreeSet::new();
     let entries = transaction.written(Space::Index);
@@ -65,7 +65,7 @@ async fn migrate_writes(
             }
         }
     }
-    let migration = Migration { previous, target, lossy: becoming.lossy };
+    let migration = Migration { previous, target, lossy: pending.lossy };
     let migrator = RecordMigrator::new(database, migration, now_micros, |id| records.contains_key(&id));
     for (id, ids) in &records {
         let Some(collection) = target.collection(*id) else { continue };

@@ -28,10 +28,10 @@ use std::fmt;
 use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::DatabaseId;
 
-pub(super) use dual_write::follow;
+pub(super) use dual_write::dual_write;
 
 pub use apply::apply;
-pub use progress::{Board, Progress, Step};
+pub use progress::{Progress, ProgressReport, Step};
 pub use runner::resume;
 
 /// What a change costs.

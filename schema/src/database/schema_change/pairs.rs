@@ -3,6 +3,7 @@
 use super::document_migrator::record_name;
 use super::record_migrator::InvalidDocument;
 use crate::catalog::{Catalog, Collection, Conversion, Pairs};
+use crate::view::relation_prefix;
 use crate::write::entries;
 use std::collections::BTreeSet;
 use vivarium_consensus::{Result, Transaction};
@@ -26,7 +27,7 @@ pub(super) fn pair(from: &Pairs, key: &[u8], cell: &Cell) -> Result<Option<Pair>
 /// The index key of a pair.
 fn entry(database: DatabaseId, from: &Pairs, (near, far): Pair) -> Key {
     let (one, other) = if from.held.is_some() { (far, near) } else { (near, far) };
-    let mut key = entries::under(database, from.index, one);
+    let mut key = relation_prefix(database, from.index, one);
     if !from.unique {
         key::push_id(&mut key, other);
     }
@@ -157,7 +158,7 @@ async fn far_ends(
             continue;
         }
         let under = |(id, _): &(DocumentId, Document<'_>)| {
-            let range = KeyRange::prefix(&entries::under(database, from.index, *id));
+            let range = KeyRange::prefix(&relation_prefix(database, from.index, *id));
             Scan { range, reverse: false, limit: 2 }
         };
         let scans: Vec<Scan> = records.iter().map(under).collect();

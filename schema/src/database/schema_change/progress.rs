@@ -27,9 +27,9 @@ pub struct Progress {
 
 /// Shared progress: written by the running change, read by the control plane. The last write wins.
 #[derive(Debug, Default)]
-pub struct Board(Mutex<Option<Progress>>);
+pub struct ProgressReport(Mutex<Option<Progress>>);
 
-impl Board {
+impl ProgressReport {
     /// The latest progress.
     pub fn read(&self) -> Option<Progress> {
         self.lock().clone()

@@ -3,7 +3,7 @@
 //!
 //! Two nodes may run the same change, but their writes conflict: a wrong takeover costs time, never correctness.
 
-use super::progress::Board;
+use super::progress::ProgressReport;
 use super::{backfill, catalog_store, runner};
 use crate::catalog::{Catalog, PendingCatalog};
 use crate::database::{Error, Inner};
@@ -30,7 +30,7 @@ pub(crate) struct ActiveChanges {
     changes: AtomicUsize,
     /// Serializes changes, which would otherwise conflict.
     lock: Mutex<()>,
-    report: Board,
+    report: ProgressReport,
 }
 
 /// Held while this node works on a change.
@@ -48,7 +48,7 @@ impl ActiveChanges {
         guard
     }
 
-    pub(crate) fn report(&self) -> &Board {
+    pub(crate) fn report(&self) -> &ProgressReport {
         &self.report
     }
 
@@ -58,7 +58,7 @@ impl ActiveChanges {
 }
 
 impl ChangeGuard<'_> {
-    pub(crate) fn report(&self) -> &Board {
+    pub(crate) fn report(&self) -> &ProgressReport {
         &self.active_changes.report
     }
 }
@@ -169,15 +169,11 @@ pub(in crate::database) async fn adopt(node: &Node, database: DatabaseId) -> Res
             return Ok(());
         };
         let served = catalog_store::catalog(&mut transaction, database).await?.unwrap_or_default();
-        if served.becoming.is_some() {
+        if served.pending.is_some() {
             return Ok(());
         }
-        let becoming = PendingCatalog { target: build.target, lossy: build.lossy };
-        catalog_store::put_catalog(
-            &mut transaction,
-            database,
-            &Catalog { becoming: Some(Box::new(becoming)), ..served },
-        );
+        let pending = PendingCatalog { target: build.target, lossy: build.lossy };
+        catalog_store::put_catalog(&mut transaction, database, &Catalog { pending: Some(Box::new(pending)), ..served });
         match transaction.commit(CommitOptions::default(), deadline).await {
             // Another node was first, or this commit succeeded unconfirmed: read again.
             Err(NodeError::Conflict | NodeError::UnknownOutcome) => {}

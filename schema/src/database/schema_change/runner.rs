@@ -5,7 +5,7 @@
 use super::backfill::{Backfill, BackfillError, Task, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::document_migrator::Migration;
-use super::progress::Board;
+use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
 use super::{Error, compatibility, transition};
 use crate::catalog::{Catalog, Conversion};
@@ -27,7 +27,7 @@ pub(super) enum Finished {
 ///
 /// # Errors
 /// Node errors, and `Refused` if a rollback has to wait for outdated members.
-pub async fn resume(node: &Node, database: DatabaseId, report: &Board) -> Result<(), Error> {
+pub async fn resume(node: &Node, database: DatabaseId, report: &ProgressReport) -> Result<(), Error> {
     match finish(node, database, report).await? {
         Finished::Built(_) => {}
         Finished::RolledBack(sentence) => {
@@ -38,7 +38,7 @@ pub async fn resume(node: &Node, database: DatabaseId, report: &Board) -> Result
 }
 
 /// Runs the pending change until none is left.
-pub(super) async fn finish(node: &Node, database: DatabaseId, report: &Board) -> Result<Finished, Error> {
+pub(super) async fn finish(node: &Node, database: DatabaseId, report: &ProgressReport) -> Result<Finished, Error> {
     let mut backfilled = 0;
     let mut invalid = None;
     loop {

@@ -123,8 +123,8 @@ fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
 
 /// The catalog served during the backfill: the previous one, with the target attached.
 pub(super) fn transitional(migration: Migration<'_>) -> Catalog {
-    let becoming = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy };
-    Catalog { becoming: Some(Box::new(becoming)), ..migration.previous.clone() }
+    let pending = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy };
+    Catalog { pending: Some(Box::new(pending)), ..migration.previous.clone() }
 }
 
 /// Marks every index as ready.
@@ -196,7 +196,7 @@ mod tests {
         let target = target.unwrap();
         let served = transitional(Migration { previous: &previous, target: &target, lossy: false });
         assert_eq!(api::generate(&served), api::generate(&previous));
-        assert_eq!(served.becoming.unwrap().target, target);
+        assert_eq!(served.pending.unwrap().target, target);
         assert!(!target.conversions.is_empty());
     }
 

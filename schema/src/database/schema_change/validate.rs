@@ -2,7 +2,7 @@
 
 use super::backfill::{BackfillError, deadline, occupied_range, records};
 use super::document_migrator::{LostValues, Migration};
-use super::progress::{Board, Step};
+use super::progress::{ProgressReport, Step};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
 use crate::catalog::Collection;
@@ -26,7 +26,7 @@ pub(super) struct Validator<'a> {
     pub(super) node: &'a Node,
     pub(super) database: DatabaseId,
     /// Receives progress.
-    pub(super) report: &'a Board,
+    pub(super) report: &'a ProgressReport,
     /// The migration to try.
     pub(super) migration: Migration<'a>,
 }

@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use serde_json::{Value as Json, json};
 use vivarium_consensus::{CommitOptions, Consistency};
 use vivarium_schema::catalog::FieldKind;
-use vivarium_schema::database::{Applied, ApplyOptions, Board, Error, Step, apply, resume};
+use vivarium_schema::database::{Applied, ApplyOptions, Error, ProgressReport, Step, apply, resume};
 use vivarium_schema::write::Writer;
 use vivarium_schema::{Catalog, scalar};
 use vivarium_storage::engine::catalog_key;
@@ -57,7 +57,7 @@ async fn create(fixture: &TestNode, collection: &str, data: Json) -> DocumentId 
 }
 
 async fn applied(fixture: &mut TestNode, sdl: &str, options: ApplyOptions) -> Result<Applied, Error> {
-    let applied = apply(&fixture.node, DATABASE, &Board::default(), sdl, options).await;
+    let applied = apply(&fixture.node, DATABASE, &ProgressReport::default(), sdl, options).await;
     fixture.catalog = catalog(fixture).await;
     assert_eq!(fixture.problems().await, Vec::<String>::new(), "indexes equal documents after any change");
     assert!(
@@ -435,11 +435,12 @@ fn a_change_reports_progress() {
             fixture.write(async |writer: &mut Writer<'_>| writer.create(collection, &people, &[]).await).await.unwrap();
         }
         let wanted_sdl = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
-        let (board, mut seen) = (Board::default(), Vec::new());
-        let mut applying = std::pin::pin!(apply(&fixture.node, DATABASE, &board, &wanted_sdl, ApplyOptions::default()));
+        let (report, mut seen) = (ProgressReport::default(), Vec::new());
+        let mut applying =
+            std::pin::pin!(apply(&fixture.node, DATABASE, &report, &wanted_sdl, ApplyOptions::default()));
         std::future::poll_fn(|context| {
             let polled = applying.as_mut().poll(context);
-            if let Some(progress) = board.read() {
+            if let Some(progress) = report.read() {
                 assert_eq!((progress.collection.as_str(), progress.of.rows, progress.of.whole), ("Person", 600, true));
                 let state = (progress.step, progress.records);
                 if seen.last() != Some(&state) {
@@ -465,11 +466,11 @@ fn a_killed_change_continues_at_its_resume_point() {
     run(async {
         let mut fixture = many_people(BEFORE, 3_000).await;
         let wanted_sdl = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
-        let (board, again) = (Board::default(), Board::default());
-        let filled = |board: &Board| board.read().filter(|at| at.step == Step::Fill).map(|at| at.records);
-        let applying = apply(&fixture.node, DATABASE, &board, &wanted_sdl, ApplyOptions::default());
-        interrupted(applying, || filled(&board) >= Some(700)).await;
-        let done = filled(&board).unwrap();
+        let (report, again) = (ProgressReport::default(), ProgressReport::default());
+        let filled = |report: &ProgressReport| report.read().filter(|at| at.step == Step::Fill).map(|at| at.records);
+        let applying = apply(&fixture.node, DATABASE, &report, &wanted_sdl, ApplyOptions::default());
+        interrupted(applying, || filled(&report) >= Some(700)).await;
+        let done = filled(&report).unwrap();
         assert!(done < 3_000, "{done}");
 
         interrupted(resume(&fixture.node, DATABASE, &again), || filled(&again).is_some()).await;
@@ -490,9 +491,9 @@ fn cleanup_does_not_rescan_deleted_rows() {
         assert_eq!(all.len(), 3_000);
         // Given up after one more step each time, until it has come half way.
         for steps in 1.. {
-            let board = Board::default();
+            let report = ProgressReport::default();
             let mut count = 0;
-            interrupted(apply(&fixture.node, DATABASE, &board, BEFORE, ApplyOptions::default()), || {
+            interrupted(apply(&fixture.node, DATABASE, &report, BEFORE, ApplyOptions::default()), || {
                 count += 1;
                 count >= steps
             })
@@ -505,7 +506,7 @@ fn cleanup_does_not_rescan_deleted_rows() {
         let mut transaction = fixture.node.begin(Consistency::Strong, deadline()).await.unwrap();
         transaction.put(Space::Index, all[0].0.clone().into(), Vec::new());
         transaction.commit(CommitOptions::default(), deadline()).await.unwrap();
-        resume(&fixture.node, DATABASE, &Board::default()).await.unwrap();
+        resume(&fixture.node, DATABASE, &ProgressReport::default()).await.unwrap();
         assert_eq!(left(&fixture, Space::Index, &entries).await, 1, "it went on behind the last entry that was gone");
     });
 }
@@ -533,11 +534,11 @@ fn an_interrupted_change_is_finished_when_the_database_opens() {
     run(async {
         let (mut fixture, _) = fixture().await;
         let wanted_sdl = changed("  age: Int\n", "  age: Int @index\n  shoe: Int! @default(value: 42)\n");
-        let board = Board::default();
+        let report = ProgressReport::default();
         // The future is dropped at each of its suspensions in turn, as a crash would end it.
         for steps in 1.. {
             let mut applying =
-                std::pin::pin!(apply(&fixture.node, DATABASE, &board, &wanted_sdl, ApplyOptions::default()));
+                std::pin::pin!(apply(&fixture.node, DATABASE, &report, &wanted_sdl, ApplyOptions::default()));
             let mut left = steps;
             let done = std::future::poll_fn(|context| {
                 left -= 1;
@@ -552,7 +553,7 @@ fn an_interrupted_change_is_finished_when_the_database_opens() {
                 done.unwrap();
                 break;
             }
-            resume(&fixture.node, DATABASE, &board).await.unwrap();
+            resume(&fixture.node, DATABASE, &report).await.unwrap();
         }
         applied(&mut fixture, &wanted_sdl, ApplyOptions::default()).await.unwrap();
         assert_eq!(fixture.catalog.version, 2);

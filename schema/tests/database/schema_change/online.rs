@@ -181,7 +181,7 @@ fn a_concurrent_import_refuses_only_rows_that_violate_the_target_schema() {
             let options = ApplyOptions { accept: vec!["Note.text".into()], ..ApplyOptions::default() };
             changing.apply_schema(&sdl, options).await.unwrap();
         });
-        while database.catalog().await.unwrap().becoming.is_none() {
+        while database.catalog().await.unwrap().pending.is_none() {
             runtime::sleep(std::time::Duration::from_micros(50)).await;
         }
         let texts = ["low", "high", "odd", "low"].into_iter().enumerate();

@@ -94,7 +94,7 @@ async fn additions_are_backfilled_under_a_catalog_that_an_outdated_member_mainta
         let (mut created, mut during_backfill) = (0, 0);
         loop {
             let served = stored_catalog(&database).await;
-            assert_eq!(served.becoming, None, "an outdated member would ignore it");
+            assert_eq!(served.pending, None, "an outdated member would ignore it");
             let notes = &served.collections[0];
             if notes.indexes.iter().any(|index| !index.ready) {
                 assert!(notes.field_named("stars").unwrap().hidden);

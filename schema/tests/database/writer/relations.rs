@@ -217,7 +217,7 @@ async fn prepare(fixture: &TestNode, rng: &mut Rng) -> (Transaction, Vec<String>
         let mut transaction = fixture.node.begin(Consistency::Strong, deadline()).await.unwrap();
         let mut deferred = Deferred::default();
         let mut writer = fixture.writer(&mut transaction, &mut deferred);
-        if execute(fixture, &mut writer, &statements).await.is_ok() && writer.settle().await.is_ok() {
+        if execute(fixture, &mut writer, &statements).await.is_ok() && writer.check_deferred().await.is_ok() {
             return (transaction, statements);
         }
     }

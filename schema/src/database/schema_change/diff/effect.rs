@@ -7,7 +7,7 @@ use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, TypeId};
 use crate::database::schema_change::document_migrator::LostValues;
 use crate::database::{Size, size};
-use crate::write::entries;
+use crate::view::relation_prefix;
 use crate::{Catalog, compute};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Node, Result};
@@ -169,7 +169,7 @@ impl DataCounter<'_> {
         let related = |index| {
             // Null references sort first.
             let mut range = KeyRange::prefix(&key::index(self.database, index));
-            range.start = entries::under(self.database, index, DocumentId([0; 16])).into_boxed_slice();
+            range.start = relation_prefix(self.database, index, DocumentId([0; 16])).into_boxed_slice();
             Scan { range, reverse: false, limit: 1 }
         };
         let rows = snapshot.scan_many(Space::Index, &indexes.map(related), snapshot.version())?;
