@@ -64,7 +64,7 @@ function momentDetails(at) {
   ];
 }
 
-function troubleDetails(fault) {
+function faultDetails(fault) {
   return [element('h2', {}, `${fault.kind}`), facts([['what', fault.words], ['nodes', fault.nodes.map((node) => `n${node}`).join(', ')],
     ['began', seconds(fault.from)], ['lasts', fault.until > fault.from ? span(fault.until - fault.from) : 'a moment']])];
 }

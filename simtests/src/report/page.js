@@ -303,7 +303,7 @@ function listen() {
   });
   lanes.addEventListener('pointerup', (event) => {
     lanes.classList.remove('is-dragged');
-    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.fault) show(troubleDetails(found.fault)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
+    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.fault) show(faultDetails(found.fault)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
     drag = null;
   });
   lanes.addEventListener('dblclick', (event) => { const found = under(event); if (found.at !== undefined) zoom(0.4, found.at); });

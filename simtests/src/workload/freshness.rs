@@ -1,6 +1,7 @@
 //! The consistency that a step asks of a read, and the request options that follow from it.
 //!
-//! Reads are strong by default.
+//! Reads are strong by default. This file and `history.rs` import each other on purpose: a read derives its minimum
+//! version from the history, and the history records what each read asked for.
 
 use super::Action;
 use crate::history::History;
