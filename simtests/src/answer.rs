@@ -27,7 +27,7 @@ pub enum Disk {
     /// It has no faults.
     Sound,
     /// It was given faults: errors are to be expected.
-    Troubled,
+    Faulty,
 }
 
 /// What an answer means.

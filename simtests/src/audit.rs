@@ -3,7 +3,7 @@
 use crate::answer;
 use crate::check::content::{self, Repeated};
 use crate::check::{Violation, dump, muted_checkers, oracles};
-use crate::history::{History, Known};
+use crate::history::{Expectations, History};
 use crate::node::NodeHandle;
 use crate::trace;
 use crate::workload::{Action, Reply};
@@ -24,7 +24,11 @@ pub enum Audited {
 ///
 /// # Errors
 /// The first violation.
-pub async fn audit(handle: &NodeHandle, known: &Known, interrupted: impl Fn() -> bool) -> Result<Audited, Violation> {
+pub async fn audit(
+    handle: &NodeHandle,
+    known: &Expectations,
+    interrupted: impl Fn() -> bool,
+) -> Result<Audited, Violation> {
     if handle.rebuilt {
         let detail = "the store was damaged, set aside and built anew from the log";
         muted_checkers::unless_muted(Err(Violation::new("recovery", "rebuilt", detail)))?;
@@ -54,7 +58,7 @@ pub async fn audit(handle: &NodeHandle, known: &Known, interrupted: impl Fn() ->
         &format!("version {version}, {} items", found.as_ref().map_or(0, |found| found.items.len())),
         &[],
     );
-    muted_checkers::unless_muted(content::check_told(known, version))?;
+    muted_checkers::unless_muted(content::check_acknowledged(known, version))?;
     let Some(repeated) = repeat(handle, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
     if let Some(found) = found {
         content::check(known, version, &found, &repeated)?;
@@ -66,7 +70,7 @@ pub async fn audit(handle: &NodeHandle, known: &Known, interrupted: impl Fn() ->
 /// checked together with that.
 async fn audit_black_box(
     handle: &NodeHandle,
-    known: &Known,
+    known: &Expectations,
     past: &History,
     interrupted: impl Fn() -> bool,
 ) -> Result<Audited, Violation> {
@@ -131,7 +135,7 @@ async fn read_all(
 /// Sends mutations without an answer again, under their keys: what was done is answered with its first version.
 async fn repeat(
     handle: &NodeHandle,
-    known: &Known,
+    known: &Expectations,
     interrupted: &impl Fn() -> bool,
 ) -> Result<Option<Repeated>, Violation> {
     let mut repeated = Vec::new();

@@ -12,7 +12,7 @@ use crate::node::NodeHandle;
 use crate::simfs::interpose;
 use crate::timeline;
 use crate::trace;
-use crate::workload::{Action, Asked, Reply, Sent, Step};
+use crate::workload::{Action, ReadOptions, Reply, Sent, Step};
 use madsim::time::{sleep, timeout};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -235,7 +235,7 @@ impl Client {
                 End::Lost(_) if declares => sleep(RECONNECT_DELAY).await,
                 End::Lost(_) if attempt < ATTEMPTS_MAX && self.client_policy.is_some() => {
                     if let Some(client_policy) = &mut self.client_policy {
-                        sleep(client_policy.turn_away()).await;
+                        sleep(client_policy.fail_over()).await;
                     }
                 }
                 _ => return Some(call),
@@ -281,7 +281,7 @@ pub async fn call(shared: &Shared, handle: NodeHandle, client: u64, step: &Step,
 async fn deliver(
     shared: &Shared,
     handle: &NodeHandle,
-    (step, asked): (&Step, Asked),
+    (step, asked): (&Step, ReadOptions),
     fate: CallFate,
 ) -> Option<Result<Reply, String>> {
     if (CallFate { again: None, ..fate }) == CallFate::FAULTLESS {
@@ -355,7 +355,7 @@ async fn send(
 
 /// What an answer means; a wrong one is a violation.
 fn judge(shared: &Shared, handle: &NodeHandle, action: &Action, reply: Reply) -> End {
-    let disk = if handle.expects_errors() { answer::Disk::Troubled } else { answer::Disk::Sound };
+    let disk = if handle.expects_errors() { answer::Disk::Faulty } else { answer::Disk::Sound };
     let aged = shared.inner().snapshots_age && answer::is_of_an_old_snapshot(&reply);
     let meaning = answer::judge(action, reply, disk);
     if let Some(violation) = meaning.violation.filter(|_| !aged) {

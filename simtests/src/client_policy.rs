@@ -49,7 +49,7 @@ impl ClientPolicy {
     }
 
     /// Goes to another node. How long it waits before.
-    pub fn turn_away(&mut self) -> Duration {
+    pub fn fail_over(&mut self) -> Duration {
         self.move_on();
         Duration::from_millis(self.rng.spread(1, 1000))
     }

@@ -2,7 +2,7 @@
 //!
 //! A call ends once. One that was cut off ends as lost: it may or may not have been done.
 
-use crate::workload::{Action, Asked, Reply, Step};
+use crate::workload::{Action, ReadOptions, Reply, Step};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,7 +55,7 @@ pub struct Call {
     pub key: Option<String>,
     /// How new its answer has to be.
     #[serde(default, skip_serializing_if = "Asked::is_silent")]
-    pub asked: Asked,
+    pub asked: ReadOptions,
     /// What was asked.
     pub action: Action,
     /// When it was asked.
@@ -77,7 +77,7 @@ pub struct History {
 
 /// What must be true of a database that was opened after a crash.
 #[derive(Clone, Debug, Default)]
-pub struct Known {
+pub struct Expectations {
     /// The mutations that were answered before the generation ended, by version.
     pub committed: BTreeMap<u64, (String, Action)>,
     /// The newest version acknowledged to any client.
@@ -88,7 +88,7 @@ pub struct Known {
     pub past: Option<Box<History>>,
 }
 
-impl Known {
+impl Expectations {
     /// True when anything was answered.
     pub fn has_answers(&self) -> bool {
         let is_done = |call: &Call| matches!(call.end, End::Done { .. });
@@ -105,12 +105,20 @@ impl History {
 
     /// Notes that a call begins.
     pub fn begin(&mut self, client: u64, key: Option<String>, action: Action, begun: Moment) -> usize {
-        self.calls.push(Call { client, key, asked: Asked::default(), action, begun, ended: None, end: End::Open });
+        self.calls.push(Call {
+            client,
+            key,
+            asked: ReadOptions::default(),
+            action,
+            begun,
+            ended: None,
+            end: End::Open,
+        });
         self.calls.len() - 1
     }
 
     /// Begins a client's step, whose freshness depends on what was acknowledged so far. Also returns the call's number.
-    pub fn take(&mut self, client: u64, step: &Step, begun: Moment) -> (usize, Asked) {
+    pub fn take(&mut self, client: u64, step: &Step, begun: Moment) -> (usize, ReadOptions) {
         let asked = step.freshness.asked(self, client);
         let call = self.begin(client, step.key.clone(), step.action.clone(), begun);
         self.calls[call].asked = asked;
@@ -211,8 +219,9 @@ impl History {
     }
 
     /// What must be true of disks that lost everything after a moment, see [`crate::simfs::interpose::stamp`].
-    pub fn known(&self, stamp: u64) -> Known {
-        let mut known = Known { past: self.is_black_box().then(|| Box::new(self.until(stamp))), ..Known::default() };
+    pub fn known(&self, stamp: u64) -> Expectations {
+        let mut known =
+            Expectations { past: self.is_black_box().then(|| Box::new(self.until(stamp))), ..Expectations::default() };
         let mut open = BTreeMap::new();
         let mut done = BTreeSet::new();
         for call in self.calls.iter().filter(|call| call.begun.stamp <= stamp) {

@@ -3,7 +3,7 @@
 use crate::audit::{Audited, audit};
 use crate::check::{Violation, muted_checkers, oracles};
 use crate::client::{self, Client, Shared};
-use crate::history::{End, Known};
+use crate::history::{End, Expectations};
 use crate::machine::{Machine, MachineConfig, StartOutcome};
 use crate::nemesis::NodeFault;
 use crate::node::{self, NodeHandle, SharedStatus, Start, StartOptions};
@@ -42,7 +42,7 @@ pub struct SingleNode {
     machine: Machine,
     shared: Shared,
     /// What the last crash left to be checked.
-    known: Known,
+    known: Expectations,
     images: u64,
 }
 
@@ -291,7 +291,7 @@ impl SingleNode {
         Ok(())
     }
 
-    async fn audit_image(&self, image: &crate::simfs::Image, known: &Known) -> Result<(), Violation> {
+    async fn audit_image(&self, image: &crate::simfs::Image, known: &Expectations) -> Result<(), Violation> {
         let dir = self.base.join(format!("image{}", self.images));
         image.put(&dir).map_err(|error| Violation::new("harness", "image", error.to_string()))?;
         let machine = self.simulator.create_node().name("image").build();

@@ -141,7 +141,7 @@ fn simulate(plan: Plan, base: PathBuf, shared: Shared) -> Result<(u64, Result<()
             };
             stats.acknowledged = shared.with_history(|history| history.answered());
             stats.kinds = shared.with_history(|history| history.kinds());
-            let witnessed = |found| shared.with_history(|history| oracles::with_witnesses(found, history));
+            let witnessed = |found| shared.with_history(|history| oracles::with_black_box_findings(found, history));
             let result = result.map_err(witnessed);
             *STATS.lock().unwrap_or_else(PoisonError::into_inner) = Some(stats);
             result

@@ -87,7 +87,7 @@ impl Client<'_> {
             let caller = Caller { client: self.number, patience: self.client_policy.patience(), disk: self.disk };
             match self.recorder.call(&endpoint, caller, &step) {
                 End::Refused(_) => return None,
-                End::Lost(_) if attempt < ATTEMPTS_MAX => pause(self.client_policy.turn_away()),
+                End::Lost(_) if attempt < ATTEMPTS_MAX => pause(self.client_policy.fail_over()),
                 end => return Some(end),
             }
         }

@@ -76,7 +76,7 @@ fn break_and_check(deployment: Deployment, load: Load, seed: u64, lists: &[&[Fau
 /// A whole run: clients work during `scenario`; then an audit, SIGKILL of all nodes, another audit, and the checkers.
 fn run_and_check(deployment: Deployment, load: Load, seed: u64, scenario: impl FnOnce(&Cluster, &Recorder)) {
     let recorder = Recorder::new(&format!("{}-{seed}", load.name));
-    let disk = if deployment.disks.is_empty() { Disk::Sound } else { Disk::Troubled };
+    let disk = if deployment.disks.is_empty() { Disk::Sound } else { Disk::Faulty };
     let cluster = Cluster::bootstrap(deployment);
     let _history_guard = HistoryGuard(&recorder);
     recorder.note(&format!("{} clients of each of {:?}, seed {seed}", load.clients, load.workloads));
@@ -141,7 +141,7 @@ fn privileged_a_full_disk_stops_only_its_node_until_there_is_space() {
     let recorder = Recorder::new("full-disk");
     let cluster = Cluster::bootstrap(deployment);
     let _history_guard = HistoryGuard(&recorder);
-    let run = Run { cluster: &cluster, recorder: &recorder, load: MIXED, seed: 4, disk: Disk::Troubled };
+    let run = Run { cluster: &cluster, recorder: &recorder, load: MIXED, seed: 4, disk: Disk::Faulty };
     run.during(|| {
         let leader = cluster.leader(&[1, 2, 3]);
         fill_and_empty(&cluster, &recorder, if leader == 1 { 2 } else { 1 });

@@ -12,8 +12,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use vivarium_simtests::answer::{self, Disk};
 use vivarium_simtests::check::Violation;
-use vivarium_simtests::history::{End, History, Known, Moment};
-use vivarium_simtests::workload::{Action, Asked, Reply, Step};
+use vivarium_simtests::history::{End, Expectations, History, Moment};
+use vivarium_simtests::workload::{Action, ReadOptions, Reply, Step};
 
 /// All calls of a run, and what went wrong with its nodes meanwhile.
 pub struct Recorder {
@@ -87,7 +87,7 @@ impl Recorder {
     }
 
     /// What all answers until now make certain.
-    pub fn known(&self) -> Known {
+    pub fn known(&self) -> Expectations {
         self.with_history(|history| history.known(u64::MAX))
     }
 
@@ -180,7 +180,7 @@ enum CallError {
 /// Sends an action over HTTP, as an application does.
 fn ask(
     endpoint: &Endpoint,
-    (action, asked): (&Action, Asked),
+    (action, asked): (&Action, ReadOptions),
     key: Option<&str>,
     patience: Duration,
 ) -> Result<Reply, CallError> {

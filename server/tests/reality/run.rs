@@ -161,7 +161,7 @@ impl Run<'_> {
         let known = self.recorder.known();
         self.verify(node);
         let (version, found) = self.read_all(node)?;
-        content::check_told(&known, version)?;
+        content::check_acknowledged(&known, version)?;
         let mut repeated = Repeated::new();
         for (key, action) in &known.open {
             let end = self.repeat(node, key, action);
@@ -212,7 +212,7 @@ impl Run<'_> {
 
 /// Checks a history with all that the simulator's are checked with.
 pub fn check(history: &History) -> Result<(), Violation> {
-    oracles::check(history).map_err(|found| oracles::with_witnesses(found, history))
+    oracles::check(history).map_err(|found| oracles::with_black_box_findings(found, history))
 }
 
 /// How the calls of clients ended.

@@ -3,7 +3,7 @@
 use super::certificate::Replay;
 use super::model::State;
 use super::{Violation, muted_checkers};
-use crate::history::Known;
+use crate::history::Expectations;
 use crate::workload::{Action, Reply};
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub type Repeated = Vec<(String, Action, Reply)>;
 ///
 /// # Errors
 /// When an acknowledged write is lost.
-pub fn check_told(known: &Known, version: u64) -> Result<(), Violation> {
+pub fn check_acknowledged(known: &Expectations, version: u64) -> Result<(), Violation> {
     if version < known.acknowledged {
         let detail = format!("the newest version is {version}, but {} had been acknowledged", known.acknowledged);
         return Err(Violation::new("durability", "lost", detail));
@@ -26,7 +26,7 @@ pub fn check_told(known: &Known, version: u64) -> Result<(), Violation> {
 ///
 /// # Errors
 /// The first difference.
-pub fn check(known: &Known, version: u64, found: &State, repeated: &Repeated) -> Result<(), Violation> {
+pub fn check(known: &Expectations, version: u64, found: &State, repeated: &Repeated) -> Result<(), Violation> {
     let there = known.committed.iter().filter(|(at, _)| **at <= version);
     let mut committed: BTreeMap<u64, &Action> = there.map(|(at, (_, action))| (*at, action)).collect();
     for (key, action, reply) in repeated {

@@ -29,7 +29,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
 }
 
 /// Adds the black-box checkers' findings to a violation, so that the checkers confirm each other.
-pub fn with_witnesses(found: Violation, history: &History) -> Violation {
+pub fn with_black_box_findings(found: Violation, history: &History) -> Violation {
     let others = black_box_violations(history).into_iter().filter(|other| other.checker != found.checker);
     let others: String = others.map(|other| format!(" [also {other}]")).collect();
     Violation { detail: found.detail + &others, ..found }

@@ -35,7 +35,7 @@ fn refused(code: &str) -> End {
 
 fn found(calls: Vec<(u64, Option<&str>, Task, End)>) -> String {
     let history = history(calls);
-    check(&history).map_or_else(|found| with_witnesses(found, &history).to_string(), |()| "pass".into())
+    check(&history).map_or_else(|found| with_black_box_findings(found, &history).to_string(), |()| "pass".into())
 }
 
 fn append(list: u64, value: u64) -> Task {

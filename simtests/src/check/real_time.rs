@@ -118,11 +118,11 @@ fn at_least(call: &Call, version: u64) -> Result<(), Violation> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workload::{Action, Asked, Reply};
+    use crate::workload::{Action, ReadOptions, Reply};
     use serde_json::Value;
 
     /// A call of a client: its key, what it asks for, when it begins and ends in milliseconds, and its version.
-    type Acknowledged = (Option<&'static str>, Asked, [u64; 2], u64);
+    type Acknowledged = (Option<&'static str>, ReadOptions, [u64; 2], u64);
 
     fn class(calls: &[Acknowledged]) -> String {
         let mut history = History::default();
@@ -137,14 +137,14 @@ mod tests {
         check(&history).map_or_else(|violation| violation.class, |()| "pass".into())
     }
 
-    fn asked(bound_ms: Option<u64>, at_least: Option<u64>) -> Asked {
-        Asked { stale: true, bound_ms, at_least }
+    fn asked(bound_ms: Option<u64>, at_least: Option<u64>) -> ReadOptions {
+        ReadOptions { stale: true, bound_ms, at_least }
     }
 
-    const STRONG: Asked = Asked { stale: false, bound_ms: None, at_least: None };
+    const STRONG: ReadOptions = ReadOptions { stale: false, bound_ms: None, at_least: None };
 
     /// What becomes of a read of version 10, 100 ms after 20 was acknowledged.
-    fn late(read: Asked) -> String {
+    fn late(read: ReadOptions) -> String {
         class(&[(Some("a"), STRONG, [0, 1], 10), (Some("b"), STRONG, [2, 100], 20), (None, read, [200, 300], 10)])
     }
 

@@ -4,7 +4,7 @@ use super::{Cluster, POLL_INTERVAL, RECOVERY_TIME_MAX, now};
 use crate::audit::{Audited, audit};
 use crate::check::replica::{self, Dump};
 use crate::check::{Violation, muted_checkers};
-use crate::history::Known;
+use crate::history::Expectations;
 use crate::simfs::interpose;
 use crate::trace;
 use madsim::time::sleep;
@@ -23,7 +23,7 @@ impl Cluster {
         self.compare_replicas().await
     }
 
-    pub(super) async fn audit_node(&mut self, index: usize, known: &Known) -> Result<(), Violation> {
+    pub(super) async fn audit_node(&mut self, index: usize, known: &Expectations) -> Result<(), Violation> {
         self.poll()?;
         let handle = self.slots[index].handle().cloned();
         let handle = handle.ok_or_else(|| Violation::new("liveness", "down", format!("node {}", index + 1)))?;

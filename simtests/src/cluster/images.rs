@@ -3,7 +3,7 @@
 use super::Cluster;
 use crate::check::Violation;
 use crate::check::status::StatusChecker;
-use crate::history::Known;
+use crate::history::Expectations;
 use crate::machine_slot::disk_at;
 use crate::rng::Rng;
 use crate::simfs::image::Policy;
@@ -41,7 +41,7 @@ impl Cluster {
         Ok(())
     }
 
-    async fn audit_image(&mut self, known: &Known) -> Result<(), Violation> {
+    async fn audit_image(&mut self, known: &Expectations) -> Result<(), Violation> {
         // Another timeline: what was seen in the run says nothing about it.
         self.statuses = StatusChecker::default();
         self.monitor.forget();

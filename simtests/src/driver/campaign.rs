@@ -205,7 +205,7 @@ pub fn check(check: &Check) -> Result<bool, String> {
     let text = fs::read_to_string(&check.history).map_err(|error| named(error.to_string()))?;
     let history = History::parse(&text).map_err(named)?;
     let calls = history.calls.len();
-    let checked = oracles::check(&history).map_err(|found| oracles::with_witnesses(found, &history));
+    let checked = oracles::check(&history).map_err(|found| oracles::with_black_box_findings(found, &history));
     match &checked {
         Ok(()) => {
             let proof = match history.is_black_box() {

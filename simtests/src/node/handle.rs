@@ -4,7 +4,7 @@ use super::{ANSWER_TIME_MAX, RETRY};
 use crate::check::replica::Dump;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
-use crate::workload::{Action, Asked, Reply, Workload};
+use crate::workload::{Action, ReadOptions, Reply, Workload};
 use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
@@ -72,7 +72,7 @@ pub struct NodeHandle {
 }
 
 /// The request for an action.
-fn request(action: &Action, key: Option<&str>, asked: Asked) -> Request {
+fn request(action: &Action, key: Option<&str>, asked: ReadOptions) -> Request {
     Request {
         query: asked.document(action).into_owned(),
         variables: Some(action.variables().to_string()),
@@ -85,7 +85,7 @@ fn request(action: &Action, key: Option<&str>, asked: Asked) -> Request {
 impl NodeHandle {
     /// Does what a client does, as strongly as can be. `None` when no answer came.
     pub async fn act(&self, action: &Action, key: Option<&str>) -> Option<Result<Reply, String>> {
-        self.act_as_asked(action, key, Asked::default()).await
+        self.act_as_asked(action, key, ReadOptions::default()).await
     }
 
     /// Does what a client does that may ask for less than the newest. `None` when no answer came.
@@ -93,7 +93,7 @@ impl NodeHandle {
         &self,
         action: &Action,
         key: Option<&str>,
-        asked: Asked,
+        asked: ReadOptions,
     ) -> Option<Result<Reply, String>> {
         if let Some(declaration) = action.declares() {
             return self.ask(|answer| NodeRequest::Revise(declaration, answer)).await.map(Ok);

@@ -45,17 +45,17 @@ impl Freshness {
     }
 
     /// What a client asks for that says so now.
-    pub(crate) fn asked(self, history: &History, client: u64) -> Asked {
+    pub(crate) fn asked(self, history: &History, client: u64) -> ReadOptions {
         let own = || history.acknowledged(|call| call.client == client);
         let (bound_ms, at_least) = match self {
-            Freshness::Newest => return Asked::default(),
+            Freshness::Newest => return ReadOptions::default(),
             Freshness::Any => (None, None),
             Freshness::Within(bound_ms) => (Some(bound_ms), None),
             Freshness::Own => (None, own()),
             Freshness::Heard => (None, history.acknowledged(|_| true)),
             Freshness::OwnWithin(bound_ms) => (Some(bound_ms), own()),
         };
-        Asked { stale: true, bound_ms, at_least }
+        ReadOptions { stale: true, bound_ms, at_least }
     }
 
     /// True when nothing is said of it.
@@ -67,7 +67,7 @@ impl Freshness {
 /// What a call asked for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Asked {
+pub struct ReadOptions {
     /// `@consistency(level: STALE)`.
     pub stale: bool,
     /// Its `maxStaleness` in milliseconds.
@@ -78,7 +78,7 @@ pub struct Asked {
     pub at_least: Option<u64>,
 }
 
-impl Asked {
+impl ReadOptions {
     /// True when nothing less than the newest was asked for: a version beside a bound asks for that too.
     pub fn is_strong(&self) -> bool {
         !self.stale || (self.bound_ms.is_some() && self.at_least.is_some())
@@ -86,7 +86,7 @@ impl Asked {
 
     /// True when nothing was said of it.
     pub fn is_silent(&self) -> bool {
-        *self == Asked::default()
+        *self == ReadOptions::default()
     }
 
     /// The document of an action that asks for this.

@@ -22,7 +22,7 @@ use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
 pub use action::{Action, BoxLink, ItemChange, NewItem, PagePlace, Reply};
-pub use freshness::{Asked, Freshness};
+pub use freshness::{Freshness, ReadOptions};
 pub use kind::Workload;
 
 /// The schema of the mixed workload.
