@@ -54,7 +54,7 @@ pub struct Call {
     /// The idempotency key of a mutation.
     pub key: Option<String>,
     /// How new its answer has to be.
-    #[serde(default, skip_serializing_if = "Asked::is_silent")]
+    #[serde(default, skip_serializing_if = "ReadOptions::is_silent")]
     pub asked: ReadOptions,
     /// What was asked.
     pub action: Action,
