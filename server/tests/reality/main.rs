@@ -16,11 +16,10 @@ use harness::certificates::Authority;
 use harness::cluster::{Cluster, Deployment, until};
 use harness::disk::SmallDisk;
 use harness::network::Network;
-use harness::pause;
 use harness::slow::SlowDisks;
 use nemesis::Fault;
 use recorder::{Caller, HistoryGuard, Recorder};
-use run::{Load, MIXED, Run, TASKS};
+use run::{DONE_MIN, Load, MIXED, Run, TASKS};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 use vivarium_simtests::answer::Disk;
@@ -36,6 +35,9 @@ const CONFIG: &str = "[storage]\nsegment_bytes = 8192\nlog_segments_kept = 0\nme
 
 /// A value that no client writes.
 const NEVER_WRITTEN: u64 = 987_654;
+
+/// A history this long has every kind of answer that is altered.
+const ALTERED_HISTORY_CALLS: u64 = 500;
 
 /// Room for much more than a run writes.
 const DISK_SIZE: &str = "128m";
@@ -82,6 +84,8 @@ fn run_and_check(deployment: Deployment, load: Load, seed: u64, scenario: impl F
     recorder.note(&format!("{} clients of each of {:?}, seed {seed}", load.clients, load.workloads));
     let run = Run { cluster: &cluster, recorder: &recorder, load, seed, disk };
     run.during(|| {
+        // Faults can only lose what was acknowledged before them.
+        run.await_done(DONE_MIN);
         scenario(&cluster, &recorder);
         run.recover();
     });
@@ -282,7 +286,7 @@ fn one_altered_answer_is_found() {
     let recorder = Recorder::new("altered");
     let span = Duration::from_secs(1);
     let run = Run { cluster: &cluster, recorder: &recorder, load: Load { span, ..TASKS }, seed: 5, disk: Disk::Sound };
-    run.during(|| pause(span));
+    run.during(|| run.await_done(ALTERED_HISTORY_CALLS));
     run.audit();
     run.check();
     let found = |what: &str, alter: &dyn Fn(&mut Reply, &mut Option<u64>) -> bool| {

@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Writes, and reads after them, that each node of a healed cluster must answer.
 const PROBES: usize = 3;
 /// Fewer calls that were done prove nothing.
-const DONE_MIN: u64 = 20;
+pub const DONE_MIN: u64 = 20;
 
 /// About as long as one round of faults takes.
 const SPAN: Duration = Duration::from_secs(14);
@@ -112,6 +112,11 @@ impl Run<'_> {
             act();
         });
         self.recorder.note("the clients are done");
+    }
+
+    /// Waits until so many calls of the clients have succeeded.
+    pub fn await_done(&self, calls: u64) {
+        until("clients complete calls", || (self.recorder.done() >= calls).then_some(()));
     }
 
     /// All nodes agree on a leader, and each of them writes and reads.
