@@ -38,5 +38,5 @@ pub use raft_loop::QueueDepths;
 pub use recovery::inspect;
 pub use running_node::Status;
 pub use state_machine::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
-pub use transaction::{CommitOptions, Consistency, ReadLimit, Transaction, Turn, Unlinked, tombstones};
+pub use transaction::{CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstones};
 pub use transport::PeerTls;

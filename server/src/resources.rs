@@ -26,7 +26,7 @@ pub struct Resources {
 
 /// Each component's share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Shares {
+struct Budgets {
     /// Files of tables that stay open between reads.
     store_files: usize,
     /// Connections of clients.
@@ -54,7 +54,7 @@ impl Resources {
         settings.http.answers_bytes_max = Some(shares.answers_bytes);
         settings.http.long_queries_max = Some(shares.long_queries);
         let Resources { files, memory_bytes } = self;
-        let Shares { store_files, connections, answers_bytes, long_queries } = shares;
+        let Budgets { store_files, connections, answers_bytes, long_queries } = shares;
         tracing::info!(
             files,
             store_files,
@@ -75,13 +75,13 @@ impl Resources {
     }
 
     /// Files go to the store first, which stops without them; what is left is for connections.
-    fn divide(self, settings: &Settings) -> Shares {
+    fn divide(self, settings: &Settings) -> Budgets {
         let free = self.files.saturating_sub(FILES_RESERVED + self.files / 8);
         let store = (free * 2 / 5).min(STORE_FILES_MAX);
         let connections = usize::try_from(free - store).unwrap_or(usize::MAX);
         let fitting = self.memory_bytes / 2 / settings.limits.memory_bytes_max.max(1) as u64;
         let long_queries = fitting.clamp(LONG_QUERIES_MIN, LONG_QUERIES_MAX) as usize;
-        Shares {
+        Budgets {
             store_files: usize::try_from(store).expect("it is bounded above"),
             connections: connections.clamp(1, settings.http.connections_max),
             answers_bytes: settings.http.answers_bytes_max.unwrap_or(self.memory_bytes / 4),

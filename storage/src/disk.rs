@@ -33,11 +33,11 @@ pub(crate) fn sync_parent(path: &Path) -> Result<()> {
 }
 
 /// Writes a small file so that after a crash it has either all of its old content or all of the new one.
-pub(crate) fn write_whole(path: &Path, bytes: &[u8]) -> Result<()> {
+pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<()> {
     replace(path, bytes, OpenOptions::new().write(true).create(true).truncate(true))
 }
 
-/// As [`write_whole`], readable by the owner only.
+/// As [`write_atomically`], readable by the owner only.
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<()> {
     replace(path, bytes, OpenOptions::new().write(true).create(true).truncate(true).mode(0o600))
 }

@@ -22,7 +22,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// Bytes that were once acknowledged are not what was written.
-    #[error("corrupt {what}{}: {detail}", Place(path))]
+    #[error("corrupt {what}{}: {detail}", CorruptionSite(path))]
     Corrupt {
         /// The structure that is damaged: "log record", "document", "journal".
         what: &'static str,
@@ -120,9 +120,9 @@ fn hint(error: &std::io::Error) -> &'static str {
 }
 
 /// " in PATH", or nothing when there is none.
-struct Place<'a>(&'a Path);
+struct CorruptionSite<'a>(&'a Path);
 
-impl fmt::Display for Place<'_> {
+impl fmt::Display for CorruptionSite<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.as_os_str().is_empty() {
             return Ok(());

@@ -1,6 +1,7 @@
 //! Optimistic concurrency control: the leader checks the read set of each commit against a window of recent writes.
 //!
 //! A transaction commits only if nothing that it read was written after its snapshot, which makes commits serializable.
+//! The check is `find_conflict` in `window.rs`; `raft_loop/replica/proposals.rs` calls it before it proposes a commit.
 
 mod read_set;
 mod retry_queue;

@@ -1,7 +1,7 @@
 //! The background task that keeps this node's address and its peers' feature levels recorded in the cluster.
 
 use super::lifecycle::NodeLifecycle;
-use crate::membership::{LevelRecorder, check_not_removed, discover_peers, find_duplicate, update_address};
+use crate::membership::{FeatureLevelNegotiator, check_not_removed, discover_peers, find_duplicate, update_address};
 use crate::rpc::{LeaderLocation, Request};
 use crate::running_node::RunningNode;
 use crate::transport::Transport;
@@ -18,7 +18,7 @@ const ANNOUNCE_EVERY: Duration = Duration::from_secs(1);
 /// While no leader is known, also probes the seed addresses in `others`.
 pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others: Vec<String>) {
     let mut asked = None;
-    let mut levels = LevelRecorder::default();
+    let mut levels = FeatureLevelNegotiator::default();
     loop {
         match lifecycle.upgrade().map(|lifecycle| lifecycle.running()) {
             None | Some(Err(Error::Stopped(_))) => return,

@@ -5,12 +5,12 @@ use std::fmt::{Arguments, Write};
 
 /// A logger for one group.
 pub(super) fn logger(group: u32) -> slog::Logger {
-    slog::Logger::root(Bridge, slog::o!("group" => group))
+    slog::Logger::root(SlogDrain, slog::o!("group" => group))
 }
 
-struct Bridge;
+struct SlogDrain;
 
-impl Drain for Bridge {
+impl Drain for SlogDrain {
     type Ok = ();
     type Err = Never;
     fn log(&self, record: &Record<'_>, values: &OwnedKVList) -> Result<(), Never> {

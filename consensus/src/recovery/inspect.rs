@@ -14,7 +14,7 @@ use vivarium_storage::{DataFolder, Error, Store, Wal};
 pub fn inspect(options: &NodeOptions) -> Result<Vec<String>> {
     let folder = DataFolder::open(&options.dir)?;
     let (log, store) = (folder.log(), folder.store());
-    let mut damage = if Wal::is_there(&log)? { Wal::salvage(&log, GROUP)?.damage().to_vec() } else { Vec::new() };
+    let mut damage = if Wal::exists(&log)? { Wal::salvage(&log, GROUP)?.damage().to_vec() } else { Vec::new() };
     if damage.is_empty() {
         damage.extend(lost_log(&folder, options)?);
     }

@@ -19,7 +19,7 @@ pub(crate) fn lost_log(folder: &DataFolder, options: &NodeOptions) -> Result<Opt
     if let Some(reason) = missing_log(folder)? {
         return Ok(Some(format!("the log {}: {reason}", log.display())));
     }
-    if !Wal::is_there(&log)? {
+    if !Wal::exists(&log)? {
         return Ok(None);
     }
     let wal = match Wal::open(&log, options.wal.clone(), &options.runtime) {
@@ -41,7 +41,7 @@ pub(crate) fn lost_log(folder: &DataFolder, options: &NodeOptions) -> Result<Opt
 /// # Errors
 /// Storage errors.
 pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
-    if Wal::is_there(&folder.log())? {
+    if Wal::exists(&folder.log())? {
         return Ok(None);
     }
     // A log is made before its store is, and before the start is noted.

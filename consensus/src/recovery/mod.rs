@@ -12,7 +12,7 @@ mod tests;
 pub(crate) use fetch_store::fetch_store;
 pub use inspect::inspect;
 pub(crate) use log_loss::{lost_log, lost_log_and_secret};
-pub(crate) use salvage::{Salvageable, assess_salvage, install_salvaged_log};
+pub(crate) use salvage::{SalvageAssessment, assess_salvage, install_salvaged_log};
 
 use crate::Result;
 use crate::options::NodeOptions;
@@ -58,7 +58,7 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
     }
     let cluster = uuid::Uuid::from_bytes(runtime.document_id().0);
     let identity = Identity { cluster, node: FIRST_NODE, epoch: Epoch::default() };
-    folder.begin_founding()?;
+    folder.begin_bootstrap()?;
     folder.set_identity(&identity)?;
     Ok(identity)
 }

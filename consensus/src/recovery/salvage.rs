@@ -19,7 +19,7 @@ use vivarium_storage::{DataFolder, Error, Store, Wal};
 const COPIED_BYTES_MAX: u64 = 4 << 20;
 
 /// The state that can be recovered from a store and the readable part of its log.
-pub(crate) struct Salvageable {
+pub(crate) struct SalvageAssessment {
     /// The store's last entry.
     pub position: Position,
     /// The last recoverable entry, in the store or following it in the log.
@@ -35,7 +35,7 @@ pub(crate) struct Salvageable {
     log: Option<Salvage>,
 }
 
-impl Salvageable {
+impl SalvageAssessment {
     /// True if this node is the only voter.
     pub fn is_sole_voter(&self, node: u64) -> bool {
         self.voters == [node] && !self.reconfigures
@@ -59,20 +59,24 @@ impl Salvageable {
 ///
 /// # Errors
 /// Storage errors, other than damage.
-pub(crate) fn assess_salvage(folder: &DataFolder, options: &NodeOptions, node: u64) -> Result<Option<Salvageable>> {
+pub(crate) fn assess_salvage(
+    folder: &DataFolder,
+    options: &NodeOptions,
+    node: u64,
+) -> Result<Option<SalvageAssessment>> {
     let dir = folder.store();
     let store = match dir.exists().then(|| Store::open(&dir, options.store.clone())) {
         None | Some(Err(Error::Corrupt { .. })) => return Ok(None),
         Some(opened) => opened?,
     };
     let (snapshot, position) = (store.snapshot(), store.position());
-    let log = if Wal::is_there(&folder.log())? { Some(Wal::salvage(&folder.log(), GROUP)?) } else { None };
+    let log = if Wal::exists(&folder.log())? { Some(Wal::salvage(&folder.log(), GROUP)?) } else { None };
     let recovered = log.as_ref().map(Salvage::recovered).unwrap_or_default();
     let contradicts = log.as_ref().and_then(|log| log.term(position.index)).is_some_and(|term| term != position.term);
     if position.index == 0 || contradicts {
         return Ok(None);
     }
-    let last = log.as_ref().map_or(position.index, |log| log.last_behind(position.index));
+    let last = log.as_ref().map_or(position.index, |log| log.last_contiguous_after(position.index));
     let last_max = log.as_ref().and_then(|log| {
         // An undamaged log that ends before its store was truncated by an unknown amount.
         let is_cut = log.damage().is_empty() && recovered.last.0 < position.index;
@@ -87,7 +91,7 @@ pub(crate) fn assess_salvage(folder: &DataFolder, options: &NodeOptions, node: u
     })?;
     let member_table = MemberTable::read(&snapshot)?;
     let named = member_table.present().map(|(node, _)| node).chain(voters.iter().chain(&learners).copied());
-    let mut salvageable = Salvageable {
+    let mut salvageable = SalvageAssessment {
         position,
         last,
         lost: last_max.map(|last_max| last_max.saturating_sub(last)),
@@ -151,7 +155,7 @@ pub(super) fn advice(folder: &DataFolder) -> String {
 pub(crate) fn install_salvaged_log(
     folder: &DataFolder,
     options: &NodeOptions,
-    salvageable: &Salvageable,
+    salvageable: &SalvageAssessment,
 ) -> Result<()> {
     let dir = folder.begin_log()?;
     let write = |records: Vec<Record>| -> Result<()> {

@@ -62,7 +62,7 @@ struct Prepared {
 
 impl Entry {
     /// An entry that no client waits for.
-    pub fn unawaited(index: u64, term: u64, payload: Payload) -> Entry {
+    pub fn without_waiter(index: u64, term: u64, payload: Payload) -> Entry {
         Entry { index, term, payload, is_awaited: false }
     }
 }

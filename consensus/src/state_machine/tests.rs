@@ -52,7 +52,7 @@ fn entries(case: &[(Option<u8>, u8)]) -> Vec<Entry> {
         let key = key.map(|key| IdempotencyKey(vec![key]));
         let encoded = EncodedCommit::commit(Version(0), &[write], key.as_ref().map(|key| (key, &value[..])));
         let payload = Payload::Command(encoded.finish(Version(version)).into());
-        log.push(Entry::unawaited(index, 1, payload));
+        log.push(Entry::without_waiter(index, 1, payload));
     }
     log
 }
@@ -114,7 +114,7 @@ fn a_watermark_moves_and_takes_no_version() {
     let mut fixture = fixture();
     fixture.apply(entries(&[(None, 0), (None, 0)])).unwrap();
     let payload = Payload::Command(watermark(Version(2), Version(2)).into());
-    fixture.apply(vec![Entry::unawaited(3, 1, payload)]).unwrap();
+    fixture.apply(vec![Entry::without_waiter(3, 1, payload)]).unwrap();
     let snapshot = fixture.machine.store.snapshot();
     assert_eq!((snapshot.version(), snapshot.watermark()), (Version(2), Version(2)));
     assert_eq!(fixture.machine.store.position(), Position { index: 3, term: 1, version: Version(2) });
@@ -125,7 +125,7 @@ fn an_applied_configuration_is_stored() {
     let mut fixture = fixture();
     assert_eq!(stored_configuration(&fixture.machine.store.snapshot()).unwrap(), None);
     let payload = Payload::Configuration(vec![8, 1]);
-    assert!(fixture.apply(vec![Entry::unawaited(1, 1, payload)]).unwrap().membership_changed);
+    assert!(fixture.apply(vec![Entry::without_waiter(1, 1, payload)]).unwrap().membership_changed);
     let found = stored_configuration(&fixture.machine.store.snapshot()).unwrap();
     assert_eq!(found, Some(vec![8, 1]));
 }
@@ -134,6 +134,6 @@ fn an_applied_configuration_is_stored() {
 fn a_malformed_entry_is_reported_with_its_index() {
     let mut fixture = fixture();
     let payload = Payload::Command(vec![1, 9, 0, 0, 0, 0, 0, 0, 0, 0].into());
-    let error = fixture.apply(vec![Entry::unawaited(1, 1, payload)]).unwrap_err();
+    let error = fixture.apply(vec![Entry::without_waiter(1, 1, payload)]).unwrap_err();
     assert!(error.to_string().contains("log entry 1: a command of the unknown kind 9"), "{error}");
 }

@@ -56,7 +56,7 @@ impl SnapshotSender {
     }
 
     /// Records the term in which the entries about to be applied are known to be committed.
-    pub fn note_term(&self, term: u64) {
+    pub fn observe_term(&self, term: u64) {
         self.term.store(term, Ordering::Release);
     }
 

@@ -38,7 +38,12 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::commit`].
-    pub async fn commit_in_turn(self, options: CommitOptions, turn: &mut Turn, deadline: Instant) -> Result<Outcome> {
+    pub async fn commit_with_ticket(
+        self,
+        options: CommitOptions,
+        turn: &mut RetryTicket,
+        deadline: Instant,
+    ) -> Result<Outcome> {
         let contender = turn.at(&self.node);
         self.commit_as(Some(contender), options, deadline).await
     }
@@ -110,9 +115,9 @@ impl Transaction {
 
 /// An operation's position in the retry queues. It persists across attempts, and is released on drop.
 #[derive(Default)]
-pub struct Turn(Option<(Weak<RunningNode>, Contender)>);
+pub struct RetryTicket(Option<(Weak<RunningNode>, Contender)>);
 
-impl Turn {
+impl RetryTicket {
     /// The operation's identity on `node`; a new one after the node has reopened.
     fn at(&mut self, node: &Arc<RunningNode>) -> Contender {
         let here = Arc::downgrade(node);
@@ -127,7 +132,7 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for RetryTicket {
     fn drop(&mut self) {
         if let Some((node, contender)) = &self.0
             && let Some(node) = node.upgrade()

@@ -10,9 +10,9 @@ mod tombstone;
 mod unlink;
 
 pub use begin::Consistency;
-pub use commit::{CommitOptions, Turn};
+pub use commit::{CommitOptions, RetryTicket};
 pub use read_budget::ReadLimit;
-pub use tombstone::{Unlinked, tombstones};
+pub use tombstone::{TombstoneId, tombstones};
 
 use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
 use crate::running_node::RunningNode;
@@ -102,9 +102,9 @@ impl Transaction {
     }
 
     /// Remembers how many documents a collection has, after they were counted.
-    pub fn remember_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
+    pub fn cache_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
         if !self.recording && self.version >= self.snapshot.version() {
-            self.snapshot.remember_count(database, collection, count);
+            self.snapshot.cache_count(database, collection, count);
         }
     }
 

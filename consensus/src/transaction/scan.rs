@@ -28,7 +28,7 @@ impl Transaction {
                 shortened = scans.iter().map(|scan| Scan { limit: scan.limit.min(most), ..scan.clone() }).collect();
                 &shortened
             };
-            let found = self.scan_pieces(space, pieces).await?;
+            let found = self.scan_chunks(space, pieces).await?;
             for (mut rows, scan) in found.into_iter().zip(scans) {
                 if rows.len() == most && scan.limit > most {
                     self.continue_scan(space, scan, &mut rows).await?;
@@ -78,7 +78,7 @@ impl Transaction {
         let last = loop {
             piece.limit = left.min(VISITED_AT_ONCE);
             left -= piece.limit;
-            let last = self.visit_piece(space, &piece, visit).await?;
+            let last = self.visit_chunk(space, &piece, visit).await?;
             match &last {
                 Some(last) if left > 0 => advance_past(&mut piece, last),
                 _ => break last,
@@ -121,7 +121,7 @@ impl Transaction {
         while let Some((last, _)) = rows.last().filter(|_| rows.len() < scan.limit) {
             advance_past(&mut rest, last);
             rest.limit = ROWS_AT_ONCE.min(scan.limit - rows.len());
-            let found = self.scan_pieces(space, std::slice::from_ref(&rest)).await?.pop().unwrap_or_default();
+            let found = self.scan_chunks(space, std::slice::from_ref(&rest)).await?.pop().unwrap_or_default();
             let ended = found.len() < rest.limit;
             rows.extend(found);
             if ended {
@@ -132,7 +132,7 @@ impl Transaction {
     }
 
     /// Runs scans that each fit into one piece.
-    async fn scan_pieces(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
+    async fn scan_chunks(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
         if self.writes.is_untouched(space) && !scans.iter().any(|scan| self.may_hide(space, scan)) {
             let found = self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?;
             self.budget.charge(found.iter().map(Vec::len).sum()).await?;
@@ -149,7 +149,7 @@ impl Transaction {
     fn count_at(&self, range: &KeyRange, at: Version, limit: usize) -> vivarium_storage::Result<usize> {
         let whole = |range: KeyRange| Scan { range, reverse: false, limit: usize::MAX };
         let database = range.start.first_chunk::<4>().map(|bytes| DatabaseId(u32::from_be_bytes(*bytes)));
-        let dead = match database.filter(|database| self.may_have_dead_links(*database)) {
+        let dead = match database.filter(|database| self.may_have_tombstoned_links(*database)) {
             Some(database) => {
                 let rows = self.snapshot.scan(Space::Index, &whole(tombstone::tombstones(database)), at)?;
                 Tombstones::of(&rows.collect::<vivarium_storage::Result<Vec<_>>>()?)?
@@ -167,7 +167,7 @@ impl Transaction {
         Ok(count)
     }
 
-    async fn visit_piece(
+    async fn visit_chunk(
         &mut self,
         space: Space,
         scan: &Scan,

@@ -13,7 +13,7 @@ const NO_DATABASE: DatabaseId = DatabaseId(0);
 
 /// Identifies a tombstone: one record's links in one relation, in both directions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Unlinked {
+pub struct TombstoneId {
     /// The database.
     pub database: DatabaseId,
     /// The entries keyed by the record.
@@ -34,7 +34,7 @@ pub(crate) struct Tombstones {
     indexes: BTreeSet<Vec<u8>>,
 }
 
-impl Unlinked {
+impl TombstoneId {
     /// `[0 u32][database u32][links u32][record 16 bytes]`
     pub fn key(&self) -> Key {
         let mut bytes = key::index(NO_DATABASE, IndexId(self.database.0));
@@ -53,14 +53,14 @@ impl Unlinked {
     ///
     /// # Errors
     /// `Corrupt`.
-    pub fn read(row: &[u8], value: &[u8]) -> vivarium_storage::Result<Unlinked> {
+    pub fn read(row: &[u8], value: &[u8]) -> vivarium_storage::Result<TombstoneId> {
         let number = |bytes: &[u8]| bytes.try_into().map(u32::from_be_bytes).ok();
         let parts = || {
             let (database, links) = (number(row.get(4..8)?)?, number(row.get(8..12)?)?);
             let record = DocumentId(row.get(12..)?.try_into().ok()?);
             let (database, links, inverse_links) =
                 (DatabaseId(database), IndexId(links), IndexId(number(value.get(..4)?)?));
-            Some(Unlinked { database, links, inverse_links, record })
+            Some(TombstoneId { database, links, inverse_links, record })
         };
         let detail = || format!("{} bytes and a value of {}", row.len(), value.len());
         parts().ok_or_else(|| Error::Corrupt { what: "tombstone", path: std::path::PathBuf::new(), detail: detail() })
@@ -98,13 +98,13 @@ impl Tombstones {
     pub fn of(rows: &[(Bytes, Cell)]) -> vivarium_storage::Result<Tombstones> {
         let mut found = Tombstones::default();
         for (row, cell) in rows {
-            found.add(&Unlinked::read(row, &cell.value)?, cell.version);
+            found.add(&TombstoneId::read(row, &cell.value)?, cell.version);
         }
         Ok(found)
     }
 
-    pub fn add(&mut self, unlinked: &Unlinked, version: Version) {
-        let Unlinked { database, links, inverse_links, record } = *unlinked;
+    pub fn add(&mut self, unlinked: &TombstoneId, version: Version) {
+        let TombstoneId { database, links, inverse_links, record } = *unlinked;
         let (near, far) = (key::index(database, links), key::index(database, inverse_links));
         self.near.insert(unlinked.near(), version);
         self.far.insert((far.clone(), record.0), version);
@@ -141,13 +141,13 @@ impl Tombstones {
 mod tests {
     use super::*;
 
-    fn unlinked() -> Unlinked {
+    fn unlinked() -> TombstoneId {
         let (links, inverse_links) = (IndexId(7), IndexId(8));
-        Unlinked { database: DatabaseId(1), links, inverse_links, record: DocumentId([5; 16]) }
+        TombstoneId { database: DatabaseId(1), links, inverse_links, record: DocumentId([5; 16]) }
     }
 
     fn link(index: IndexId, from: DocumentId, to: DocumentId) -> Vec<u8> {
-        let mut bytes = Unlinked { links: index, record: from, ..unlinked() }.near();
+        let mut bytes = TombstoneId { links: index, record: from, ..unlinked() }.near();
         key::push_id(&mut bytes, to);
         bytes
     }
@@ -157,8 +157,8 @@ mod tests {
         let row = [&[0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 7][..], &[5; 16]].concat();
         let value = [0, 0, 0, 8, 0, 0, 0, 0, 0, 0, 1, 2];
         assert_eq!((&*unlinked().key(), &*unlinked().value(Version(258))), (&*row, &value[..]));
-        assert_eq!(Unlinked::read(&row, &value).unwrap(), unlinked());
-        assert!(Unlinked::read(&row[1..], &value).is_err() && Unlinked::read(&row, &[8]).is_err());
+        assert_eq!(TombstoneId::read(&row, &value).unwrap(), unlinked());
+        assert!(TombstoneId::read(&row[1..], &value).is_err() && TombstoneId::read(&row, &[8]).is_err());
         assert!(tombstones(DatabaseId(1)).covers(&row) && !tombstones(DatabaseId(2)).covers(&row));
     }
 

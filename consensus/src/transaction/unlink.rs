@@ -1,7 +1,7 @@
 //! How a transaction writes and loads link tombstones.
 
 use super::Transaction;
-use super::tombstone::{self, Tombstones, Unlinked};
+use super::tombstone::{self, TombstoneId, Tombstones};
 use crate::Result;
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version, key};
@@ -12,13 +12,13 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
-    pub fn unlink(&mut self, unlinked: &Unlinked) -> Result<()> {
+    pub fn unlink(&mut self, unlinked: &TombstoneId) -> Result<()> {
         let near = unlinked.near();
         self.load_tombstones(Space::Index, Some(&near))?;
         let own = KeyRange::prefix(&near);
         for key in self.written(Space::Index).into_iter().filter(|key| own.covers(key)) {
             let other = key::document_id(&key)?;
-            let inverse = Unlinked { links: unlinked.inverse_links, record: other, ..*unlinked };
+            let inverse = TombstoneId { links: unlinked.inverse_links, record: other, ..*unlinked };
             let mut back = inverse.near();
             key::push_id(&mut back, unlinked.record);
             self.delete(Space::Index, back.into_boxed_slice());
@@ -31,12 +31,12 @@ impl Transaction {
     }
 
     /// False when no link of a database was ever taken away with [`Transaction::unlink`].
-    pub fn may_have_dead_links(&self, database: DatabaseId) -> bool {
+    pub fn may_have_tombstoned_links(&self, database: DatabaseId) -> bool {
         self.snapshot.catalog_version(tombstone::tombstone_marker(database)) != Version::default()
     }
 
     /// Makes dead links visible, for the sweep that deletes them.
-    pub fn see_dead_links(&mut self) {
+    pub fn include_tombstoned_links(&mut self) {
         self.tombstones = Some(Tombstones::default());
     }
 
@@ -61,7 +61,7 @@ impl Transaction {
         }
         for (_, key, value) in self.writes.iter().filter(|(space, ..)| *space == Space::Index) {
             if let Some(value) = value.filter(|_| tombstone::is_tombstone(key)) {
-                found.add(&Unlinked::read(key, value)?, Transaction::OWN);
+                found.add(&TombstoneId::read(key, value)?, Transaction::OWN);
             }
         }
         self.tombstones = Some(found);

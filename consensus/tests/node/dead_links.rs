@@ -1,22 +1,22 @@
 //! Links that a tombstone hides: from later readers, not from earlier snapshots, and not from a count that has to conflict.
 
 use crate::fixture::*;
-use vivarium_consensus::{Consistency, Error, Node, Transaction, Unlinked};
+use vivarium_consensus::{Consistency, Error, Node, TombstoneId, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{DatabaseId, DocumentId, IndexId, Key, KeyRange, Space, Version};
 
 const TAG: DocumentId = DocumentId([1; 16]);
 
 /// All links of a record, as they are keyed by it.
-fn of(record: DocumentId) -> Unlinked {
+fn of(record: DocumentId) -> TombstoneId {
     let (links, inverse_links) = (IndexId(7), IndexId(8));
-    Unlinked { database: DatabaseId(1), links, inverse_links, record }
+    TombstoneId { database: DatabaseId(1), links, inverse_links, record }
 }
 
 /// Both entries of the link between the tag and a post.
 fn link(post: u8) -> [Key; 2] {
     let post = DocumentId([post; 16]);
-    let back = Unlinked { links: IndexId(8), inverse_links: IndexId(7), ..of(post) };
+    let back = TombstoneId { links: IndexId(8), inverse_links: IndexId(7), ..of(post) };
     [[of(TAG).near(), post.0.to_vec()].concat().into(), [back.near(), TAG.0.to_vec()].concat().into()]
 }
 

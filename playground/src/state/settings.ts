@@ -1,4 +1,4 @@
-//! Choices that outlive the window. The theme follows the system until somebody chooses one.
+//! Choices that outlive the window. The theme follows the system until the user chooses one.
 
 import { signal } from '@preact/signals';
 

@@ -1,4 +1,4 @@
-//! Links that carry an operation. It stands in the fragment only, which browsers send to nobody; headers never do.
+//! Links that carry an operation. It stands in the fragment only, which browsers do not send; headers never do.
 
 import type { Content } from './tabs';
 

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 /// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Clash {
+pub(crate) struct NameCollision {
     /// The declared type that has to change.
     pub(crate) declared_by: String,
     /// What clashes, and what to do.
@@ -50,7 +50,7 @@ pub(crate) fn is_valid(catalog: &Catalog) -> bool {
 }
 
 /// All name collisions, including those with names reserved for future releases.
-pub(crate) fn clashes(catalog: &Catalog) -> Vec<Clash> {
+pub(crate) fn clashes(catalog: &Catalog) -> Vec<NameCollision> {
     let mut clashes = Vec::new();
     let definitions = definitions(catalog);
     let reserved = shared::reserved(catalog);
@@ -64,14 +64,14 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<Clash> {
                     let by = format!("{}{}", definition.declared_by, earlier.declared_by);
                     let name = &definition.name;
                     let sentence = format!("{by} would get a type {name}, which the API has itself: rename the type {by}.");
-                    Clash { declared_by: by, sentence, own_name: true }
+                    NameCollision { declared_by: by, sentence, own_name: true }
                 }
                 (false, false) => {
                     let (by, other, name) = (&definition.declared_by, &earlier.declared_by, &definition.name);
                     let sentence = format!(
                         "{by} and {other} would both have a type {name}: choose other names with @collection(name:, plural:)."
                     );
-                    Clash { declared_by: by.clone(), sentence, own_name: false }
+                    NameCollision { declared_by: by.clone(), sentence, own_name: false }
                 }
             });
         }
@@ -95,7 +95,7 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<Clash> {
                         member.name, definition.name
                     )
                 };
-                clashes.push(Clash { declared_by: by.clone(), sentence, own_name: false });
+                clashes.push(NameCollision { declared_by: by.clone(), sentence, own_name: false });
             }
         }
     }
@@ -125,13 +125,13 @@ pub fn warnings(catalog: &Catalog) -> Vec<String> {
     taken.map(sentence).collect()
 }
 
-fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> Clash {
+fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
     let sentence = if wanted_by.is_empty() || wanted_by == declared_by {
         format!("{name} is the name of a type that the API has itself: choose another name.")
     } else {
         format!("{name} is the name of a type that the API has for {wanted_by}: choose another name.")
     };
-    Clash { declared_by: declared_by.to_owned(), sentence, own_name: true }
+    NameCollision { declared_by: declared_by.to_owned(), sentence, own_name: true }
 }
 
 fn definitions(catalog: &Catalog) -> Vec<Definition> {

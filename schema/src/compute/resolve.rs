@@ -45,7 +45,7 @@ pub(crate) enum PathTarget {
 /// Resolves a path, or returns a message fragment that says why it is unusable.
 pub(crate) type PathResolver<'n> = dyn Fn(&[String]) -> Result<ResolvedPath, String> + 'n;
 
-struct Typed {
+struct TypedExpression {
     expression: Expression,
     of: Type,
     nullable: bool,
@@ -95,13 +95,13 @@ struct Resolver<'n> {
     names: &'n PathResolver<'n>,
 }
 
-type Resolved = Result<Typed, String>;
+type Resolved = Result<TypedExpression, String>;
 
 impl Resolver<'_> {
     fn typed(&self, syntax: &Syntax) -> Resolved {
-        let constant = |expression, of| Ok(Typed { expression, of, nullable: false });
+        let constant = |expression, of| Ok(TypedExpression { expression, of, nullable: false });
         match syntax {
-            Syntax::Null => Ok(Typed { expression: Expression::Null, of: Type::Null, nullable: true }),
+            Syntax::Null => Ok(TypedExpression { expression: Expression::Null, of: Type::Null, nullable: true }),
             Syntax::Boolean(value) => constant(Expression::Boolean(*value), Type::Boolean),
             Syntax::Text(text) => constant(Expression::Text(text.clone()), Type::Text),
             Syntax::Number(digits) => number(digits),
@@ -137,7 +137,7 @@ impl Resolver<'_> {
         let PathTarget::Scalar(scalar) = found.holds else {
             return Err(format!("{written} is an embedded value: name one of its fields"));
         };
-        Ok(Typed { expression: Expression::Field(found.path), of: type_of(scalar), nullable: found.nullable })
+        Ok(TypedExpression { expression: Expression::Field(found.path), of: type_of(scalar), nullable: found.nullable })
     }
 
     fn truth(&self, operator: &str, syntax: &Syntax) -> Resolved {
@@ -148,7 +148,7 @@ impl Resolver<'_> {
         }
     }
 
-    fn binary(&self, operator: &str, left: Typed, right: Typed) -> Resolved {
+    fn binary(&self, operator: &str, left: TypedExpression, right: TypedExpression) -> Resolved {
         let (one, other) = (left.of, right.of);
         let unfit = || format!("\"{operator}\" cannot take {} and {}", name(one), name(other));
         let function = match operator {
@@ -181,7 +181,7 @@ impl Resolver<'_> {
         let of = common_type(one, other).filter(|of| is_number(*of)).ok_or_else(unfit)?;
         if function == Function::Divide {
             let of = if of == Type::Whole { Type::Decimal } else { of };
-            return Ok(Typed { nullable: true, ..apply(function, vec![left, right], of) });
+            return Ok(TypedExpression { nullable: true, ..apply(function, vec![left, right], of) });
         }
         Ok(apply(function, vec![left, right], of))
     }
@@ -224,7 +224,7 @@ impl Resolver<'_> {
                     format!("if() gives {} or {}: both have to be alike", name(one.of), name(other.of))
                 })?;
                 let nullable = one.nullable || other.nullable;
-                Ok(Typed { nullable, ..apply(Function::If, vec![condition, one, other], of) })
+                Ok(TypedExpression { nullable, ..apply(Function::If, vec![condition, one, other], of) })
             }
             "coalesce" => {
                 if operands.is_empty() {
@@ -238,7 +238,7 @@ impl Resolver<'_> {
                     })?;
                 }
                 let nullable = typed.iter().all(|each| each.nullable);
-                Ok(Typed { nullable, ..apply(Function::Coalesce, typed, of) })
+                Ok(TypedExpression { nullable, ..apply(Function::Coalesce, typed, of) })
             }
             _ => Err(format!(
                 "there is no function \"{function}\"; there are sum avg min max count join lower upper trim length abs round floor ceil if coalesce"
@@ -258,7 +258,7 @@ impl Resolver<'_> {
         let number = |operand| self.of("round", operand, "an exact number", is_exact);
         match operands {
             [operand] => {
-                let scale = Typed { expression: Expression::Whole(0), of: Type::Whole, nullable: false };
+                let scale = TypedExpression { expression: Expression::Whole(0), of: Type::Whole, nullable: false };
                 Ok(apply(Function::Round, vec![number(operand)?, scale], Type::Whole))
             }
             [operand, Syntax::Number(digits)] if digits.parse().is_ok_and(|scale: u32| scale <= SCALE_MAX) => {
@@ -299,12 +299,12 @@ impl Resolver<'_> {
             "join" if of == Type::Text => (ListAggregate::Join(between), Type::Text, false),
             _ => return Err(unfit()),
         };
-        Ok(Typed { expression: Expression::ListAggregate(aggregate, found.path), of, nullable })
+        Ok(TypedExpression { expression: Expression::ListAggregate(aggregate, found.path), of, nullable })
     }
 }
 
 /// Applies a null-propagating function, flattening nested calls of an associative one.
-fn apply(function: Function, operands: Vec<Typed>, of: Type) -> Typed {
+fn apply(function: Function, operands: Vec<TypedExpression>, of: Type) -> TypedExpression {
     let nullable = operands.iter().any(|operand| operand.nullable);
     let flat = matches!(function, Function::Concatenate | Function::And | Function::Or | Function::Add);
     let mut expressions = Vec::with_capacity(operands.len());
@@ -315,7 +315,7 @@ fn apply(function: Function, operands: Vec<Typed>, of: Type) -> Typed {
             expression => expressions.push(expression),
         }
     }
-    Typed { expression: Expression::Apply(function, expressions), of, nullable }
+    TypedExpression { expression: Expression::Apply(function, expressions), of, nullable }
 }
 
 fn number(digits: &str) -> Resolved {
@@ -331,7 +331,7 @@ fn number(digits: &str) -> Resolved {
             (Expression::Decimal { digits, scale }, Type::Decimal)
         }
     };
-    Ok(Typed { expression, of, nullable: false })
+    Ok(TypedExpression { expression, of, nullable: false })
 }
 
 /// The type that values of both can be used as.

@@ -27,7 +27,7 @@ pub(super) struct CompiledSchema {
     pub(super) api: Arc<str>,
     pub(super) schema: Valid<Schema>,
     pub(super) implementers: HashMap<Name, Implementers>,
-    prepared: Cache<DocumentKey, Arc<PreparedDocument>, BySize, Hashing>,
+    prepared: Cache<DocumentKey, Arc<PreparedDocument>, PlanWeighter, Hashing>,
 }
 
 /// Hashes alike in every process. A hit compares the whole text, so a collision costs time and nothing else.
@@ -53,9 +53,9 @@ impl Equivalent<DocumentKey> for DocumentKeyRef<'_> {
 }
 
 #[derive(Clone)]
-struct BySize;
+struct PlanWeighter;
 
-impl Weighter<DocumentKey, Arc<PreparedDocument>> for BySize {
+impl Weighter<DocumentKey, Arc<PreparedDocument>> for PlanWeighter {
     fn weight(&self, key: &DocumentKey, _: &Arc<PreparedDocument>) -> u64 {
         1 + (key.query.len() / DOCUMENT_BYTES) as u64
     }
@@ -73,7 +73,7 @@ impl CompiledSchema {
             .weight_capacity(limits.plans_max as u64)
             .build()
             .expect("the capacities are given");
-        let prepared = Cache::with_options(options, BySize, Hashing::default(), DefaultLifecycle::default());
+        let prepared = Cache::with_options(options, PlanWeighter, Hashing::default(), DefaultLifecycle::default());
         CompiledSchema { version, catalog: Arc::new(catalog), api: api.into(), schema, implementers, prepared }
     }
 

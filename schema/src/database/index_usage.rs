@@ -25,11 +25,11 @@ pub struct IndexUse {
 /// The uses of all indexes of a database.
 #[derive(Default)]
 pub(super) struct IndexUsage {
-    indexes: Mutex<BTreeMap<IndexId, Counted>>,
+    indexes: Mutex<BTreeMap<IndexId, UsageCounter>>,
 }
 
 /// The uses of one index.
-struct Counted {
+struct UsageCounter {
     operations: u64,
     last_micros: u64,
     /// The newest minute that is counted, and a ring of counts, each at its minute's remainder.
@@ -60,7 +60,7 @@ impl IndexUsage {
                 let oldest = indexes.iter().min_by_key(|(_, counted)| counted.last_micros).map(|(index, _)| *index);
                 oldest.map(|oldest| indexes.remove(&oldest));
             }
-            indexes.entry(*index).or_insert_with(|| Counted::new(now_micros)).note(now_micros);
+            indexes.entry(*index).or_insert_with(|| UsageCounter::new(now_micros)).note(now_micros);
         }
     }
 
@@ -76,9 +76,9 @@ impl IndexUsage {
     }
 }
 
-impl Counted {
-    fn new(now_micros: u64) -> Counted {
-        Counted { operations: 0, last_micros: now_micros, minute: now_micros / MINUTE_MICROS, ring: [0; MINUTES] }
+impl UsageCounter {
+    fn new(now_micros: u64) -> UsageCounter {
+        UsageCounter { operations: 0, last_micros: now_micros, minute: now_micros / MINUTE_MICROS, ring: [0; MINUTES] }
     }
 
     fn note(&mut self, now_micros: u64) {

@@ -17,7 +17,9 @@ use crate::write::Deferred;
 use crate::{Abort, Code, Failure, Input};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Outcome, ReadLimit, Transaction, Turn};
+use vivarium_consensus::{
+    CommitOptions, Consistency, Error, IdempotencyKey, Outcome, ReadLimit, RetryTicket, Transaction,
+};
 use vivarium_storage::IndexId;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
@@ -154,7 +156,7 @@ impl<'a> Mutation<'a> {
             return self.replayed(&earlier).map(Some);
         }
         let mut transaction = Some(first);
-        let mut turn = Turn::default();
+        let mut turn = RetryTicket::default();
         for attempt in 0.. {
             let begun = match transaction.take() {
                 Some(transaction) => transaction,
@@ -212,7 +214,7 @@ impl<'a> Mutation<'a> {
         runtime::sleep(Duration::from_micros(chance)).await;
     }
 
-    async fn attempt(&self, mut transaction: Transaction, turn: &mut Turn) -> Result<Response, Abort> {
+    async fn attempt(&self, mut transaction: Transaction, turn: &mut RetryTicket) -> Result<Response, Abort> {
         let (database, ready) = (self.database, self.ready);
         if let Some(analysis) = &ready.bound.analysis {
             analysis.clear();
@@ -256,7 +258,7 @@ impl<'a> Mutation<'a> {
             // It wrote nothing, based on a snapshot that may be stale, and an empty commit validates nothing.
             return Err(Error::Conflict.into());
         }
-        let outcome = transaction.commit_in_turn(options, turn, self.deadline).await?;
+        let outcome = transaction.commit_with_ticket(options, turn, self.deadline).await?;
         database.note_use(&self.indexes());
         if self.key.is_some() {
             // An earlier commit under the same key may have won: its answer is the answer.

@@ -5,7 +5,9 @@
 use super::Inner;
 use std::sync::Weak;
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Role, Transaction, Turn, Unlinked, tombstones};
+use vivarium_consensus::{
+    CommitOptions, Consistency, Error, Node, RetryTicket, Role, TombstoneId, Transaction, tombstones,
+};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
@@ -42,16 +44,16 @@ async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
     let mut range = tombstones(database);
     loop {
         let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
-        if !transaction.may_have_dead_links(database) {
+        if !transaction.may_have_tombstoned_links(database) {
             return Ok(());
         }
         transaction.read_only();
-        transaction.see_dead_links();
+        transaction.include_tombstoned_links();
         let scan = Scan { range: range.clone(), reverse: false, limit: TOMBSTONES };
         let rows = transaction.scan_many(Space::Index, &[scan]).await?.concat();
         drop(transaction);
         for (row, tombstone) in &rows {
-            remove(node, &Unlinked::read(row, &tombstone.value)?, tombstone.version).await?;
+            remove(node, &TombstoneId::read(row, &tombstone.value)?, tombstone.version).await?;
         }
         match rows.last() {
             Some((last, _)) if rows.len() == TOMBSTONES => range.start = successor(last),
@@ -61,13 +63,13 @@ async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
 }
 
 /// Deletes a record's links that are older than its tombstone, then the tombstone.
-async fn remove(node: &Node, unlinked: &Unlinked, tombstone: Version) -> Result<(), Error> {
+async fn remove(node: &Node, unlinked: &TombstoneId, tombstone: Version) -> Result<(), Error> {
     let mut rest = KeyRange::prefix(&unlinked.near());
-    let mut turn = Turn::default();
+    let mut turn = RetryTicket::default();
     while !rest.is_empty() {
         let deadline = deadline();
         let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-        transaction.see_dead_links();
+        transaction.include_tombstoned_links();
         let stored = transaction.get_many(Space::Index, &[unlinked.key()]).await?.pop().flatten();
         if stored.is_none_or(|stored| stored.version != tombstone) {
             // Another sweep finished first, or a newer tombstone replaced this one.
@@ -77,7 +79,7 @@ async fn remove(node: &Node, unlinked: &Unlinked, tombstone: Version) -> Result<
         if next.is_empty() {
             transaction.delete(Space::Index, unlinked.key());
         }
-        match transaction.commit_in_turn(CommitOptions::default(), &mut turn, deadline).await {
+        match transaction.commit_with_ticket(CommitOptions::default(), &mut turn, deadline).await {
             Ok(_) => rest = next,
             Err(Error::Conflict | Error::Reopened | Error::UnknownOutcome) => {}
             Err(error) => return Err(error),
@@ -90,7 +92,7 @@ async fn remove(node: &Node, unlinked: &Unlinked, tombstone: Version) -> Result<
 /// Deletes the first dead links of a range, and returns the remaining range.
 async fn batch(
     transaction: &mut Transaction,
-    unlinked: &Unlinked,
+    unlinked: &TombstoneId,
     tombstone: Version,
     range: &KeyRange,
 ) -> Result<KeyRange, Error> {
@@ -103,7 +105,7 @@ async fn batch(
     let mut links: Vec<(Key, Key)> = Vec::with_capacity(rows.len());
     for (key, _) in rows.iter().filter(|(_, cell)| cell.version < tombstone) {
         let (links_back, record) = (unlinked.inverse_links, key::document_id(key)?);
-        let mut back = Unlinked { links: links_back, record, ..*unlinked }.near();
+        let mut back = TombstoneId { links: links_back, record, ..*unlinked }.near();
         key::push_id(&mut back, unlinked.record);
         links.push((back.into_boxed_slice(), Key::from(&**key)));
     }

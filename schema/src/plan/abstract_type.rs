@@ -1,7 +1,7 @@
 //! Plans a connection over an interface or union: each selection once for each member type.
 
 use super::build::{Builder, unplanned};
-use super::collect::Collected;
+use super::collect::CollectedField;
 use super::selection::{json_string, selected};
 use super::tree::*;
 use crate::Failure;
@@ -12,7 +12,7 @@ impl<'d> Builder<'d> {
     /// A connection over all records of an abstract type.
     pub(super) fn abstract_type(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         abstract_type: &'d AbstractType,
     ) -> Result<AbstractTypePlan, Failure> {
         let members: Vec<&'d Collection> = self.catalog.members(abstract_type).collect();
@@ -59,7 +59,7 @@ impl<'d> Builder<'d> {
 
     fn abstract_type_edges(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         abstract_type: &'d AbstractType,
         members: &[&'d Collection],
         plan: &mut AbstractTypePlan,
@@ -82,7 +82,7 @@ impl<'d> Builder<'d> {
     /// What is selected of the records, for each member.
     fn view(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         members: &[&'d Collection],
         plan: &mut AbstractTypePlan,
     ) -> Result<usize, Failure> {

@@ -1,7 +1,7 @@
 //! Plans the `aggregate` and `groups` fields of a connection.
 
 use super::build::{Builder, unplanned};
-use super::collect::Collected;
+use super::collect::CollectedField;
 use super::selection::{json_string, location, selected};
 use super::template::Template;
 use super::tree::{Leaf, RecordPlan, Selected, Slot};
@@ -112,7 +112,7 @@ impl<'d> Builder<'d> {
     /// Plans `aggregate`. All its selections in one connection share one list of aggregations.
     pub(super) fn aggregate(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &'d Collection,
         aggregations: &mut Vec<FieldAggregate>,
     ) -> Result<Vec<Selected<AggregateField>>, Failure> {
@@ -141,7 +141,7 @@ impl<'d> Builder<'d> {
     fn aggregation_fields(
         &mut self,
         aggregation: Aggregation,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
     ) -> Result<Vec<Selected<AggregationField>>, Failure> {
         self.simple(aggregation.type_name(), field, |name| match name {
             "__typename" => Some(AggregationField::Typename),
@@ -158,7 +158,7 @@ impl<'d> Builder<'d> {
     /// Plans `groups`. Each selection is an aggregate of its own.
     pub(super) fn groups(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &'d Collection,
         list: usize,
     ) -> Result<(AggregateNode, Vec<Selected<GroupField>>), Failure> {
@@ -221,7 +221,7 @@ impl<'d> Builder<'d> {
 
     fn key_fields(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &'d Collection,
         relations: &mut Vec<RelationPlan>,
     ) -> Result<Vec<Selected<KeyField>>, Failure> {

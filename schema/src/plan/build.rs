@@ -1,6 +1,6 @@
 //! Document to tree: the roots of an operation. Types decide what a field is; the document is valid.
 
-use super::collect::Collected;
+use super::collect::CollectedField;
 use super::lines::Lines;
 use super::selection::{json_string, selected};
 use super::template::{Template, Templates};
@@ -118,7 +118,7 @@ impl<'d> Builder<'d> {
         Ok(roots)
     }
 
-    fn query_root(&mut self, field: &Collected<'d>) -> Result<Root, Failure> {
+    fn query_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
         Ok(match field.name() {
             "__typename" => Root::Typename(json_string("Query")),
             "__schema" | "__type" => {
@@ -181,7 +181,7 @@ impl<'d> Builder<'d> {
     }
 
     /// What is selected of a Node, for each collection.
-    fn variants(&mut self, slot: usize, field: &Collected<'d>) -> Result<Vec<super::tree::RecordPlan>, Failure> {
+    fn variants(&mut self, slot: usize, field: &CollectedField<'d>) -> Result<Vec<super::tree::RecordPlan>, Failure> {
         let catalog = self.catalog;
         self.within.push(slot);
         let of = |collection: &'d Collection| self.record(collection, &field.selections());

@@ -11,12 +11,12 @@ use apollo_compiler::schema::ExtendedType;
 const FIELDS_MAX: usize = 10_000;
 
 /// All selections of one response key.
-pub(super) struct Collected<'d> {
+pub(super) struct CollectedField<'d> {
     pub(super) key: &'d str,
     pub(super) fields: Vec<&'d Node<Field>>,
 }
 
-impl<'d> Collected<'d> {
+impl<'d> CollectedField<'d> {
     /// The selection whose name and arguments stand for all: validation made sure that they agree.
     pub(super) fn field(&self) -> &'d Node<Field> {
         self.fields[0]
@@ -36,7 +36,7 @@ impl<'d> Builder<'d> {
         &mut self,
         type_name: &str,
         sets: &[&'d SelectionSet],
-    ) -> Result<Vec<Collected<'d>>, Failure> {
+    ) -> Result<Vec<CollectedField<'d>>, Failure> {
         let mut collected = Vec::new();
         let mut spread = Vec::new();
         for set in sets {
@@ -50,7 +50,7 @@ impl<'d> Builder<'d> {
         type_name: &str,
         set: &'d SelectionSet,
         spread: &mut Vec<&'d str>,
-        collected: &mut Vec<Collected<'d>>,
+        collected: &mut Vec<CollectedField<'d>>,
     ) -> Result<(), Failure> {
         for selection in &set.selections {
             if !self.included(selection.directives()) {
@@ -66,7 +66,7 @@ impl<'d> Builder<'d> {
                     let key = field.response_name().as_str();
                     match collected.iter_mut().find(|known| known.key == key) {
                         Some(known) => known.fields.push(field),
-                        None => collected.push(Collected { key, fields: vec![field] }),
+                        None => collected.push(CollectedField { key, fields: vec![field] }),
                     }
                 }
                 Selection::FragmentSpread(fragment) => {

@@ -1,7 +1,7 @@
 //! Root fields of a mutation, as nodes of the plan.
 
 use super::build::{Builder, unplanned};
-use super::collect::Collected;
+use super::collect::CollectedField;
 use super::selection::{json_string, location, selected};
 use super::tree::*;
 use crate::Failure;
@@ -35,7 +35,7 @@ impl<'d> Builder<'d> {
     /// A root field that writes.
     pub(super) fn write(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &'d Collection,
         action: Action,
     ) -> Result<WritePlan, Failure> {
@@ -89,7 +89,7 @@ impl<'d> Builder<'d> {
 
     fn payload_field(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &'d Collection,
         type_name: &str,
     ) -> Result<PayloadField, Failure> {

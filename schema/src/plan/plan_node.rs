@@ -1,6 +1,6 @@
 //! A node of an explained plan, and its forms: lines of text for people, JSON for the playground (docs/http.md).
 
-use crate::query::read::analysis::Actual;
+use crate::query::read::analysis::ActualStats;
 use serde_json::{Map, Value, json};
 use std::fmt::{self, Formatter};
 
@@ -17,7 +17,7 @@ pub(crate) struct PlanNode {
     pub(crate) warning: Option<String>,
     pub(crate) estimate: Option<Estimate>,
     /// Its measurements, if it was executed.
-    pub(crate) actual: Option<Actual>,
+    pub(crate) actual: Option<ActualStats>,
     pub(crate) children: Vec<PlanNode>,
 }
 
@@ -40,7 +40,7 @@ impl PlanNode {
         if let Some(Estimate { rows, cost }) = self.estimate {
             write!(out, ", rows~{:.0} cost~{:.0}", rows.ceil(), cost.ceil())?;
         }
-        if let Some(Actual { rows, micros, batches }) = self.actual {
+        if let Some(ActualStats { rows, micros, batches }) = self.actual {
             write!(out, ", was rows={rows} batches={batches} micros={micros}")?;
         }
         writeln!(out)?;

@@ -2,7 +2,7 @@
 
 use super::aggregate::AggregateNode;
 use super::build::{Builder, unplanned};
-use super::collect::Collected;
+use super::collect::CollectedField;
 use super::lines::Lines;
 use super::tree::*;
 use crate::catalog::{Collection, Field, FieldKind, Scalar};
@@ -54,7 +54,7 @@ impl<'d> Builder<'d> {
         &mut self,
         place: &SelectionScope<'_, 'd>,
         known: &'d Field,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         children: &mut Vec<ChildPlan>,
     ) -> Result<RecordField, Failure> {
         let (id, required) = (known.id, known.required);
@@ -109,7 +109,11 @@ impl<'d> Builder<'d> {
     }
 
     /// A selection over records that others refer to.
-    pub(super) fn referred(&mut self, target: &'d Collection, field: &Collected<'d>) -> Result<RecordPlan, Failure> {
+    pub(super) fn referred(
+        &mut self,
+        target: &'d Collection,
+        field: &CollectedField<'d>,
+    ) -> Result<RecordPlan, Failure> {
         let before = std::mem::replace(&mut self.shared, true);
         let record = self.record(target, &field.selections());
         self.shared = before;
@@ -130,7 +134,7 @@ impl<'d> Builder<'d> {
         }
     }
 
-    fn meta(&mut self, field: &Collected<'d>) -> Result<Vec<Selected<MetaField>>, Failure> {
+    fn meta(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<MetaField>>, Failure> {
         self.simple("RecordMeta", field, |name| match name {
             "__typename" => Some(MetaField::Typename),
             "version" => Some(MetaField::Version),
@@ -145,7 +149,7 @@ impl<'d> Builder<'d> {
     pub(super) fn simple<T>(
         &mut self,
         type_name: &str,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         kind: impl Fn(&str) -> Option<T>,
     ) -> Result<Vec<Selected<T>>, Failure> {
         let collected = self.collect(type_name, &field.selections())?;
@@ -160,7 +164,7 @@ impl<'d> Builder<'d> {
     /// A connection, at the root or of each parent.
     pub(super) fn connection(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &'d Collection,
         via: Option<RelationPath>,
     ) -> Result<ConnectionPlan, Failure> {
@@ -182,7 +186,7 @@ impl<'d> Builder<'d> {
     /// The arguments of a list of records of a collection.
     pub(super) fn list_slot(
         &self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &Collection,
         via: Option<RelationPath>,
     ) -> ListSlot {
@@ -208,7 +212,7 @@ impl<'d> Builder<'d> {
 
     fn connection_fields(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         (slot, collection): (usize, &'d Collection),
         outputs: &mut Outputs,
         views: &mut Vec<RecordPlan>,
@@ -271,7 +275,7 @@ impl<'d> Builder<'d> {
     /// The fields of an edge.
     pub(super) fn edges(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         collection: &'d Collection,
         views: &mut Vec<RecordPlan>,
     ) -> Result<Vec<Selected<EdgeField>>, Failure> {
@@ -296,7 +300,7 @@ impl<'d> Builder<'d> {
     /// The fields of `pageInfo`, and what has to be known for them.
     pub(super) fn page_info(
         &mut self,
-        field: &Collected<'d>,
+        field: &CollectedField<'d>,
         outputs: &mut Outputs,
     ) -> Result<Vec<Selected<PageInfoField>>, Failure> {
         let fields = self.simple("PageInfo", field, |name| match name {
@@ -330,7 +334,7 @@ struct SelectionScope<'p, 'd> {
 }
 
 /// A field of the answer, `at` its place among its siblings.
-pub(super) fn selected<T>(lines: &Lines, field: &Collected<'_>, at: usize, kind: T) -> Selected<T> {
+pub(super) fn selected<T>(lines: &Lines, field: &CollectedField<'_>, at: usize, kind: T) -> Selected<T> {
     let mut prefix = Vec::with_capacity(field.key.len() + 4);
     if at > 0 {
         prefix.push(b',');
@@ -349,7 +353,7 @@ pub(super) fn json_string(text: &str) -> Box<[u8]> {
 }
 
 /// Where a field stands in the document's text.
-pub(super) fn location(lines: &Lines, field: &Collected<'_>) -> (u32, u32) {
+pub(super) fn location(lines: &Lines, field: &CollectedField<'_>) -> (u32, u32) {
     field.field().location().map_or((0, 0), |place| lines.place(place.offset()))
 }
 

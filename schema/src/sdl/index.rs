@@ -17,7 +17,7 @@ const INDEXES_MAX: usize = 64;
 type Model<'a, 'b> = (&'b Shapes<'a>, &'b BTreeMap<FieldAt, Relation>);
 
 /// An index as it was declared.
-pub(super) struct Declared {
+pub(super) struct IndexDeclaration {
     pub(super) name: String,
     pub(super) elements: Vec<Element>,
     pub(super) unique: bool,
@@ -40,9 +40,9 @@ pub(super) fn declared(
     relations: &BTreeMap<FieldAt, Relation>,
     object: ObjectAt,
     report: &mut Report<'_>,
-) -> Vec<Declared> {
+) -> Vec<IndexDeclaration> {
     let shape = &shapes.objects[object];
-    let mut found: Vec<Declared> = Vec::new();
+    let mut found: Vec<IndexDeclaration> = Vec::new();
     for directive in ["unique", "index"] {
         for each in shape.object.uses.all(directive) {
             let Some(fields) = each.texts("fields").filter(|fields| !fields.is_empty()) else {
@@ -85,7 +85,7 @@ fn read(
     each: DirectiveUse<'_>,
     fields: &[(&str, Option<SourceSpan>)],
     report: &mut Report<'_>,
-) -> Option<Declared> {
+) -> Option<IndexDeclaration> {
     let before = report.count();
     let unique = directive == "unique";
     if let Some(kind @ ("HASH" | "GEO")) = each.name("kind") {
@@ -123,15 +123,15 @@ fn read(
         let message = format!("\"{name}\" cannot be the name of an index: use letters, digits and \"_\".");
         report.add(each.place("name"), "index-name", message);
     }
-    (report.count() == before).then_some(Declared { name, elements, unique })
+    (report.count() == before).then_some(IndexDeclaration { name, elements, unique })
 }
 
 fn add(
     shapes: &Shapes<'_>,
     object: ObjectAt,
-    index: Declared,
+    index: IndexDeclaration,
     each: DirectiveUse<'_>,
-    found: &mut Vec<Declared>,
+    found: &mut Vec<IndexDeclaration>,
     report: &mut Report<'_>,
 ) {
     if let [Element { path, .. }] = index.elements.as_slice()

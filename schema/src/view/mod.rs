@@ -153,7 +153,7 @@ impl<'a> View<'a> {
             None => ScanSource::Collection(collection),
         };
         let count = self.full_scan(source).count(self).await?;
-        self.transaction.remember_count(self.database, collection, count);
+        self.transaction.cache_count(self.database, collection, count);
         Ok(count)
     }
 

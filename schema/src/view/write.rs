@@ -4,7 +4,7 @@ use super::View;
 use super::index::{IndexRef, entry_id, relation_prefix};
 use crate::Abort;
 use crate::catalog::{Field, FieldKind};
-use vivarium_consensus::Unlinked;
+use vivarium_consensus::TombstoneId;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, IndexId, Key, Space, key};
 
 /// The key of one index entry, with the collection that the entry points to.
@@ -112,6 +112,6 @@ impl View<'_> {
     /// Hides all links of a record in one relation with a single write. The sweep removes them later.
     pub(crate) fn put_tombstone(&mut self, indexes: LinkIndexes, record: DocumentId) -> Result<(), Abort> {
         let (links, inverse_links) = (indexes.forward.id, indexes.inverse.id);
-        Ok(self.transaction.unlink(&Unlinked { database: self.database, links, inverse_links, record })?)
+        Ok(self.transaction.unlink(&TombstoneId { database: self.database, links, inverse_links, record })?)
     }
 }

@@ -2,7 +2,7 @@
 
 /// The media type of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Media {
+pub enum ResponseMediaType {
     /// `application/json`: a GraphQL error is answered with 200.
     Json,
     /// `application/graphql-response+json`: the status says what happened.
@@ -11,35 +11,35 @@ pub enum Media {
     Html,
 }
 
-impl Media {
+impl ResponseMediaType {
     /// For `Content-Type`.
     pub fn content_type(self) -> &'static str {
         match self {
-            Media::Json => "application/json; charset=utf-8",
-            Media::GraphqlResponse => "application/graphql-response+json; charset=utf-8",
-            Media::Html => "text/html; charset=utf-8",
+            ResponseMediaType::Json => "application/json; charset=utf-8",
+            ResponseMediaType::GraphqlResponse => "application/graphql-response+json; charset=utf-8",
+            ResponseMediaType::Html => "text/html; charset=utf-8",
         }
     }
 }
 
 /// The preferred type: by quality, then specificity, then the newer JSON type. HTML must be named explicitly. `None`
 /// when no type is acceptable. An empty `Accept` counts as absent.
-pub fn negotiate(accept: Option<&str>) -> Option<Media> {
+pub fn negotiate(accept: Option<&str>) -> Option<ResponseMediaType> {
     let accept = match accept {
-        None | Some("" | "*/*" | "application/json") => return Some(Media::Json),
-        Some("application/graphql-response+json") => return Some(Media::GraphqlResponse),
+        None | Some("" | "*/*" | "application/json") => return Some(ResponseMediaType::Json),
+        Some("application/graphql-response+json") => return Some(ResponseMediaType::GraphqlResponse),
         Some(other) => other,
     };
-    let mut best: Option<(u16, u8, Media)> = None;
+    let mut best: Option<(u16, u8, ResponseMediaType)> = None;
     // In this order, for a later one wins only when it is better: GraphqlResponse before Json before Html on a tie
     // of exact names; a wildcard means the type that every client understands.
-    for media in [Media::GraphqlResponse, Media::Json, Media::Html] {
+    for media in [ResponseMediaType::GraphqlResponse, ResponseMediaType::Json, ResponseMediaType::Html] {
         let Some((quality, precision)) = quality_of(accept, media) else { continue };
         let wins = match best {
             None => true,
             Some((q, p, _)) => {
                 (quality, precision) > (q, p)
-                    || (media == Media::Json && precision < EXACT && (quality, precision) == (q, p))
+                    || (media == ResponseMediaType::Json && precision < EXACT && (quality, precision) == (q, p))
             }
         };
         if quality > 0 && wins {
@@ -52,7 +52,7 @@ pub fn negotiate(accept: Option<&str>) -> Option<Media> {
 const EXACT: u8 = 2;
 
 /// The quality in thousandths and the precision of the most exact range that covers `media`.
-fn quality_of(accept: &str, media: Media) -> Option<(u16, u8)> {
+fn quality_of(accept: &str, media: ResponseMediaType) -> Option<(u16, u8)> {
     let mut found: Option<(u16, u8)> = None;
     for range in accept.split(',') {
         let mut parts = range.split(';');
@@ -73,15 +73,15 @@ fn quality_of(accept: &str, media: Media) -> Option<(u16, u8)> {
     found
 }
 
-fn precision(name: &str, media: Media) -> Option<u8> {
+fn precision(name: &str, media: ResponseMediaType) -> Option<u8> {
     let full = match media {
-        Media::Json => "application/json",
-        Media::GraphqlResponse => "application/graphql-response+json",
-        Media::Html => "text/html",
+        ResponseMediaType::Json => "application/json",
+        ResponseMediaType::GraphqlResponse => "application/graphql-response+json",
+        ResponseMediaType::Html => "text/html",
     };
     if name.eq_ignore_ascii_case(full) {
         Some(EXACT)
-    } else if media == Media::Html {
+    } else if media == ResponseMediaType::Html {
         None
     } else if name.eq_ignore_ascii_case("application/*") {
         Some(1)
@@ -105,29 +105,29 @@ mod tests {
     #[test]
     fn the_preferred_media_type_is_chosen() {
         let cases = [
-            (None, Some(Media::Json)),
-            (Some("*/*"), Some(Media::Json)),
-            (Some("application/*"), Some(Media::Json)),
-            (Some("application/json"), Some(Media::Json)),
-            (Some("application/json; charset=utf-8"), Some(Media::Json)),
-            (Some("application/graphql-response+json"), Some(Media::GraphqlResponse)),
-            (Some("application/graphql-response+json, application/json"), Some(Media::GraphqlResponse)),
-            (Some("application/json, application/graphql-response+json"), Some(Media::GraphqlResponse)),
-            (Some("application/graphql-response+json;q=0.5, application/json"), Some(Media::Json)),
+            (None, Some(ResponseMediaType::Json)),
+            (Some("*/*"), Some(ResponseMediaType::Json)),
+            (Some("application/*"), Some(ResponseMediaType::Json)),
+            (Some("application/json"), Some(ResponseMediaType::Json)),
+            (Some("application/json; charset=utf-8"), Some(ResponseMediaType::Json)),
+            (Some("application/graphql-response+json"), Some(ResponseMediaType::GraphqlResponse)),
+            (Some("application/graphql-response+json, application/json"), Some(ResponseMediaType::GraphqlResponse)),
+            (Some("application/json, application/graphql-response+json"), Some(ResponseMediaType::GraphqlResponse)),
+            (Some("application/graphql-response+json;q=0.5, application/json"), Some(ResponseMediaType::Json)),
             (
                 Some("application/graphql-response+json; charset=utf-8, application/json; charset=utf-8"),
-                Some(Media::GraphqlResponse),
+                Some(ResponseMediaType::GraphqlResponse),
             ),
-            (Some("application/json, */*"), Some(Media::Json)),
-            (Some("application/graphql-response+json, */*"), Some(Media::GraphqlResponse)),
-            (Some("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"), Some(Media::Html)),
-            (Some("text/html;q=0.5, application/json"), Some(Media::Json)),
+            (Some("application/json, */*"), Some(ResponseMediaType::Json)),
+            (Some("application/graphql-response+json, */*"), Some(ResponseMediaType::GraphqlResponse)),
+            (Some("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"), Some(ResponseMediaType::Html)),
+            (Some("text/html;q=0.5, application/json"), Some(ResponseMediaType::Json)),
             (Some("text/plain"), None),
             (Some("application/json;q=0"), None),
-            (Some("application/json;q=0, */*"), Some(Media::GraphqlResponse)),
-            (Some("APPLICATION/JSON"), Some(Media::Json)),
-            (Some("application/json;q=nonsense"), Some(Media::Json)),
-            (Some(""), Some(Media::Json)),
+            (Some("application/json;q=0, */*"), Some(ResponseMediaType::GraphqlResponse)),
+            (Some("APPLICATION/JSON"), Some(ResponseMediaType::Json)),
+            (Some("application/json;q=nonsense"), Some(ResponseMediaType::Json)),
+            (Some(""), Some(ResponseMediaType::Json)),
         ];
         for (accept, expected) in cases {
             assert_eq!(negotiate(accept), expected, "{accept:?}");

@@ -1,6 +1,6 @@
 //! `/admin/graphql`, the control plane over HTTP. Only JSON by POST is accepted, which prevents cross-site requests.
 
-use super::accept::Media;
+use super::accept::ResponseMediaType;
 use super::body;
 use super::graphql::{body_refusal, method_advice, require_json};
 use super::response::{Refusal, respond};
@@ -26,9 +26,9 @@ pub async fn handle(service: &HttpService, request: Request, request_id: String)
                 tracing::debug!(request_id, message = %error.message, "control plane error");
             }
             let body = serde_json::to_vec(&answer).expect("an answer always has a JSON form");
-            respond(StatusCode::OK, Media::Json, body, &request_id)
+            respond(StatusCode::OK, ResponseMediaType::Json, body, &request_id)
         }
-        Err(refusal) => refusal.into_response(Media::Json, &request_id),
+        Err(refusal) => refusal.into_response(ResponseMediaType::Json, &request_id),
     }
 }
 

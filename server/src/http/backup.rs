@@ -1,6 +1,6 @@
 //! `/admin/backup`: the whole database as a stream, see docs/backups.md.
 
-use super::accept::Media;
+use super::accept::ResponseMediaType;
 use super::response::{REQUEST_ID, Refusal, respond, retry_after};
 use super::service::HttpService;
 use crate::backup::{self, BackupRefusal};
@@ -21,10 +21,10 @@ pub async fn handle(service: &HttpService, request: &Request, request_id: &str) 
     if !matches!(site, None | Some(b"same-origin" | b"none")) {
         // A cross-site page cannot read the response, but could trigger backups repeatedly.
         let refusal = Refusal::new(StatusCode::FORBIDDEN, Code::Forbidden, "A page of another site asks for a backup.");
-        return refusal.into_response(Media::Json, request_id);
+        return refusal.into_response(ResponseMediaType::Json, request_id);
     }
     if request.method() == Method::HEAD {
-        return with_headers(respond(StatusCode::OK, Media::Json, Vec::new(), request_id));
+        return with_headers(respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id));
     }
     let stopping = service.clone();
     match backup::send(service.state().node(), move || stopping.is_stopping()).await {
@@ -42,7 +42,9 @@ pub async fn handle(service: &HttpService, request: &Request, request_id: &str) 
             };
             let code = if status == StatusCode::TOO_MANY_REQUESTS { Code::RateLimited } else { Code::Unavailable };
             let refusal = Refusal::new(status, code, refused.to_string());
-            refusal.with_header(header::RETRY_AFTER, retry_after(RETRY)).into_response(Media::Json, request_id)
+            refusal
+                .with_header(header::RETRY_AFTER, retry_after(RETRY))
+                .into_response(ResponseMediaType::Json, request_id)
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! The accepted content types cannot be sent by a cross-site form.
 
-use super::accept::Media;
+use super::accept::ResponseMediaType;
 use super::body;
 use super::graphql::{body_refusal, require_json};
 use super::response::{self, Refusal, respond};
@@ -50,7 +50,7 @@ pub async fn export(service: &HttpService, request: &Request, request_id: &str) 
     };
     let read = match begun.await {
         Ok(read) => read,
-        Err(refusal) => return refusal.into_response(Media::Json, request_id),
+        Err(refusal) => return refusal.into_response(ResponseMediaType::Json, request_id),
     };
     let version = read.version();
     let parts = stream::try_unfold(Some(read), |read| async move {
@@ -60,7 +60,7 @@ pub async fn export(service: &HttpService, request: &Request, request_id: &str) 
         let more = read.next(&mut part).await.map_err(|failure| std::io::Error::other(failure.message))?;
         Ok::<_, std::io::Error>(Some((part, more.then_some(read))))
     });
-    let mut response = respond(StatusCode::OK, Media::Json, Vec::new(), request_id);
+    let mut response = respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(LINES));
     if let Ok(version) = HeaderValue::from_str(&format!("{:016}", version.0)) {
         response.headers_mut().insert(response::VERSION, version);
@@ -129,9 +129,9 @@ fn answered(done: Result<impl Serialize, Refusal>, request_id: &str) -> Response
     match done {
         Ok(done) => {
             let body = serde_json::to_vec(&done).expect("numbers and texts have a JSON form");
-            respond(StatusCode::OK, Media::Json, body, request_id)
+            respond(StatusCode::OK, ResponseMediaType::Json, body, request_id)
         }
-        Err(refusal) => refusal.into_response(Media::Json, request_id),
+        Err(refusal) => refusal.into_response(ResponseMediaType::Json, request_id),
     }
 }
 
@@ -153,5 +153,5 @@ fn parse_time(body: &[u8]) -> Duration {
 
 /// Maps a database failure, after which nothing was written, to an HTTP status.
 fn refusal(failure: Failure) -> Refusal {
-    Refusal::new(response::status_of(failure.code, Media::GraphqlResponse), failure.code, failure.message)
+    Refusal::new(response::status_of(failure.code, ResponseMediaType::GraphqlResponse), failure.code, failure.message)
 }

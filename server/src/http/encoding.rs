@@ -25,7 +25,7 @@ pub enum Encoding {
 
 /// The trade-off between compression time and size.
 #[derive(Clone, Copy, Debug)]
-pub enum Effort {
+pub enum CompressionLevel {
     /// For an answer that is sent once.
     Fast,
     /// For a file that is sent again and again.
@@ -60,14 +60,14 @@ impl Encoding {
     }
 
     /// Compresses `bytes`.
-    pub fn encode(self, bytes: &[u8], effort: Effort) -> Vec<u8> {
+    pub fn encode(self, bytes: &[u8], effort: CompressionLevel) -> Vec<u8> {
         let written = "memory takes every byte";
         match self {
             Encoding::Plain => bytes.to_vec(),
             Encoding::Gzip => {
                 let level = match effort {
-                    Effort::Fast => Compression::fast(),
-                    Effort::Thorough => Compression::best(),
+                    CompressionLevel::Fast => Compression::fast(),
+                    CompressionLevel::Thorough => Compression::best(),
                 };
                 let mut encoder = GzEncoder::new(Vec::new(), level);
                 encoder.write_all(bytes).expect(written);
@@ -76,8 +76,8 @@ impl Encoding {
             Encoding::Brotli => {
                 // Most of what brotli gains: its best takes twenty times as long.
                 let quality = match effort {
-                    Effort::Fast => 2,
-                    Effort::Thorough => 5,
+                    CompressionLevel::Fast => 2,
+                    CompressionLevel::Thorough => 5,
                 };
                 let mut out = Vec::new();
                 let parameters = BrotliEncoderParams { quality, ..BrotliEncoderParams::default() };
@@ -120,9 +120,9 @@ pub async fn encoded(encoding: Encoding, mut response: Response) -> Response {
     };
     response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static(name));
     let smaller = if plain.len() <= BYTES_AT_ONCE_MAX {
-        encoding.encode(&plain, Effort::Fast)
+        encoding.encode(&plain, CompressionLevel::Fast)
     } else {
-        let work = tokio::task::spawn_blocking(move || encoding.encode(&plain, Effort::Fast));
+        let work = tokio::task::spawn_blocking(move || encoding.encode(&plain, CompressionLevel::Fast));
         work.await.expect("compressing does not panic")
     };
     response.set_body(Body::from(smaller));

@@ -2,7 +2,7 @@
 //!
 //! Invariant: every response carries its request id and the version that it read or committed.
 
-use super::accept::{self, Media};
+use super::accept::{self, ResponseMediaType};
 use super::admission::may_mutate;
 use super::body::{self, BodyError};
 use super::operation::Operation;
@@ -24,12 +24,12 @@ const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 /// Answers a request to `/graphql`.
 pub async fn handle(service: &HttpService, mut request: Request, request_id: String) -> Response {
     let Some(media) = accept::negotiate(accept_of(&request).as_deref()) else {
-        return not_acceptable().into_response(Media::Json, &request_id);
+        return not_acceptable().into_response(ResponseMediaType::Json, &request_id);
     };
-    if media == Media::Html && is_get(&request) && request.uri().query().is_none() {
+    if media == ResponseMediaType::Html && is_get(&request) && request.uri().query().is_none() {
         return super::playground::home(service.nonce());
     }
-    let media = if media == Media::Html { Media::Json } else { media };
+    let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
     let executed = async { execute(service, decode(service, &mut request).await?, media, &request_id).await };
     match executed.await {
         Ok(response) => response,
@@ -195,7 +195,7 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
 async fn execute(
     service: &HttpService,
     mut request: vivarium_schema::Request,
-    media: Media,
+    media: ResponseMediaType,
     request_id: &str,
 ) -> Result<Response, Refusal> {
     let database = service.database()?;
@@ -257,7 +257,12 @@ fn report(service: &HttpService, answer: &vivarium_schema::Response, elapsed: Du
     }
 }
 
-fn into_response(answer: vivarium_schema::Response, by_get: bool, media: Media, request_id: &str) -> Response {
+fn into_response(
+    answer: vivarium_schema::Response,
+    by_get: bool,
+    media: ResponseMediaType,
+    request_id: &str,
+) -> Response {
     let mutation_by_get = by_get && answer.refused == Some(Code::OperationNotAllowed);
     let status = match answer.refused {
         _ if mutation_by_get => StatusCode::METHOD_NOT_ALLOWED,

@@ -2,7 +2,7 @@
 //!
 //! The HTML carries a fresh nonce. Assets are compressed once and tagged by their hash.
 
-use super::encoding::{Effort, Encoding};
+use super::encoding::{CompressionLevel, Encoding};
 use poem::http::{HeaderMap, HeaderValue, StatusCode, header};
 use poem::{Request, Response};
 use sha2::{Digest, Sha256};
@@ -85,7 +85,7 @@ fn encoded(path: &str, asset: Asset, encoding: Encoding) -> Encoded {
     *made.entry((path.to_owned(), encoding)).or_insert_with(|| {
         let bytes = match encoding {
             Encoding::Plain => asset.bytes,
-            _ => Vec::leak(encoding.encode(asset.bytes, Effort::Thorough)),
+            _ => Vec::leak(encoding.encode(asset.bytes, CompressionLevel::Thorough)),
         };
         Encoded { bytes, tag: String::leak(entity_tag(bytes)) }
     })

@@ -1,6 +1,6 @@
 //! Builds HTTP responses, with status and headers, from database results and refusals.
 
-use super::accept::Media;
+use super::accept::ResponseMediaType;
 use poem::Response;
 use poem::http::{HeaderName, HeaderValue, StatusCode, header};
 use serde::Serialize;
@@ -41,7 +41,7 @@ impl Refusal {
     }
 
     /// The refusal as an answer in GraphQL's form.
-    pub fn into_response(self, media: Media, request_id: &str) -> Response {
+    pub fn into_response(self, media: ResponseMediaType, request_id: &str) -> Response {
         let retryable = matches!(self.code, Code::Unavailable | Code::RateLimited | Code::DeadlineExceeded);
         let body = RefusalBody {
             errors: [RefusalError {
@@ -50,7 +50,7 @@ impl Refusal {
             }],
         };
         let body = serde_json::to_vec(&body).expect("strings and a bool always have a JSON form");
-        let media = if media == Media::Html { Media::Json } else { media };
+        let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
         let mut response = respond(self.status, media, body, request_id);
         if let Some((name, value)) = self.header {
             response.headers_mut().insert(name, value);
@@ -79,7 +79,7 @@ struct RefusalExtensions<'a> {
 }
 
 /// An answer with the headers that all answers have.
-pub fn respond(status: StatusCode, media: Media, body: Vec<u8>, request_id: &str) -> Response {
+pub fn respond(status: StatusCode, media: ResponseMediaType, body: Vec<u8>, request_id: &str) -> Response {
     let mut response = Response::builder().status(status).body(body);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(media.content_type()));
@@ -92,7 +92,7 @@ pub fn respond(status: StatusCode, media: Media, body: Vec<u8>, request_id: &str
 
 /// The status when nothing was executed. With `application/json` a well-formed request gets 200 whatever its document;
 /// server-side errors keep their status, because proxies and retry logic act on it.
-pub fn status_of(code: Code, media: Media) -> StatusCode {
+pub fn status_of(code: Code, media: ResponseMediaType) -> StatusCode {
     match code {
         Code::Unauthenticated => StatusCode::UNAUTHORIZED,
         Code::Forbidden | Code::OperationNotAllowed => StatusCode::FORBIDDEN,
@@ -116,7 +116,7 @@ pub fn status_of(code: Code, media: Media) -> StatusCode {
         | Code::QueryTooComplex
         | Code::PageTooLarge
         | Code::InvalidCursor => {
-            if media == Media::GraphqlResponse {
+            if media == ResponseMediaType::GraphqlResponse {
                 StatusCode::BAD_REQUEST
             } else {
                 StatusCode::OK
@@ -151,10 +151,10 @@ mod tests {
 
     #[test]
     fn a_status_follows_the_code_and_the_media_type() {
-        assert_eq!(status_of(Code::GraphqlParseFailed, Media::Json), 200);
-        assert_eq!(status_of(Code::GraphqlParseFailed, Media::GraphqlResponse), 400);
-        assert_eq!(status_of(Code::Unavailable, Media::Json), 503);
-        assert_eq!(status_of(Code::UniqueViolation, Media::GraphqlResponse), 200);
+        assert_eq!(status_of(Code::GraphqlParseFailed, ResponseMediaType::Json), 200);
+        assert_eq!(status_of(Code::GraphqlParseFailed, ResponseMediaType::GraphqlResponse), 400);
+        assert_eq!(status_of(Code::Unavailable, ResponseMediaType::Json), 503);
+        assert_eq!(status_of(Code::UniqueViolation, ResponseMediaType::GraphqlResponse), 200);
     }
 
     #[test]

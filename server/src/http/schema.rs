@@ -1,6 +1,6 @@
 //! `/schema.graphql`: the generated SDL, for code generators and editors, with an ETag.
 
-use super::accept::Media;
+use super::accept::ResponseMediaType;
 use super::encoding::Encoding;
 use super::response::Refusal;
 use super::service::{HttpService, text};
@@ -14,7 +14,7 @@ use vivarium_schema::Code;
 pub async fn handle(service: &HttpService, request: &Request, request_id: &str) -> Response {
     let database = match service.database() {
         Ok(database) => database,
-        Err(refusal) => return refusal.into_response(Media::Json, request_id),
+        Err(refusal) => return refusal.into_response(ResponseMediaType::Json, request_id),
     };
     let (sdl, version) = match database.api().await {
         Ok(api) => api,
@@ -22,7 +22,7 @@ pub async fn handle(service: &HttpService, request: &Request, request_id: &str) 
             tracing::warn!(request_id, %error, "generated schema cannot be read");
             let message = "The schema cannot be read now. Try again later.";
             return Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
-                .into_response(Media::Json, request_id);
+                .into_response(ResponseMediaType::Json, request_id);
         }
     };
     let encoding = Encoding::choose(request.headers()).for_bytes(sdl.len());

@@ -133,7 +133,7 @@ impl HttpService {
         let given = request.headers().get(response::REQUEST_ID).and_then(|value| value.to_str().ok());
         let request_id = self.inner.request_ids.take(given);
         if let Err(refusal) = host::check(&request, &self.inner.options.http.hosts) {
-            return refusal.into_response(super::accept::Media::Json, &request_id);
+            return refusal.into_response(super::accept::ResponseMediaType::Json, &request_id);
         }
         match path {
             "/graphql" => graphql::handle(self, request, request_id).await,

@@ -13,7 +13,7 @@ pub mod muted_checkers;
 pub mod oracles;
 pub mod raft;
 pub mod real_time;
-pub mod relatives;
+pub mod relation_model;
 #[cfg(madsim)]
 pub mod replica;
 pub mod resources;

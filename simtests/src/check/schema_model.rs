@@ -1,7 +1,7 @@
 //! What things and shops should be while their schema changes: plain maps and the revision that holds.
 
 use super::model::Refusal;
-use super::relatives::{Relatives, Side};
+use super::relation_model::{RelationModel, Side};
 use crate::workload::revision::{Feature, Revision};
 use crate::workload::schema_change::{DAY, Declaration, MOODS, Task, ThingInput, day};
 use serde_json::{Map, Value, json};
@@ -30,7 +30,7 @@ pub struct SchemaState {
     /// By name.
     pub things: BTreeMap<String, Thing>,
     /// Which things are near which.
-    pub relatives: Relatives,
+    pub relation_model: RelationModel,
     /// Stocks by name.
     pub shops: BTreeMap<String, i64>,
 }
@@ -63,8 +63,8 @@ impl SchemaState {
                 let names = several.filter_map(|other| other["name"].as_str()).chain(one);
                 names.map(|other| (name.clone(), other.to_owned())).collect::<Vec<_>>()
             };
-            state.relatives.near.extend(pairs("near"));
-            state.relatives.back.extend(pairs("back"));
+            state.relation_model.near.extend(pairs("near"));
+            state.relation_model.back.extend(pairs("back"));
             if state.things.insert(name, thing).is_some() {
                 return Err(format!("two things have one name: {node}"));
             }
@@ -104,7 +104,7 @@ impl SchemaState {
             }
             Task::Delete { name } => {
                 let thing = self.things.remove(name).ok_or(MISSING)?;
-                self.relatives.forget(name);
+                self.relation_model.forget(name);
                 json!({ "deleteThing": { "thing": { "name": name, "size": thing.size } } })
             }
             Task::List { least, renamed, extra, worth, rate, several } => {
@@ -144,7 +144,7 @@ impl SchemaState {
         if next.has(Feature::Unique) && distinct.len() != codes.len() {
             return Err(UNFIT);
         }
-        self.relatives = self.relatives.under(&next).ok_or(UNFIT)?;
+        self.relation_model = self.relation_model.under(&next).ok_or(UNFIT)?;
         for thing in self.things.values_mut() {
             if !fit(thing, &next) && *accepted {
                 return Err(UNFIT);
@@ -186,7 +186,7 @@ impl SchemaState {
         self.things.insert(name.to_owned(), thing);
         for (side, other) in [(Side::Near, &said.near), (Side::Back, &said.back)] {
             if let Some(other) = other {
-                self.relatives.connect(&self.revision, side, (name, other));
+                self.relation_model.connect(&self.revision, side, (name, other));
             }
         }
         Ok(())
@@ -230,7 +230,7 @@ impl SchemaState {
             "mood" => json!(thing.mood),
             "day" => json!(thing.day.map(|hours| day(has(Feature::Timed), hours))),
             _ => {
-                let names: Vec<Value> = self.relatives.near(name).map(|near| json!({ "name": near })).collect();
+                let names: Vec<Value> = self.relation_model.near(name).map(|near| json!({ "name": near })).collect();
                 if has(Feature::Several) { json!({ "nodes": names }) } else { json!(names.first()) }
             }
         }
@@ -238,7 +238,8 @@ impl SchemaState {
 
     /// The first difference to what was found, in words. What a revision hides is not compared.
     pub fn difference(&self, found: &SchemaState) -> Option<String> {
-        let same = (&self.things, &self.relatives, &self.shops) == (&found.things, &found.relatives, &found.shops);
+        let same =
+            (&self.things, &self.relation_model, &self.shops) == (&found.things, &found.relation_model, &found.shops);
         (!same).then(|| format!("there is {found:?}; there should be {self:?}"))
     }
 }
@@ -402,7 +403,7 @@ mod tests {
         state.run(&Task::Delete { name: "a".into() }).unwrap();
         state.run(&declare(2, &[Feature::Several])).unwrap();
         assert_eq!(state.run(&create("d", near("a"))), Err(MISSING));
-        assert_eq!(state.relatives.near("c").collect::<Vec<_>>(), ["b"]);
+        assert_eq!(state.relation_model.near("c").collect::<Vec<_>>(), ["b"]);
     }
 
     #[test]

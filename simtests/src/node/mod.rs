@@ -169,15 +169,15 @@ impl StartOptions {
 }
 
 /// What was opened.
-struct Opened {
+struct OpenedNode {
     database: Database,
     declared: bool,
     token: Option<Token>,
     stopped: Arc<Mutex<Option<String>>>,
 }
 
-async fn serve(opened: Opened, start_options: &StartOptions, ready: oneshot::Sender<Result<NodeHandle, String>>) {
-    let Opened { database, declared, token, stopped } = opened;
+async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot::Sender<Result<NodeHandle, String>>) {
+    let OpenedNode { database, declared, token, stopped } = opened;
     let (requests, mut inbox) = mpsc::unbounded_channel();
     let rebuilt = !start_options.is_rotten && is_rebuilt(&start_options.dir);
     let workload = start_options.knobs.workload;
@@ -251,7 +251,7 @@ fn is_rebuilt(dir: &Path) -> bool {
     entries.into_iter().any(|entry| entry.file_name().to_string_lossy().contains(".damaged"))
 }
 
-async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<Opened, String> {
+async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNode, String> {
     let knobs = start_options.knobs;
     let token = init_or_join(start_options, &runtime).await?;
     let options = start_options.options(runtime);
@@ -272,7 +272,7 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<Opened, 
             }
             sleep(RETRY).await;
         };
-        return Ok(Opened { database, declared: true, token, stopped });
+        return Ok(OpenedNode { database, declared: true, token, stopped });
     };
     let database = Database::open(node, DATABASE, Limits::default()).await;
     let database = database.map_err(|error| format!("the database does not open: {error}"))?;
@@ -282,7 +282,7 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<Opened, 
         declare(&database, knobs.workload).await?;
         (_, version) = database.schema().await.map_err(read)?;
     }
-    Ok(Opened { database, declared: version > 0, token, stopped })
+    Ok(OpenedNode { database, declared: version > 0, token, stopped })
 }
 
 /// Makes the folder a node of a cluster, if it is to become one. The token of a new cluster.

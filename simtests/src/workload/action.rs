@@ -93,7 +93,7 @@ pub struct ItemChange {
 
 /// The position of a page in a walk.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct PagePlace {
+pub struct PagePosition {
     /// The cursor at the end of the page before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
@@ -122,7 +122,7 @@ pub enum Action {
     CreateTicket { text: String, item: String },
     ReadItem { tag: String },
     ListByKind { kind: String, first: u64 },
-    Page { kind: String, first: u64, place: PagePlace },
+    Page { kind: String, first: u64, place: PagePosition },
     ListByMark { mark: String },
     ListByRank { least: i64, most: i64 },
     ReadBox { tag: String },
@@ -202,7 +202,7 @@ impl Action {
         let info = &reply.data["items"]["pageInfo"];
         let after = info["endCursor"].as_str().filter(|_| info["hasNextPage"] == true)?.to_owned();
         let at = place.at.or(reply.version);
-        let place = PagePlace { after: Some(after), skip: place.skip + first, at };
+        let place = PagePosition { after: Some(after), skip: place.skip + first, at };
         Some(Action::Page { kind: kind.clone(), first: *first, place })
     }
 

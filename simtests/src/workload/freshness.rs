@@ -122,7 +122,7 @@ fn turns_pages(action: &Action) -> bool {
 mod tests {
     use super::*;
     use crate::history::End;
-    use crate::workload::{PagePlace, Reply, Step, Workload};
+    use crate::workload::{PagePosition, Reply, Step, Workload};
     use serde_json::Value;
 
     fn acknowledged(history: &mut History, client: u64, version: u64) {
@@ -148,7 +148,7 @@ mod tests {
         assert!(document(Freshness::Any).starts_with("query($slug: String!) @consistency(level: STALE) { label("));
         let bound = "query($slug: String!) @consistency(level: STALE, maxStaleness: \"PT2.020S\") { label(";
         assert!(document(Freshness::Within(2_020)).starts_with(bound));
-        let place = PagePlace { after: Some("c".into()), skip: 3, at: Some(7) };
+        let place = PagePosition { after: Some("c".into()), skip: 3, at: Some(7) };
         let page = Action::Page { kind: "A".into(), first: 3, place };
         for freshness in [Freshness::Newest, Freshness::Any] {
             let document = asked(freshness, &history).document(&page);

@@ -21,7 +21,7 @@ use crate::defaults::is_default;
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
-pub use action::{Action, BoxLink, ItemChange, NewItem, PagePlace, Reply};
+pub use action::{Action, BoxLink, ItemChange, NewItem, PagePosition, Reply};
 pub use freshness::{Freshness, ReadOptions};
 pub use kind::Workload;
 
@@ -209,7 +209,7 @@ fn draw_action(client: u64, number: u64, rng: &mut Rng) -> Action {
         64 => Action::DeleteLabel { slug: label(rng) },
         65..=69 => Action::CreateTicket { text: format!("t{client}-{number}"), item: item(rng) },
         70..=76 => Action::ReadItem { tag: item(rng) },
-        77..=80 => Action::Page { kind: kind(rng), first: rng.between(1, 4), place: PagePlace::default() },
+        77..=80 => Action::Page { kind: kind(rng), first: rng.between(1, 4), place: PagePosition::default() },
         81..=84 => Action::ListByKind { kind: kind(rng), first: rng.spread(1, 40) },
         85..=88 => Action::ListByMark { mark: (*rng.pick(&MARKS)).to_owned() },
         89..=92 => Action::ListByRank { least: rank(rng), most: rank(rng) },

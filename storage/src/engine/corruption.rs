@@ -2,7 +2,7 @@
 //!
 //! Tables are verified as they are read, so corruption may surface long after opening.
 
-use crate::disk::{io, write_whole};
+use crate::disk::{io, write_atomically};
 use crate::runtime::mutant;
 use crate::{Error, Result};
 use std::future::Future;
@@ -54,7 +54,7 @@ impl CorruptionFlag {
 
 /// Durably quarantines the store in `dir`.
 pub(super) fn mark_corrupt(dir: &Path, reason: &str) -> Result<()> {
-    write_whole(&marker_path(dir), reason.as_bytes())
+    write_atomically(&marker_path(dir), reason.as_bytes())
 }
 
 /// Refuses a quarantined store.

@@ -51,7 +51,7 @@ impl Snapshot {
     }
 
     /// Records the result of a full count at this snapshot.
-    pub fn remember_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
+    pub fn cache_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
         let prefix = prefix(database, collection);
         let Ok(count) = i64::try_from(count) else { return };
         let base_counts = count - self.count_deltas.of(&prefix);

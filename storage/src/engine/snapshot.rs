@@ -84,7 +84,7 @@ impl Snapshot {
                 let newest = newest.filter(move |row| row.as_ref().map_or(true, |(_, cell)| cell.version <= at));
                 let (start, end) = history_range(&range);
                 let rows = self.engine.tables.range(&self.view, table, &start, &end);
-                let earlier = HistoryRows { rows: Directed { rows, reverse: scan.reverse }, at };
+                let earlier = HistoryRows { rows: DirectedIter { rows, reverse: scan.reverse }, at };
                 let merged = Merged { newest: newest.peekable(), earlier: earlier.peekable(), reverse: scan.reverse };
                 Ok(Box::new(merged.take(scan.limit)))
             }
@@ -177,17 +177,17 @@ impl Snapshot {
     }
     fn newest_rows(&self, space: Space, range: &KeyRange, reverse: bool) -> NewestRows {
         let rows = self.engine.tables.range(&self.view, space.newest(), &range.start, &range.end);
-        NewestRows { rows: Directed { rows, reverse } }
+        NewestRows { rows: DirectedIter { rows, reverse } }
     }
 }
 
 /// Rows from the start forwards or from the end backwards.
-struct Directed {
+struct DirectedIter {
     rows: Rows,
     reverse: bool,
 }
 
-impl Iterator for Directed {
+impl Iterator for DirectedIter {
     type Item = Result<(Bytes, Bytes)>;
     fn next(&mut self) -> Option<Self::Item> {
         if self.reverse { self.rows.next_back() } else { self.rows.next() }
@@ -196,7 +196,7 @@ impl Iterator for Directed {
 
 /// The newest cells of a range.
 struct NewestRows {
-    rows: Directed,
+    rows: DirectedIter,
 }
 
 impl Iterator for NewestRows {
@@ -210,7 +210,7 @@ impl Iterator for NewestRows {
 /// The cells of a range as of one version that are no longer the newest of their keys. The intervals of one key do
 /// not overlap, so that at most one of its rows is visible.
 struct HistoryRows {
-    rows: Directed,
+    rows: DirectedIter,
     at: Version,
 }
 

@@ -304,7 +304,7 @@ fn collection_counts_are_maintained_incrementally() {
         if round % 20 == 5 {
             // Of an older snapshot, so that what came later counts too.
             let snapshot = &held[held.len() / 2];
-            collections.iter().for_each(|of| snapshot.remember_count(database, *of, counted(snapshot, *of)));
+            collections.iter().for_each(|of| snapshot.cache_count(database, *of, counted(snapshot, *of)));
         }
         if round % 20 == 19 {
             held.clear();

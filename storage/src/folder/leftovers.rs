@@ -6,7 +6,7 @@
 use super::text_file::{hex, with_checksum};
 use super::{DataFolder, JOIN_ID_FILE, PEERS_FILE, SECRET_FILE, replacement};
 use crate::Result;
-use crate::disk::{io, sync_folder, write_whole};
+use crate::disk::{io, sync_folder, write_atomically};
 use std::path::PathBuf;
 
 const STARTED_FILE: &str = "started";
@@ -45,8 +45,8 @@ impl DataFolder {
     ///
     /// # Errors
     /// [`crate::Error::Io`].
-    pub fn begin_founding(&self) -> Result<()> {
-        write_whole(&self.dir.join(FOUNDING_FILE), with_checksum("node 1\n".to_owned()).as_bytes())
+    pub fn begin_bootstrap(&self) -> Result<()> {
+        write_atomically(&self.dir.join(FOUNDING_FILE), with_checksum("node 1\n".to_owned()).as_bytes())
     }
     /// True when the folder's node has its identity and has not had a log yet: a start that finds none makes the first.
     pub fn awaits_first_log(&self) -> bool {
@@ -59,14 +59,14 @@ impl DataFolder {
     /// [`crate::Error::Io`].
     pub fn mark_started(&self, node: u64) -> Result<()> {
         if !self.has_started() {
-            write_whole(&self.dir.join(STARTED_FILE), with_checksum(format!("node {node}\n")).as_bytes())?;
+            write_atomically(&self.dir.join(STARTED_FILE), with_checksum(format!("node {node}\n")).as_bytes())?;
         }
         self.remove_file(JOIN_ID_FILE)?;
         self.remove_file(FOUNDING_FILE)
     }
     /// Allows a replacement node to create its first log.
     pub(super) fn expect_first_log(&self, join_id: &[u8; 16]) -> Result<()> {
-        write_whole(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(join_id))).as_bytes())
+        write_atomically(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(join_id))).as_bytes())
     }
     /// Clears the start marker of a node that is being replaced.
     pub(super) fn clear_started(&self) -> Result<()> {
@@ -93,7 +93,7 @@ mod tests {
         let folder = DataFolder::open(dir.path()).unwrap();
         assert!(!folder.has_started());
         assert!(!folder.awaits_first_log());
-        folder.begin_founding().unwrap();
+        folder.begin_bootstrap().unwrap();
         assert!(folder.awaits_first_log());
         folder.join_id(|| [5; 16]).unwrap();
         for _ in 0..2 {

@@ -2,7 +2,7 @@
 
 use super::text_file::{hex, unhex, with_checksum};
 use super::{DataFolder, IDENTITY_FILE, JOIN_ID_FILE, PEERS_FILE, SECRET_FILE};
-use crate::disk::{io, write_private, write_whole};
+use crate::disk::{io, write_atomically, write_private};
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 
@@ -51,7 +51,7 @@ impl DataFolder {
         if self.peers()? == *peers {
             return Ok(());
         }
-        write_whole(&self.dir.join(PEERS_FILE), peers_text(peers).as_bytes())
+        write_atomically(&self.dir.join(PEERS_FILE), peers_text(peers).as_bytes())
     }
     /// The folder's identity; `None` in a new folder.
     ///
@@ -94,7 +94,7 @@ impl DataFolder {
             return bytes.ok_or_else(|| self.corrupt(JOIN_ID_FILE, "card", "it is no card"));
         }
         let join_id = make();
-        write_whole(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(&join_id))).as_bytes())?;
+        write_atomically(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(&join_id))).as_bytes())?;
         Ok(join_id)
     }
     /// Durably sets the identity.
@@ -122,7 +122,7 @@ impl DataFolder {
         self.write_identity(&Identity { epoch, ..before })
     }
     pub(super) fn write_identity(&self, identity: &Identity) -> Result<()> {
-        write_whole(&self.dir.join(IDENTITY_FILE), identity.text().as_bytes())
+        write_atomically(&self.dir.join(IDENTITY_FILE), identity.text().as_bytes())
     }
 }
 

@@ -4,7 +4,7 @@
 //! `founding`, `started` and `replacement` are lifecycle markers; `log/`, `store/` and `incoming/` hold data. See
 //! docs/format.md.
 
-use crate::disk::{io, sync_parent, write_whole};
+use crate::disk::{io, sync_parent, write_atomically};
 use crate::{Error, Result};
 use std::fs::{File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ mod text_file;
 pub use leftovers::Leftovers;
 pub use membership::{Epoch, Identity};
 pub use replacement::Replacement;
-pub use restoring::Restoring;
+pub use restoring::RestoreMarker;
 
 /// The version of the folder layout: docs/format.md.
 const FORMAT_VERSION: u32 = 1;
@@ -68,7 +68,7 @@ impl DataFolder {
         if ours {
             check_format(dir)?;
         } else {
-            write_whole(&dir.join(FORMAT_FILE), format_text().as_bytes())?;
+            write_atomically(&dir.join(FORMAT_FILE), format_text().as_bytes())?;
         }
         Ok(DataFolder { dir: dir.into(), _lock: Some(lock) })
     }

@@ -6,7 +6,7 @@
 use super::text_file::{hex, unhex, with_checksum};
 use super::{DataFolder, Identity};
 use crate::Result;
-use crate::disk::{io, set_aside, sync_folder, write_whole};
+use crate::disk::{io, set_aside, sync_folder, write_atomically};
 use std::path::PathBuf;
 
 pub(super) const FILE: &str = "replacement";
@@ -37,7 +37,7 @@ impl DataFolder {
     pub fn begin_replacement(&self, replacement: &Replacement) -> Result<()> {
         let Replacement { node, join_id } = replacement;
         let text = with_checksum(format!("node {node}\ncard {}\n", hex(join_id)));
-        write_whole(&self.dir.join(FILE), text.as_bytes())
+        write_atomically(&self.dir.join(FILE), text.as_bytes())
     }
     /// Gives the folder its new identity, and returns where the old data was moved. After a crash at any point, the
     /// same call completes it.

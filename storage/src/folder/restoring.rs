@@ -4,7 +4,7 @@
 //! and the next attempt deletes its files.
 
 use super::{DataFolder, FORMAT_FILE, IGNORED, acquire_lock, first_entry, format_text};
-use crate::disk::{io, sync_folder, sync_parent, write_whole};
+use crate::disk::{io, sync_folder, sync_parent, write_atomically};
 use crate::{Error, Result};
 use std::path::Path;
 
@@ -16,7 +16,7 @@ const RESTORED_ENTRIES: [&str; 9] =
 
 /// A restore in progress. Dropping it early returns the folder to its previous state.
 #[derive(Debug)]
-pub struct Restoring {
+pub struct RestoreMarker {
     folder: DataFolder,
     /// The folder itself was made too.
     created: bool,
@@ -28,12 +28,12 @@ pub(super) fn is_in_progress(dir: &Path) -> bool {
     dir.join(RESTORING_FILE).exists()
 }
 
-impl Restoring {
+impl RestoreMarker {
     /// Begins in `dir`, which is missing, empty, or left by an attempt that did not end.
     ///
     /// # Errors
     /// [`Error::Foreign`] when it holds anything else, [`Error::Locked`] while another process works in it, [`Error::Io`].
-    pub fn begin(dir: &Path) -> Result<Restoring> {
+    pub fn begin(dir: &Path) -> Result<RestoreMarker> {
         let created = !dir.exists();
         if created {
             std::fs::create_dir_all(dir).map_err(io("create", dir))?;
@@ -45,8 +45,8 @@ impl Restoring {
         refuse_foreign_entries(dir)?;
         let folder = DataFolder { dir: dir.into(), _lock: Some(lock) };
         clear(dir)?;
-        write_whole(&dir.join(RESTORING_FILE), format_text().as_bytes())?;
-        Ok(Restoring { folder, created, ended: false })
+        write_atomically(&dir.join(RESTORING_FILE), format_text().as_bytes())?;
+        Ok(RestoreMarker { folder, created, ended: false })
     }
     /// Where to put the identity, the log and the store.
     pub fn folder(&self) -> &DataFolder {
@@ -65,7 +65,7 @@ impl Restoring {
     }
 }
 
-impl Drop for Restoring {
+impl Drop for RestoreMarker {
     fn drop(&mut self) {
         if self.ended {
             return;
@@ -128,7 +128,7 @@ mod tests {
         names
     }
 
-    fn fill(restoring: &Restoring) {
+    fn fill(restoring: &RestoreMarker) {
         for dir in [restoring.folder().log(), restoring.folder().store()] {
             std::fs::create_dir(&dir).unwrap();
             std::fs::write(dir.join("word"), "half").unwrap();
@@ -139,15 +139,15 @@ mod tests {
     fn an_unfinished_restore_does_not_open() {
         let scratch = scratch();
         let dir = scratch.path().join("new");
-        let restoring = Restoring::begin(&dir).unwrap();
-        assert!(matches!(Restoring::begin(&dir), Err(Error::Locked { .. })));
+        let restoring = RestoreMarker::begin(&dir).unwrap();
+        assert!(matches!(RestoreMarker::begin(&dir), Err(Error::Locked { .. })));
         fill(&restoring);
         let refused = DataFolder::open(&dir).unwrap_err();
         assert!(refused.to_string().contains("has not ended"), "{refused}");
         assert!(DataFolder::inspect(&dir).unwrap().is_none());
         restoring.end().unwrap();
         assert_eq!(DataFolder::open(&dir).unwrap().identity().unwrap(), None);
-        let refused = Restoring::begin(&dir).unwrap_err();
+        let refused = RestoreMarker::begin(&dir).unwrap_err();
         assert!(refused.to_string().contains("a data folder already"), "{refused}");
     }
 
@@ -155,12 +155,12 @@ mod tests {
     fn a_dropped_restore_leaves_the_folder_unchanged() {
         let scratch = scratch();
         let dir = scratch.path().join("new");
-        let restoring = Restoring::begin(&dir).unwrap();
+        let restoring = RestoreMarker::begin(&dir).unwrap();
         fill(&restoring);
         drop(restoring);
         assert!(!dir.exists());
         std::fs::create_dir(&dir).unwrap();
-        let restoring = Restoring::begin(&dir).unwrap();
+        let restoring = RestoreMarker::begin(&dir).unwrap();
         fill(&restoring);
         drop(restoring);
         assert_eq!(names(&dir), [PathBuf::from("lock")]);
@@ -170,18 +170,18 @@ mod tests {
     fn a_killed_restore_restarts_and_keeps_foreign_files() {
         let scratch = scratch();
         let dir = scratch.path();
-        let restoring = Restoring::begin(dir).unwrap();
+        let restoring = RestoreMarker::begin(dir).unwrap();
         fill(&restoring);
         // What a killed process leaves.
         let left = restoring.folder().dir.clone();
         std::mem::forget(restoring);
         std::fs::remove_file(left.join("lock")).unwrap();
         std::fs::write(dir.join("letters"), "mine").unwrap();
-        let refused = Restoring::begin(dir).unwrap_err();
+        let refused = RestoreMarker::begin(dir).unwrap_err();
         assert!(refused.to_string().contains("letters"), "{refused}");
         assert!(dir.join("store/word").exists());
         std::fs::remove_file(dir.join("letters")).unwrap();
-        let restoring = Restoring::begin(dir).unwrap();
+        let restoring = RestoreMarker::begin(dir).unwrap();
         assert!(!dir.join("store").exists() && !dir.join("log").exists());
         restoring.end().unwrap();
         DataFolder::open(dir).unwrap();
@@ -191,7 +191,7 @@ mod tests {
     fn a_folder_that_holds_anything_is_left_alone() {
         let scratch = scratch();
         std::fs::write(scratch.path().join("store"), "a shop").unwrap();
-        let refused = Restoring::begin(scratch.path()).unwrap_err();
+        let refused = RestoreMarker::begin(scratch.path()).unwrap_err();
         assert!(refused.to_string().contains("it holds \"store\""), "{refused}");
         assert_eq!(names(scratch.path()), [PathBuf::from("store")]);
     }

@@ -3,7 +3,7 @@
 //! File calls take no virtual time, so a task that would block on the disk waits here before it makes them.
 
 #[cfg(madsim)]
-pub use simulated::{DiskModel, disk_latency, log_queue_is_narrow, set_disk_model};
+pub use simulated::{DiskModel, buggify_small_log_queue, disk_latency, set_disk_model};
 
 /// The component that is about to write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub fn disk_latency(_writer: DiskWriter) -> impl Future<Output = ()> {
 /// True while simulation limits the log's queue to one append.
 #[cfg(not(madsim))]
 #[inline(always)]
-pub const fn log_queue_is_narrow() -> bool {
+pub const fn buggify_small_log_queue() -> bool {
     false
 }
 
@@ -40,7 +40,7 @@ mod simulated {
     pub struct DiskModel {
         /// Given how long a writer has waited, how long it sleeps before it asks again; `None` lets it write.
         pub delay: fn(DiskWriter, Duration) -> Option<Duration>,
-        /// See [`log_queue_is_narrow`].
+        /// See [`buggify_small_log_queue`].
         pub queue_is_narrow: fn() -> bool,
     }
 
@@ -61,7 +61,7 @@ mod simulated {
     }
 
     /// True while simulation limits the log's queue to one append.
-    pub fn log_queue_is_narrow() -> bool {
+    pub fn buggify_small_log_queue() -> bool {
         MODEL.get().is_some_and(|model| (model.queue_is_narrow)())
     }
 }

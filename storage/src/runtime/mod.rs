@@ -24,7 +24,7 @@ use std::time::Duration;
 
 #[cfg(madsim)]
 pub use disk::{DiskModel, set_disk_model};
-pub use disk::{DiskWriter, disk_latency, log_queue_is_narrow};
+pub use disk::{DiskWriter, buggify_small_log_queue, disk_latency};
 #[cfg(not(madsim))]
 pub use meter::WorkMeter;
 #[cfg(madsim)]

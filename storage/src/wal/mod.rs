@@ -163,7 +163,7 @@ impl Wal {
     ///
     /// # Errors
     /// [`crate::Error::Foreign`] when something else lies there, [`crate::Error::Io`].
-    pub fn is_there(dir: &Path) -> Result<bool> {
+    pub fn exists(dir: &Path) -> Result<bool> {
         Ok(dir.exists() && !segment::list(dir)?.is_empty())
     }
     /// Reads the intact records of a group from a closed, possibly damaged log.
@@ -201,7 +201,7 @@ impl Wal {
     pub fn backlog(&self) -> Backlog {
         let backlog = self.inner.shared.backlog();
         let is_full = buggify("buggify: the queue of the log is full as soon as something waits")
-            || runtime::log_queue_is_narrow();
+            || runtime::buggify_small_log_queue();
         Backlog { bytes_max: if is_full { 0 } else { backlog.bytes_max }, ..backlog }
     }
     /// Entries `range.start..range.end` as (index, term, payload), at most `bytes_max` of them but at least one.
@@ -217,8 +217,8 @@ impl Wal {
         self.inner.shared.term(group, index)
     }
     /// The last entry outside the retained segments, and so the limit for purging.
-    pub fn last_unkept(&self, group: GroupId) -> u64 {
-        self.inner.shared.last_unkept(group)
+    pub fn purgeable_index(&self, group: GroupId) -> u64 {
+        self.inner.shared.purgeable_index(group)
     }
     /// Bytes of segments on disk.
     pub fn disk_bytes(&self) -> u64 {

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// A recovered log, ready for appends.
-pub(super) struct Opened {
+pub(super) struct RecoveredLog {
     pub groups: BTreeMap<GroupId, GroupLog>,
     pub durable: BTreeMap<GroupId, SegmentUsage>,
     /// All segments and their bytes, ascending. The last one is written to.
@@ -41,7 +41,7 @@ pub(super) struct UnsyncedTail {
 }
 
 /// Reads the log in `dir`, or makes a new one.
-pub(super) fn open(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<Opened> {
+pub(super) fn open(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<RecoveredLog> {
     if !dir.exists() {
         std::fs::create_dir_all(dir).map_err(io("create", dir))?;
     }
@@ -59,11 +59,11 @@ pub(super) fn open(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Resul
     reader.finish()
 }
 
-fn create(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<Opened> {
+fn create(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<RecoveredLog> {
     let header = SegmentHeader { log: runtime.random(), number: 1, sequence: 1, previous: 0 };
     let bytes = options.segment_bytes.next_multiple_of(BLOCK as u64);
     let file = segment::create(dir, &header, bytes)?;
-    Ok(Opened {
+    Ok(RecoveredLog {
         groups: BTreeMap::new(),
         durable: BTreeMap::new(),
         segments: BTreeMap::from([(1, (Arc::new(file), bytes))]),
@@ -260,7 +260,7 @@ impl<'a> Reader<'a> {
         }
         file.sync_all().map_err(io("fsync", path))
     }
-    fn finish(mut self) -> Result<Opened> {
+    fn finish(mut self) -> Result<RecoveredLog> {
         for (id, group) in &mut self.groups {
             group.finish_recovery().map_err(|detail| Error::Corrupt {
                 what: "log",
@@ -277,7 +277,7 @@ impl<'a> Reader<'a> {
             Some(seal) if seal.items.is_empty() => (seal.logical_sequence, seal.previous),
             _ => (self.next, self.chain),
         };
-        Ok(Opened {
+        Ok(RecoveredLog {
             groups: self.groups,
             durable: self.durable,
             segments: self.segments,

@@ -64,7 +64,7 @@ impl Salvage {
     }
 
     /// The last of the entries that follow this one without a gap; itself when none does.
-    pub fn last_behind(&self, index: u64) -> u64 {
+    pub fn last_contiguous_after(&self, index: u64) -> u64 {
         self.run(index).map_or(index, |run| run.recovered(self.group).last.0)
     }
 

@@ -28,7 +28,7 @@ pub(super) struct Shared {
     cache_bytes_max: usize,
     queue_bytes_max: usize,
     state: Mutex<State>,
-    wake: Wake,
+    wake: WriterSignal,
 }
 
 struct State {
@@ -45,7 +45,7 @@ struct State {
 
 /// Wakes the writer.
 #[derive(Default)]
-struct Wake {
+struct WriterSignal {
     #[cfg(not(madsim))]
     condition: std::sync::Condvar,
     #[cfg(madsim)]
@@ -80,7 +80,7 @@ impl Shared {
                 closed: false,
                 stopped: None,
             }),
-            wake: Wake::default(),
+            wake: WriterSignal::default(),
         }
     }
     pub fn dir(&self) -> &Path {
@@ -213,7 +213,7 @@ impl Shared {
             None => (index == 0).then_some(0),
         }
     }
-    pub fn last_unkept(&self, group: GroupId) -> u64 {
+    pub fn purgeable_index(&self, group: GroupId) -> u64 {
         let state = self.state();
         let newest = *state.segments.last_key_value().expect("a log has a segment").0;
         // Queued entries will be written to the newest segment or a later one.

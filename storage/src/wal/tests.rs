@@ -511,18 +511,18 @@ fn entries_in_the_newest_segments_are_kept() {
         let dir = dir.path().join(kept.to_string());
         let options = WalOptions { segment_bytes: 16 << 10, segments_kept: kept, ..WalOptions::default() };
         let wal = Wal::open(&dir, options, &Runtime::seeded(1)).unwrap();
-        assert_eq!(wal.last_unkept(GROUP), 0);
+        assert_eq!(wal.purgeable_index(GROUP), 0);
         for index in 1..=60 {
             append(&wal, vec![entry(1, index)]).unwrap();
         }
         // A segment has four blocks: its header and three batches.
-        let last_unkept = wal.last_unkept(GROUP);
-        let stay = 60 - last_unkept;
+        let purgeable_index = wal.purgeable_index(GROUP);
+        let stay = 60 - purgeable_index;
         let full = 3 * u64::from(kept);
         assert!(stay <= full && stay + 3 > full, "{kept} segments kept, {stay} entries");
-        append(&wal, vec![Record::PurgePrefix { index: last_unkept, term: 1 }]).unwrap();
+        append(&wal, vec![Record::PurgePrefix { index: purgeable_index, term: 1 }]).unwrap();
         append(&wal, vec![entry(1, 61)]).unwrap();
-        assert_eq!(wal.entries(GROUP, last_unkept + 1..62, u64::MAX).unwrap().len() as u64, stay + 1);
+        assert_eq!(wal.entries(GROUP, purgeable_index + 1..62, u64::MAX).unwrap().len() as u64, stay + 1);
     }
 }
 

@@ -5,7 +5,7 @@
 use super::GroupId;
 use super::group::SegmentUsage;
 use super::record::{BATCH_HEADER, BLOCK, BatchWriter, FlatRecord, Location};
-use super::recovery::{Opened, UnsyncedTail};
+use super::recovery::{RecoveredLog, UnsyncedTail};
 use super::segment::{self, SegmentHeader};
 use super::shared::{QueuedAppend, Shared};
 use crate::disk::{io, sync_folder};
@@ -54,7 +54,7 @@ struct PendingBatch<'a> {
 }
 
 impl Writer {
-    pub fn new(dir: PathBuf, segment_bytes: u64, opened: Opened, shared: Arc<Shared>) -> Writer {
+    pub fn new(dir: PathBuf, segment_bytes: u64, opened: RecoveredLog, shared: Arc<Shared>) -> Writer {
         let (number, (file, bytes)) = opened.segments.last_key_value().expect("a log has a segment");
         Writer {
             shared,

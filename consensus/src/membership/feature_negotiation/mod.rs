@@ -38,13 +38,13 @@ pub(crate) async fn outdated_members(node: &Arc<RunningNode>) -> Result<Vec<u64>
 
 /// Keeps the recorded levels current. Runs on every node, because the leader may be of a release that records none.
 #[derive(Default)]
-pub(crate) struct LevelRecorder {
+pub(crate) struct FeatureLevelNegotiator {
     /// For each member: the start time of the connection on which it was last probed, and the result. A member changes
     /// its release only by restarting, which replaces the connection.
     probed: BTreeMap<u64, (Option<u64>, FeatureLevel)>,
 }
 
-impl LevelRecorder {
+impl FeatureLevelNegotiator {
     /// Probes the members that have reconnected or differ from their rows, and commits the levels that changed.
     ///
     /// # Errors

@@ -4,7 +4,7 @@
 
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
-use crate::recovery::{self, Recovery, Salvageable};
+use crate::recovery::{self, Recovery, SalvageAssessment};
 use crate::state_machine::{Entry, MemberTable, StateMachine, stored_configuration};
 use crate::{Error, Result};
 use serde::Serialize;
@@ -181,7 +181,7 @@ struct LogDamage {
 }
 
 impl LogDamage {
-    fn report(self, identity: &Identity, salvageable: &Salvageable, forced: bool) -> RecoveryReport {
+    fn report(self, identity: &Identity, salvageable: &SalvageAssessment, forced: bool) -> RecoveryReport {
         RecoveryReport {
             cluster: identity.cluster.to_string(),
             node: identity.node,
@@ -236,7 +236,7 @@ fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Resu
                 Payload::Command(_) if mutant("epoch-03") => Payload::Nothing,
                 payload => payload,
             };
-            Entry::unawaited(index, term, payload)
+            Entry::without_waiter(index, term, payload)
         });
         StateMachine::new(store.clone()).apply(entries.collect())?;
         if options.store.workers == 0 {
@@ -260,8 +260,8 @@ fn remove_other_members(store: &Store, options: &NodeOptions, alone: Survivor<'_
     let encoded = MemberTable::read(&store.snapshot())?.remove_others_command(own, version);
     let version = Version(options.runtime.now_micros().max(version.0 + 1));
     let entries = vec![
-        Entry::unawaited(index + 1, term, Payload::Command(encoded.finish(version).into())),
-        Entry::unawaited(index + 2, term, Payload::Configuration(configuration.to_vec())),
+        Entry::without_waiter(index + 1, term, Payload::Command(encoded.finish(version).into())),
+        Entry::without_waiter(index + 2, term, Payload::Configuration(configuration.to_vec())),
     ];
     StateMachine::new(store.clone()).apply(entries)?;
     Ok(store.position())

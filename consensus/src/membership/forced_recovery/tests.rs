@@ -38,7 +38,7 @@ async fn survivor(options: &NodeOptions) -> Position {
     let promotion = |node| Payload::Configuration(raft::promotion_of(node)).to_log();
     append(&wal, vec![(last + 1, promotion(2)), (last + 2, commit), (last + 3, promotion(9))]).await;
     let three_voters = Payload::Configuration(raft::configuration_of(vec![1, 2, 3]));
-    StateMachine::new(store.clone()).apply(vec![Entry::unawaited(last + 1, 1, three_voters)]).unwrap();
+    StateMachine::new(store.clone()).apply(vec![Entry::without_waiter(last + 1, 1, three_voters)]).unwrap();
     store.persist().unwrap();
     wal.close();
     store.position()

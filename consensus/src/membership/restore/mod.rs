@@ -10,7 +10,7 @@ use crate::recovery::{self, FIRST_NODE};
 use crate::state_machine::{Entry, MemberTable, StateMachine, watermark};
 use serde::Serialize;
 use vivarium_storage::engine::Position;
-use vivarium_storage::{Restoring, Result as StorageResult, Store, Version, Wal};
+use vivarium_storage::{RestoreMarker, Result as StorageResult, Store, Version, Wal};
 
 /// The result of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -30,7 +30,7 @@ pub async fn restore(
     options: &NodeOptions,
     chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),
 ) -> Result<Restored> {
-    let restoring = Restoring::begin(&options.dir)?;
+    let restoring = RestoreMarker::begin(&options.dir)?;
     let folder = restoring.folder();
     let identity = recovery::identify(folder, &options.runtime)?;
     let store = Store::restore(&folder.store(), options.store.clone(), chunks)?;
@@ -64,7 +64,7 @@ fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
         Payload::Configuration(raft::configuration_of(vec![FIRST_NODE])),
     ];
     let entries = payloads.into_iter().zip(index + 1..);
-    let entries = entries.map(|(payload, index)| Entry::unawaited(index, term + 1, payload));
+    let entries = entries.map(|(payload, index)| Entry::without_waiter(index, term + 1, payload));
     StateMachine::new(store.clone()).apply(entries.collect())?;
     Ok(store.position())
 }

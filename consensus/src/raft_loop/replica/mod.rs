@@ -230,7 +230,7 @@ impl Replica {
             .snapshot_sender
             .oldest_pinned_index()
             .filter(|_| self.context.wal.disk_bytes() < PINNED_LOG_BYTES_MAX);
-        let index = held.map_or(index, |held| index.min(held)).min(self.context.wal.last_unkept(self.id));
+        let index = held.map_or(index, |held| index.min(held)).min(self.context.wal.purgeable_index(self.id));
         if index > self.group.first_index() {
             let term = self.group.purged(index);
             let done = self.context.on_failure();

@@ -87,7 +87,7 @@ impl Replica {
         if committed.is_empty() {
             return Ok(());
         }
-        self.context.snapshot_sender.note_term(self.group.term());
+        self.context.snapshot_sender.observe_term(self.group.term());
         let mut batch = Vec::with_capacity(committed.len());
         for entry in committed {
             self.dispatched = entry.index;

@@ -41,7 +41,7 @@ interface Props {
 export function RecordView({ chosen, onClose, onDelete }: Props) {
   const { collection, row, edit } = chosen;
   const box = useRef<HTMLDivElement>(null);
-  // Somebody who opens a record goes on in it; a new one begins with its first field.
+  // Opening a record moves the focus into it; a new record focuses its first field.
   useLayoutEffect(() => {
     const first = row ? null : box.current?.querySelector<HTMLElement>('form :is(input, select, textarea)');
     (first ?? box.current)?.focus();

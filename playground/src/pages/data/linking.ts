@@ -169,7 +169,7 @@ async function byKey(target: Collection, input: Input, text: string): Promise<Li
     const { record } = await ask(query, { by: linksOf(linkOf(input, text), []).connect[0] });
     return record ? take([record], field)[0] : undefined;
   } catch {
-    // A text that can be no such key names nobody.
+    // A text that can be no such key matches no record.
     return undefined;
   }
 }

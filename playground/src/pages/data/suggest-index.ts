@@ -52,7 +52,7 @@ export const suggestDirective = (type: string, directive: string): Promise<void>
 
 async function write(change: (sdl: string) => string | undefined, done: string, type: string): Promise<void> {
   const { loadSchema, propose, text, trouble } = await import('../schema/declared');
-  // What somebody wrote there and did not apply yet stays.
+  // An unapplied draft is kept.
   await loadSchema();
   if (trouble.value) return toast(trouble.value);
   go('schema');

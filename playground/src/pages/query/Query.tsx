@@ -182,7 +182,7 @@ function useKept() {
     // An empty page holds one runnable example.
     const tab = activeTab();
     if (!first || !tab || tabs.value.length !== 1 || tab.query.trim() !== '' || tab.revision > 1) return;
-    // Nothing comes between somebody and the text that they begin to write.
+    // Nothing may interrupt the user once typing has begun.
     if (document.activeElement?.closest('.cm-editor')) return;
     edit({ query: sampleOf(first) });
     replaced.value += 1;

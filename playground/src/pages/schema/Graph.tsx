@@ -1,4 +1,4 @@
-//! One collection and what it is related to, one step around: who leads here at the left, where it leads at the right.
+//! One collection and what it is related to, one step around: incoming relations at the left, outgoing at the right.
 
 import type { Collection, Field } from '../../collection';
 

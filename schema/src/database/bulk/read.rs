@@ -53,7 +53,7 @@ pub struct BulkRead {
     rows: VecDeque<(DocumentId, Cell)>,
     keys: BTreeMap<(CollectionId, DocumentId), Vec<u8>>,
     /// The record whose links are being written.
-    linking: Option<Linking>,
+    linking: Option<LinkCursor>,
 }
 
 /// A relation whose records are written as a list of keys.
@@ -64,7 +64,7 @@ struct Links {
 }
 
 /// Where the links of a record are continued.
-struct Linking {
+struct LinkCursor {
     record: DocumentId,
     /// Which of [`BulkRead::links`].
     at: usize,
@@ -238,13 +238,13 @@ impl BulkRead {
         }
     }
 
-    fn linking_of(&self, record: DocumentId, at: usize) -> Linking {
+    fn linking_of(&self, record: DocumentId, at: usize) -> LinkCursor {
         let under = relation_prefix(self.database, self.links[at].index, record);
-        Linking { record, at, range: KeyRange::prefix(&under), is_first: true }
+        LinkCursor { record, at, range: KeyRange::prefix(&under), is_first: true }
     }
 
     /// Writes some links of a record, and the end of its line behind the last.
-    async fn link(&mut self, mut linking: Linking, out: &mut Vec<u8>) -> Result<(), Abort> {
+    async fn link(&mut self, mut linking: LinkCursor, out: &mut Vec<u8>) -> Result<(), Abort> {
         let scan = Scan { range: linking.range.clone(), reverse: false, limit: LINKS_MAX };
         let rows = self.transaction.scan_many(Space::Index, &[scan]).await?.pop().unwrap_or_default();
         let target = self.links[linking.at].target;

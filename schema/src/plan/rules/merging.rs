@@ -9,7 +9,7 @@ use apollo_compiler::{ExecutableDocument, Name, Node, Schema};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Finds fields that cannot be merged.
-pub(super) struct Merging<'d> {
+pub(super) struct FieldMergeValidator<'d> {
     schema: &'d Schema,
     document: &'d ExecutableDocument,
     /// Selections that were already merged, by address: fragments often repeat them.
@@ -20,9 +20,9 @@ pub(super) struct Merging<'d> {
 /// A field, and the type that it is selected of.
 type Found<'d> = (&'d Name, &'d Node<Field>);
 
-impl<'d> Merging<'d> {
+impl<'d> FieldMergeValidator<'d> {
     pub(super) fn check(schema: &'d Schema, document: &'d ExecutableDocument) -> Vec<Violation> {
-        let mut merging = Merging { schema, document, seen: BTreeSet::new(), mistakes: Vec::new() };
+        let mut merging = FieldMergeValidator { schema, document, seen: BTreeSet::new(), mistakes: Vec::new() };
         for operation in document.operations.iter() {
             merging.merge(vec![&operation.selection_set]);
         }

@@ -23,7 +23,7 @@ pub(super) struct Violation {
 /// What is wrong with a document that the library finds valid.
 pub(super) fn check(schema: &Schema, document: &ExecutableDocument) -> Vec<Violation> {
     let mut mistakes = values::check(document);
-    mistakes.extend(merging::Merging::check(schema, document));
+    mistakes.extend(merging::FieldMergeValidator::check(schema, document));
     mistakes
 }
 

@@ -7,12 +7,12 @@ use vivarium_storage::runtime::{self, Instant};
 /// Rows and times of one execution.
 #[derive(Debug, Default)]
 pub(crate) struct Analysis {
-    nodes: Mutex<BTreeMap<usize, Actual>>,
+    nodes: Mutex<BTreeMap<usize, ActualStats>>,
 }
 
 /// The measurements of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Actual {
+pub(crate) struct ActualStats {
     /// Entries or records that it produced, before any residual filter.
     pub(crate) rows: u64,
     /// Includes its children, as `batches` does.
@@ -40,7 +40,7 @@ impl Analysis {
     }
 
     /// A node's measurements; `None` if it read nothing.
-    pub(crate) fn of<T>(&self, node: &T) -> Option<Actual> {
+    pub(crate) fn of<T>(&self, node: &T) -> Option<ActualStats> {
         let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
         nodes.get(&std::ptr::from_ref(node).addr()).copied()
     }

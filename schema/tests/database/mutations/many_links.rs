@@ -64,7 +64,7 @@ fn names(names: &[&str]) -> Value {
 async fn rows(server: &Server) -> (usize, usize) {
     let deadline = runtime::now() + Duration::from_secs(30);
     let mut transaction = server.database.node().begin(Consistency::Strong, deadline).await.unwrap();
-    transaction.see_dead_links();
+    transaction.include_tombstoned_links();
     let all = KeyRange::prefix(&key::index(DatabaseId(1), vivarium_storage::IndexId(0))[..4]);
     let scan = |range| Scan { range, reverse: false, limit: usize::MAX };
     let found = transaction.scan_many(Space::Index, &[scan(tombstones(DatabaseId(1))), scan(all)]).await.unwrap();

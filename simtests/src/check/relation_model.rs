@@ -11,7 +11,7 @@ type Pairs = BTreeSet<(String, String)>;
 /// What the fields `near` and `back` relate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are those of the schema")]
-pub struct Relatives {
+pub struct RelationModel {
     pub near: Pairs,
     pub back: Pairs,
 }
@@ -33,7 +33,7 @@ fn is_single(pairs: &Pairs) -> bool {
     pairs.iter().zip(pairs.iter().skip(1)).all(|((one, _), (next, _))| one != next)
 }
 
-impl Relatives {
+impl RelationModel {
     /// Connects a thing to another one, which lets go what it can no longer have.
     pub fn connect(&mut self, revision: &Revision, side: Side, (one, other): (&str, &str)) {
         let (own, opposite, many, opposite_many) = match side {
@@ -65,8 +65,8 @@ impl Relatives {
     }
 
     /// The same things under another schema; `None` where it does not take all that is related.
-    pub fn under(&self, next: &Revision) -> Option<Relatives> {
-        let Relatives { mut near, mut back } = self.clone();
+    pub fn under(&self, next: &Revision) -> Option<RelationModel> {
+        let RelationModel { mut near, mut back } = self.clone();
         if next.joins() {
             near.extend(turned(&back));
             back = turned(&near);
@@ -74,7 +74,7 @@ impl Relatives {
             back.clear();
         }
         let fits = (next.has(Feature::Several) || is_single(&near)) && (next.has(Feature::Backs) || is_single(&back));
-        fits.then_some(Relatives { near, back })
+        fits.then_some(RelationModel { near, back })
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn relations_that_are_joined_have_what_both_had_and_keep_it_apart() {
-        let apart = Relatives { near: pairs(&[("a", "b")]), back: pairs(&[("a", "c"), ("b", "a")]) };
+        let apart = RelationModel { near: pairs(&[("a", "b")]), back: pairs(&[("a", "c"), ("b", "a")]) };
         let joined = apart.under(&revision(&Feature::RELATED)).unwrap();
         assert_eq!(joined.near, pairs(&[("a", "b"), ("c", "a")]));
         assert_eq!(joined.back, pairs(&[("a", "c"), ("b", "a")]));
@@ -102,21 +102,21 @@ mod tests {
 
     #[test]
     fn one_that_is_narrower_takes_only_what_fits() {
-        let several = Relatives { near: pairs(&[("a", "b"), ("a", "c")]), back: Pairs::new() };
+        let several = RelationModel { near: pairs(&[("a", "b"), ("a", "c")]), back: Pairs::new() };
         assert_eq!(several.under(&revision(&[])), None);
         let owned = revision(&[Feature::Several, Feature::Back, Feature::Joined]);
         assert_eq!(several.under(&owned).unwrap().back, pairs(&[("b", "a"), ("c", "a")]));
-        let shared = Relatives { near: pairs(&[("a", "c"), ("b", "c")]), back: Pairs::new() };
+        let shared = RelationModel { near: pairs(&[("a", "c"), ("b", "c")]), back: Pairs::new() };
         assert_eq!(shared.under(&owned), None);
     }
 
     #[test]
     fn one_to_one_lets_go_on_both_sides() {
         let one_to_one = revision(&[Feature::Back, Feature::Joined]);
-        let mut relatives = Relatives::default();
-        relatives.connect(&one_to_one, Side::Near, ("a", "b"));
-        relatives.connect(&one_to_one, Side::Near, ("c", "d"));
-        relatives.connect(&one_to_one, Side::Back, ("b", "c"));
-        assert_eq!(relatives, Relatives { near: pairs(&[("c", "b")]), back: pairs(&[("b", "c")]) });
+        let mut relation_model = RelationModel::default();
+        relation_model.connect(&one_to_one, Side::Near, ("a", "b"));
+        relation_model.connect(&one_to_one, Side::Near, ("c", "d"));
+        relation_model.connect(&one_to_one, Side::Back, ("b", "c"));
+        assert_eq!(relation_model, RelationModel { near: pairs(&[("c", "b")]), back: pairs(&[("b", "c")]) });
     }
 }
