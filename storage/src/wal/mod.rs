@@ -7,6 +7,7 @@ mod record;
 mod recovery;
 mod salvage;
 mod segment;
+mod segment_set;
 mod shared;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -6,13 +6,13 @@
 use super::group::{GroupLog, SegmentUsage};
 use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Location, RECORD_HEADER, read_batch};
 use super::segment::{self, SegmentHeader};
+use super::segment_set::SegmentSet;
 use super::{GroupId, WalOptions};
 use crate::disk::{io, sync_folder, sync_parent};
 use crate::runtime::{Runtime, mutant, sometimes};
 use crate::{Error, Result};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ use std::sync::Arc;
 pub(super) struct RecoveredLog {
     pub groups: BTreeMap<GroupId, GroupLog>,
     pub durable: BTreeMap<GroupId, SegmentUsage>,
-    /// All segments and their bytes, ascending. The last one is written to.
-    pub segments: BTreeMap<u32, (Arc<File>, u64)>,
+    /// The last segment is written to.
+    pub segments: SegmentSet,
     pub log: u64,
     /// Where the next batch goes.
     pub offset: u64,
@@ -62,11 +62,12 @@ pub(super) fn open(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Resul
 fn create(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<RecoveredLog> {
     let header = SegmentHeader { log: runtime.random(), number: 1, sequence: 1, previous: 0 };
     let bytes = options.segment_bytes.next_multiple_of(BLOCK as u64);
-    let file = segment::create(dir, &header, bytes)?;
+    let mut segments = SegmentSet::default();
+    segments.push(1, Arc::new(segment::create(dir, &header, bytes)?), bytes);
     Ok(RecoveredLog {
         groups: BTreeMap::new(),
         durable: BTreeMap::new(),
-        segments: BTreeMap::from([(1, (Arc::new(file), bytes))]),
+        segments,
         log: header.log,
         offset: BLOCK as u64,
         sequence: 1,
@@ -82,7 +83,7 @@ struct Reader<'a> {
     prefix_deleted: bool,
     groups: BTreeMap<GroupId, GroupLog>,
     durable: BTreeMap<GroupId, SegmentUsage>,
-    segments: BTreeMap<u32, (Arc<File>, u64)>,
+    segments: SegmentSet,
     log: Option<u64>,
     next: u64,
     chain: u32,
@@ -106,7 +107,7 @@ impl<'a> Reader<'a> {
             prefix_deleted: first_segment > 1,
             groups: BTreeMap::new(),
             durable: BTreeMap::new(),
-            segments: BTreeMap::new(),
+            segments: SegmentSet::default(),
             log: None,
             next: 0,
             chain: 0,
@@ -123,7 +124,7 @@ impl<'a> Reader<'a> {
         let file = segment::open(&path)?;
         let bytes = std::fs::read(&path).map_err(io("read", &path))?;
         self.enter(&path, number, &bytes)?;
-        self.segments.insert(number, (Arc::new(file), bytes.len() as u64));
+        self.segments.push(number, Arc::new(file), bytes.len() as u64);
         self.offset = BLOCK;
         loop {
             while let Some(good) = self.valid_batch(&bytes, self.offset) {
@@ -146,7 +147,7 @@ impl<'a> Reader<'a> {
                 self.corrupt(path, format!("the header is that of segment {} of log {:x}", header.number, header.log))
             );
         }
-        if let Some((before, _)) = self.segments.last_key_value() {
+        if let Some((before, _)) = self.segments.last() {
             if before + 1 != number {
                 let missing = segment::path(self.dir, before + 1);
                 return Err(self.corrupt(&missing, "the segment is missing".into()));
@@ -157,7 +158,7 @@ impl<'a> Reader<'a> {
                 .as_ref()
                 .is_some_and(|last| header.sequence == last.logical_sequence && header.previous == last.previous);
             if !follows && !self.repeating {
-                let before = segment::path(self.dir, *before);
+                let before = segment::path(self.dir, before);
                 let detail = format!(
                     "batch {} at offset {} is damaged, but segment {number} begins after batch {}",
                     self.next,
@@ -251,12 +252,12 @@ impl<'a> Reader<'a> {
     }
     /// Zeroes everything after the last valid batch, so that the next one is not chained onto garbage.
     fn cut(&mut self, path: &Path, number: u32, bytes: &[u8]) -> Result<()> {
-        let (file, _) = &self.segments[&number];
+        let file = self.segments.file(number).expect("the newest segment is open");
         if let Some(last) = bytes[self.offset..].iter().rposition(|byte| *byte != 0) {
             let end = (self.offset + last + 1).next_multiple_of(BLOCK).min(bytes.len());
             sometimes("a torn end of the log is cut");
             tracing::warn!(path = %path.display(), offset = self.offset, bytes = end - self.offset, "torn end of the log cut");
-            segment::fill(file, path, self.offset as u64, end as u64)?;
+            segment::fill(&file, path, self.offset as u64, end as u64)?;
         }
         file.sync_all().map_err(io("fsync", path))
     }

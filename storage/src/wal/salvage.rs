@@ -5,6 +5,7 @@
 use super::group::GroupLog;
 use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Kind, Location, read_batch};
 use super::segment::{self, SegmentHeader};
+use super::segment_set::SegmentSet;
 use super::shared::Shared;
 use super::{GroupId, Recovered, WalOptions};
 use crate::disk::io;
@@ -103,7 +104,7 @@ struct Reader<'a> {
     /// Entries before the last gap.
     runs: Vec<GroupLog>,
     entries: GroupLog,
-    segments: BTreeMap<u32, (Arc<File>, u64)>,
+    segments: SegmentSet,
     damage: Vec<String>,
     last_max: Option<u64>,
     /// The log's id, from the first valid segment header.
@@ -120,7 +121,7 @@ impl<'a> Reader<'a> {
             group,
             runs: Vec::new(),
             entries: GroupLog::prefix_deleted(),
-            segments: BTreeMap::new(),
+            segments: SegmentSet::default(),
             damage: Vec::new(),
             last_max: None,
             log: None,
@@ -140,20 +141,20 @@ impl<'a> Reader<'a> {
         match SegmentHeader::decode(&block, &path) {
             Ok(header) => {
                 self.log.get_or_insert(header.log);
-                if self.segments.is_empty() {
+                if self.segments.last().is_none() {
                     self.next = Some(header.sequence);
                 }
             }
             Err(error @ Error::Corrupt { .. }) => self.damage.push(error.to_string()),
             Err(error) => return Err(error),
         }
-        if let Some((before, _)) = self.segments.last_key_value()
+        if let Some((before, _)) = self.segments.last()
             && before + 1 != number
         {
             let missing = segment::path(self.dir, before + 1);
             self.damage.push(format!("the log segment {} is missing", missing.display()));
         }
-        self.segments.insert(number, (Arc::new(file), bytes));
+        self.segments.push(number, Arc::new(file), bytes);
         Ok(())
     }
 

@@ -4,6 +4,7 @@
 
 use super::group::GroupLog;
 use super::record::{DecodedRecord, FlatRecord, Kind, Location, RECORD_HEADER};
+use super::segment_set::SegmentSet;
 use super::{Completion, GroupId, Recovered, segment};
 use crate::disk::io;
 use crate::runtime::buggify;
@@ -33,7 +34,7 @@ pub(super) struct Shared {
 
 struct State {
     groups: BTreeMap<GroupId, GroupLog>,
-    segments: BTreeMap<u32, (Arc<File>, u64)>,
+    segments: SegmentSet,
     queue: VecDeque<QueuedAppend>,
     queue_bytes: usize,
     /// Entries that are on disk and in memory, oldest first.
@@ -55,7 +56,8 @@ struct WriterSignal {
 /// What an entry is read from.
 enum Source {
     Memory(Arc<Bytes>),
-    Disk(Arc<File>, Location),
+    /// With the segment's file, if that is open.
+    Disk(Option<Arc<File>>, Location),
 }
 
 impl Shared {
@@ -63,7 +65,7 @@ impl Shared {
         dir: PathBuf,
         options: &super::WalOptions,
         groups: BTreeMap<GroupId, GroupLog>,
-        segments: BTreeMap<u32, (Arc<File>, u64)>,
+        segments: SegmentSet,
     ) -> Shared {
         Shared {
             dir,
@@ -161,7 +163,7 @@ impl Shared {
         let read = |(index, term, source)| {
             let payload = match source {
                 Source::Memory(payload) => Bytes::clone(&payload),
-                Source::Disk(file, location) => self.read(&file, location, group, index)?,
+                Source::Disk(file, location) => self.read(file, location, group, index)?,
             };
             Ok((index, term, payload))
         };
@@ -175,10 +177,10 @@ impl Shared {
             let Some(slot) = log.slot(index) else { break };
             let (source, payload_bytes) = match (&slot.payload, slot.location) {
                 (Some(payload), _) => (Source::Memory(payload.clone()), payload.len()),
-                (None, Some(location)) => {
-                    let (file, _) = state.segments.get(&location.segment).expect("a segment with a live entry is kept");
-                    (Source::Disk(file.clone(), location), location.bytes as usize - RECORD_HEADER)
-                }
+                (None, Some(location)) => (
+                    Source::Disk(state.segments.file(location.segment), location),
+                    location.bytes as usize - RECORD_HEADER,
+                ),
                 (None, None) => unreachable!("an entry is on disk or in memory"),
             };
             bytes += payload_bytes as u64;
@@ -189,8 +191,9 @@ impl Shared {
         }
         sources
     }
-    fn read(&self, file: &File, location: Location, group: GroupId, index: u64) -> Result<Bytes> {
+    fn read(&self, file: Option<Arc<File>>, location: Location, group: GroupId, index: u64) -> Result<Bytes> {
         let path = segment::path(&self.dir, location.segment);
+        let file = file.map_or_else(|| File::open(&path).map(Arc::new), Ok).map_err(io("open", &path))?;
         let mut bytes = vec![0; location.bytes as usize];
         file.read_exact_at(&mut bytes, u64::from(location.offset)).map_err(io("read", &path))?;
         match DecodedRecord::read(&bytes, 0, location.previous) {
@@ -215,7 +218,7 @@ impl Shared {
     }
     pub fn purgeable_index(&self, group: GroupId) -> u64 {
         let state = self.state();
-        let newest = *state.segments.last_key_value().expect("a log has a segment").0;
+        let newest = state.segments.last().expect("a log has a segment").0;
         // Queued entries will be written to the newest segment or a later one.
         state.groups.get(&group).map_or(0, |log| match newest.checked_sub(self.segments_kept) {
             Some(unkept) if self.segments_kept > 0 => log.last_within(unkept),
@@ -224,16 +227,16 @@ impl Shared {
         })
     }
     pub fn add_segment(&self, number: u32, file: Arc<File>, bytes: u64) {
-        self.state().segments.insert(number, (file, bytes));
+        self.state().segments.push(number, file, bytes);
     }
     pub fn remove_segment(&self, number: u32) {
-        self.state().segments.remove(&number);
+        self.state().segments.remove(number);
     }
     pub fn first_segment(&self) -> u32 {
-        *self.state().segments.first_key_value().expect("a log has a segment").0
+        self.state().segments.first().expect("a log has a segment")
     }
     pub fn disk_bytes(&self) -> u64 {
-        self.state().segments.values().map(|(_, bytes)| bytes).sum()
+        self.state().segments.total_bytes()
     }
     /// Fails the log permanently, and returns the first failure's reason.
     pub fn stop(&self, error: &Error) -> String {

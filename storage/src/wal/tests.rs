@@ -558,7 +558,7 @@ fn a_checkpoint_beyond_the_log_replaces_it() {
 fn an_entry_that_is_replaced_while_it_is_written_keeps_its_own_payload() {
     // Nothing stays in memory once it is on disk.
     let options = WalOptions { cache_bytes: 0, ..options(1 << 20) };
-    let shared = Shared::new(PathBuf::new(), &options, BTreeMap::new(), BTreeMap::new());
+    let shared = Shared::new(PathBuf::new(), &options, BTreeMap::new(), segment_set::SegmentSet::default());
     let queue = |term| {
         let items = vec![FlatRecord::new(GROUP, Record::Entry { term, index: 1, payload: vec![term as u8].into() })];
         assert!(shared.queue(items, Box::new(|_| ())).is_ok());
@@ -724,4 +724,26 @@ fn salvage_reads_intact_entries_and_bounds_the_loss() {
         let is_corrupt = matches!(open(image.path(), 1 << 20), Err(Error::Corrupt { .. }));
         assert_eq!(is_corrupt, !left.damage().is_empty(), "{locations:?}: {:?}", left.damage());
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_log_of_many_segments_keeps_few_files_open() {
+    let dir = scratch();
+    let open_files = || {
+        let targets = std::fs::read_dir("/proc/self/fd").unwrap().filter_map(|fd| fd.ok()?.path().read_link().ok());
+        targets.filter(|target| target.starts_with(dir.path())).count()
+    };
+    let check = |wal: Wal| {
+        let expected: Vec<_> = (1..=200).map(|index| (index, 1, payload(index))).collect();
+        assert_eq!(wal.entries(GROUP, 1..201, u64::MAX).unwrap(), expected);
+        assert_eq!(open_files(), segment_set::OPEN_MAX);
+    };
+    // One batch fills a segment.
+    let wal = open(dir.path(), 8 << 10).unwrap();
+    for index in 1..=200 {
+        append(&wal, vec![entry(1, index)]).unwrap();
+    }
+    check(wal);
+    check(open(dir.path(), 8 << 10).unwrap());
 }

@@ -55,7 +55,7 @@ struct PendingBatch<'a> {
 
 impl Writer {
     pub fn new(dir: PathBuf, segment_bytes: u64, opened: RecoveredLog, shared: Arc<Shared>) -> Writer {
-        let (number, (file, bytes)) = opened.segments.last_key_value().expect("a log has a segment");
+        let (number, bytes) = opened.segments.last().expect("a log has a segment");
         Writer {
             shared,
             dir,
@@ -63,9 +63,9 @@ impl Writer {
             segment_bytes: segment_bytes.next_multiple_of(BLOCK as u64),
             durable: opened.durable,
             batch: BatchWriter::new(),
-            file: file.clone(),
-            number: *number,
-            bytes: *bytes,
+            file: opened.segments.file(number).expect("the newest segment is open"),
+            number,
+            bytes,
             offset: opened.offset,
             sequence: opened.sequence,
             logical_sequence: opened.logical_sequence,
