@@ -5,7 +5,7 @@
 
 use super::corruption::CorruptionFlag;
 use super::{journal_repair, keyspaces};
-use crate::runtime::{StallGuard, buggify, mutant, sometimes};
+use crate::runtime::{buggify, mutant, sometimes};
 use crate::{Error, Result};
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use fjall::config::HashRatioPolicy;
@@ -138,8 +138,6 @@ pub(super) struct Tables {
     /// History rows that ended at or before this version may be dropped by a compaction.
     droppable: Arc<AtomicU64>,
     sweeps: Mutex<Vec<Sweep>>,
-    /// Every read takes a keyspace's version lock, which a flush or compaction holds across several fsyncs.
-    stalls: StallGuard,
 }
 
 /// A history table's size and watermark at its last major compaction.
@@ -198,7 +196,6 @@ impl Tables {
             rotations: AtomicU64::new(0),
             droppable,
             sweeps: Mutex::new(sweeps.into()),
-            stalls: StallGuard::new(),
         };
         let flushed = tables.keyspaces.iter().filter_map(|keyspace| keyspace.tree.get_highest_persisted_seqno()).max();
         if let (Some(flushed), Some(kept)) = (flushed, journal.last_sequence)
@@ -216,7 +213,7 @@ impl Tables {
         View(self.database.snapshot())
     }
     pub fn get(&self, view: &View, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
-        let found = self.stalls.run(|| view.0.get(self.keyspace(table), key));
+        let found = view.0.get(self.keyspace(table), key);
         // A planted bug: a row that cannot be read is taken for absent.
         if found.is_err() && mutant("disk-09") {
             return Ok(None);
@@ -227,10 +224,10 @@ impl Tables {
     pub fn range(&self, view: &View, table: Table, start: &[u8], end: &[u8]) -> Rows {
         // A range that ends before it begins would panic.
         let end = end.max(start);
-        self.rows(self.stalls.run(|| view.0.range(self.keyspace(table), start..end)))
+        self.rows(view.0.range(self.keyspace(table), start..end))
     }
     pub fn all(&self, view: &View, table: Table) -> Rows {
-        self.rows(self.stalls.run(|| view.0.iter(self.keyspace(table))))
+        self.rows(view.0.iter(self.keyspace(table)))
     }
     fn rows(&self, rows: fjall::Iter) -> Rows {
         Rows { rows, corruption: self.corruption.clone(), dir: self.dir.clone() }
@@ -334,7 +331,7 @@ impl Tables {
         self.database.journal_disk_space().unwrap_or(0)
     }
     pub fn approximate_rows(&self, table: Table) -> u64 {
-        self.stalls.run(|| self.keyspace(table).approximate_len()) as u64
+        self.keyspace(table).approximate_len() as u64
     }
 }
 

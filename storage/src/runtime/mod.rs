@@ -8,7 +8,6 @@ mod meter;
 mod network;
 mod offload;
 mod probes;
-mod stall;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -34,7 +33,6 @@ pub use offload::offload;
 pub use probes::{buggify, mutant, sometimes};
 #[cfg(madsim)]
 pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};
-pub(crate) use stall::StallGuard;
 #[cfg(not(madsim))]
 pub use task::thread;
 pub use task::{Task, Threads, spawn, spawn_dedicated};
