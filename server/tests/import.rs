@@ -629,3 +629,21 @@ fn truncated_files_and_duplicate_members_are_refused() {
         assert!(fail(4, &["import", "--url", &server.url, &twice]).contains("wo members are"));
     }
 }
+
+#[test]
+fn empty_bytes_survive_a_csv_export_and_import() {
+    let dir = TestDir::new();
+    let schema = dir
+        .write("schema.graphql", "type Blob @collection { id: ID! n: Int! @unique optional: Bytes required: Bytes! }");
+    let [source, target] =
+        ["source", "target"].map(|name| Server::start(&["--data", &dir.text(name), "--schema", &schema]));
+    let rows = json!([{ "n": 1, "optional": "", "required": "YQ==" }, { "n": 2, "optional": null, "required": "" }]);
+    source.data(
+        "mutation ($rows: [BlobCreate!]!) { createBlobs(data: $rows) { affectedCount } }",
+        json!({ "rows": rows }),
+    );
+    let table = succeed(&["export", "--collection", "Blob", "--csv", "--url", &source.url]);
+    succeed(&["import", &dir.write("Blob.csv", &table), "--url", &target.url]);
+    let read = target.data("{ blobs(orderBy: { n: ASC }) { nodes { n optional required } } }", json!({}));
+    assert_eq!(read["blobs"]["nodes"], rows);
+}

@@ -14,6 +14,8 @@ use vivarium_schema::{GlobalId, catalog::Collection};
 pub enum CellType {
     /// Verbatim text. For a required field, a quoted empty cell is the empty string.
     Text { required: bool },
+    /// Base64: trimmed. A quoted empty cell is zero bytes where it would be the empty string in a text.
+    Bytes { required: bool },
     /// Trimmed text: ids, addresses, codes.
     Trimmed,
     /// Another record's key: trimmed, unless it is quoted.
@@ -94,9 +96,8 @@ impl CellType {
     fn of_scalar(scalar: Scalar, required: bool) -> CellType {
         match scalar.representation() {
             Representation::String if scalar == Scalar::String => CellType::Text { required },
-            Representation::String | Representation::Duration | Representation::Uuid | Representation::Bytes => {
-                CellType::Trimmed
-            }
+            Representation::String | Representation::Duration | Representation::Uuid => CellType::Trimmed,
+            Representation::Bytes => CellType::Bytes { required },
             Representation::Int32 => CellType::Integer,
             Representation::Int64 => CellType::BigInt,
             Representation::Float => CellType::Number,
@@ -118,12 +119,17 @@ impl CellType {
         }
         let text = text.trim();
         let is_missing = || MISSING.iter().any(|word| word.eq_ignore_ascii_case(text));
-        if !matches!(self, CellType::Trimmed | CellType::Key | CellType::Enum(_) | CellType::Record(_)) && is_missing()
+        if !matches!(
+            self,
+            CellType::Trimmed | CellType::Bytes { .. } | CellType::Key | CellType::Enum(_) | CellType::Record(_)
+        ) && is_missing()
         {
             return Ok(Value::Null);
         }
         Ok(match self {
-            CellType::Text { .. } | CellType::Trimmed | CellType::Key => Value::String(text.to_owned()),
+            CellType::Text { .. } | CellType::Bytes { .. } | CellType::Trimmed | CellType::Key => {
+                Value::String(text.to_owned())
+            }
             CellType::Integer | CellType::Number => {
                 let digits = number(text, options, separator);
                 let is_whole = |digits: &str| digits.parse::<f64>().is_ok_and(|number| number.fract() == 0.0);

@@ -196,9 +196,13 @@ impl Table {
                 }
                 ColumnMapping::Nothing | ColumnMapping::Empty => continue,
             };
-            let is_text =
-                is_quoted && (self.quotes_are_significant || matches!(target.kind, CellType::Text { required: true }));
-            let is_text = is_text && matches!(target.kind, CellType::Text { .. } | CellType::Key);
+            let is_text = is_quoted
+                && match target.kind {
+                    CellType::Text { required } => required || self.quotes_are_significant,
+                    CellType::Bytes { required } => text.is_empty() && (required || self.quotes_are_significant),
+                    CellType::Key => self.quotes_are_significant,
+                    _ => false,
+                };
             let is_null = text == NULL || self.options.null.iter().any(|word| word == text);
             let asks_format = self.has_ambiguous_backslashes && !is_quoted && !is_null && self.options.format.is_none();
             let value = if asks_format && delimited::has_escapes(text) == Some(true) {
