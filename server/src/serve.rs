@@ -21,8 +21,8 @@ use tokio::time::Instant;
 use vivarium_consensus::{Node, NodeOptions};
 use vivarium_schema::Database;
 use vivarium_schema::database;
-use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::Threads;
+use vivarium_storage::{DataFolder, DatabaseId};
 
 /// A server hosts a single database.
 pub const DATABASE: DatabaseId = DatabaseId(1);
@@ -297,6 +297,12 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> Failure 
              release that wrote it, or a later one.",
             env!("CARGO_PKG_VERSION")
         ),
+        vivarium_consensus::Error::Storage(Storage::Foreign { path, .. }) if DataFolder::has_lost_format(path) => {
+            format!(
+                "The data folder {dir} holds a node, but its file `FORMAT` is missing. Nothing was changed. Copy that file from \
+             another data folder of the release that last served this one; `vivarium cluster init` on a new folder makes one."
+            )
+        }
         vivarium_consensus::Error::Storage(Storage::Foreign { detail, .. }) => format!(
             "The folder {dir} is not a data folder of this release: {detail}. Nothing was changed. Choose another folder \
              with --data."

@@ -240,8 +240,10 @@ fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it()
     assert!(words.contains("Acknowledged writes may be in this folder alone: keep it"), "{words}");
 
     let rescued = cluster.deployment.test_dir.text("rescued");
-    copy(&cluster.data(leader), &rescued);
-    succeed(&["cluster", "recover", "--force", "--data", &rescued]);
+    assert!(words.contains("vivarium backup --data") && !words.contains("--force"), "{words}");
+    let backup = cluster.deployment.test_dir.text("backup");
+    succeed(&["backup", "--data", &cluster.data(leader), "--out", &backup]);
+    succeed(&["restore", &backup, "--data", &rescued]);
     let server = Server::start(&["--data", &rescued]);
     let found = server.data("{ notes { nodes { number } } }", json!({}));
     assert_eq!(found["notes"]["nodes"], json!([{ "number": 1 }, { "number": 2 }]));
@@ -270,7 +272,7 @@ fn recovery_from_a_lost_majority_needs_force_and_names_the_loss() {
     let asked = harness::run(&["cluster", "recover", "--data", &data]);
     let words = String::from_utf8(asked.stderr).unwrap();
     assert!(asked.status.success(), "{words}");
-    for text in ["Nothing was changed", "1, 2, 3", "What may be lost", "must be deleted"] {
+    for text in ["Nothing was changed", "1, 2, 3", "What may be lost", "moved aside"] {
         assert!(words.contains(text), "{text}: {words}");
     }
     let done: serde_json::Value =
@@ -290,6 +292,84 @@ fn recovery_from_a_lost_majority_needs_force_and_names_the_loss() {
     load.assert_kept(&[survivor, new]);
     assert_eq!(cluster.voters(new), [survivor.to_string(), new.to_string()].into());
     cluster.stop_and_check(&[survivor, new]);
+}
+
+/// Serves a node with an empty `log/` until it waits for its replacement. Returns where its log was moved.
+fn start_without_log(cluster: &Cluster, node: usize) -> String {
+    let data = cluster.data(node);
+    let (log, unmounted) = (format!("{data}/log"), format!("{data}-log"));
+    std::fs::rename(&log, &unmounted).unwrap();
+    std::fs::create_dir(&log).unwrap();
+    let arguments = ["serve", "--data", &data, "--listen", "127.0.0.1:0", "--cluster-listen", &cluster.listen(node)];
+    let mut child = harness::vivarium().args(arguments).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
+    let waiting = lines.find(|line| line.contains("it waits")).unwrap_or_default();
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(waiting.contains("not mounted") && waiting.contains("compare ALL folders"), "{waiting}");
+    unmounted
+}
+
+#[test]
+fn a_folder_that_waits_for_its_replacement_can_be_backed_up_and_recovered() {
+    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let cluster = Cluster::start(3);
+    Load::new(&cluster).write(1, 0);
+    for node in [1, 2] {
+        assert_eq!(cluster.numbers(node), [1].into());
+    }
+    for node in [1, 2, 3] {
+        assert!(cluster.take(node).stop().0.success());
+    }
+    for (node, log_returns) in [(1, true), (2, false)] {
+        let data = cluster.data(node);
+        let unmounted = start_without_log(&cluster, node);
+        if log_returns {
+            std::fs::rename(unmounted, format!("{data}/log")).unwrap();
+        }
+        let dry_run = || succeed(&["cluster", "recover", "--data", &data, "--json"]);
+        let before = dry_run();
+        let report: serde_json::Value = serde_json::from_str(&before).unwrap();
+        assert_eq!(report["damage"].is_null(), log_returns, "{report}");
+        assert!(report["last_term"].as_u64().unwrap() > 0, "{report}");
+        let (backup, restored) = (format!("{data}-backup"), format!("{data}-restored"));
+        succeed(&["backup", "--data", &data, "--out", &backup]);
+        succeed(&["restore", &backup, "--data", &restored]);
+        assert_eq!(dry_run(), before);
+        let marker = format!("{data}/replacement");
+        let marked = std::fs::read(&marker).unwrap();
+        succeed(&["cluster", "recover", "--data", &data, "--force"]);
+        // As after a crash just before the marker is deleted.
+        std::fs::write(&marker, marked).unwrap();
+        succeed(&["cluster", "recover", "--data", &data, "--force"]);
+        for folder in [&restored, &data] {
+            let server = Server::start(&["--data", folder]);
+            let found = server.data("{ notes { nodes { number } } }", json!({}));
+            assert_eq!(found["notes"]["nodes"], json!([{ "number": 1 }]), "{folder}");
+            assert!(server.stop().0.success());
+        }
+    }
+}
+
+#[test]
+fn a_member_that_lost_its_secret_or_its_folder_gets_the_remedy() {
+    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let cluster = Cluster::start(3);
+    assert!(cluster.take(3).stop().0.success());
+    let data = cluster.data(3);
+    std::fs::remove_file(format!("{data}/secret")).unwrap();
+    let checked = harness::run(&["check", "--data", &data]);
+    let words = String::from_utf8_lossy(&checked.stderr);
+    assert!(checked.status.code() == Some(1) && words.contains("Copy the file `secret`"), "{words}");
+    std::fs::copy(format!("{}/secret", cluster.data(1)), format!("{data}/secret")).unwrap();
+    succeed(&["check", "--data", &data]);
+
+    std::fs::remove_dir_all(&data).unwrap();
+    let (_, words) = cluster.try_serve(3).unwrap_err();
+    assert!(words.contains("first run `vivarium cluster remove`"), "{words}");
+    let joined = cluster.try_join("new", &cluster.listen(3), cluster.leader(&[1, 2]), &cluster.token);
+    let words = String::from_utf8_lossy(&joined.stderr);
+    assert!(joined.status.success() && words.contains("vivarium cluster remove 3"), "{words}");
 }
 
 #[test]

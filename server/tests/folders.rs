@@ -202,6 +202,26 @@ fn an_empty_folder_is_no_database_where_one_is_expected() {
 }
 
 #[test]
+fn a_folder_without_its_format_or_identity_names_a_remedy_that_works() {
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    create(&server, 1);
+    assert!(server.stop().0.success());
+    succeed(&["cluster", "init", "--data", &test_dir.text("new")]);
+    for (file, cause) in [("FORMAT", "`FORMAT` is missing"), ("identity", "data/identity: it is missing")] {
+        let path = test_dir.path("data").join(file);
+        std::fs::remove_file(&path).unwrap();
+        let (code, words) = refused(&["--data", &test_dir.text("data")]);
+        assert!(code == Some(5) && words.contains(cause) && words.contains("cluster init"), "{words}");
+        std::fs::copy(test_dir.path("new").join(file), path).unwrap();
+        let server = test_dir.serve();
+        let found = server.data("{ notes { nodes { number } } }", json!({}));
+        assert_eq!(found["notes"]["nodes"], json!([{ "number": 1 }]));
+        assert!(server.stop().0.success());
+    }
+}
+
+#[test]
 fn a_folder_of_a_newer_release_is_refused() {
     let test_dir = TestDir::new();
     assert!(test_dir.serve().stop().0.success());

@@ -41,7 +41,7 @@ pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> 
 fn duplicate(id: u64, address: &str) -> String {
     format!(
         "node {id} runs at {address} already, so that this data folder is a copy of its folder. Two processes under one number \
-         could vote twice: keep one of them and delete the folder of the other. For one more node, run `vivarium cluster join` with a \
-         new, empty folder"
+         could vote twice: serve only one of them. Move the other folder aside, and keep it until its writes are known to be \
+         elsewhere. For one more node, run `vivarium cluster join` with a new, empty folder"
     )
 }

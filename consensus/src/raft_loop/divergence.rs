@@ -26,7 +26,10 @@ pub(super) fn stop_reason(divergence: Divergence, own: u64, context: &ReplicaCon
                     "Start it again: it then begins anew, under another number, and fetches everything from the others"
                         .to_owned()
                 }
-                Ok(false) => "No other node is known that could replace what is missing".to_owned(),
+                Ok(false) => format!(
+                    "The folder knows of no other node that could replace what is missing: run `vivarium cluster remove {own}` \
+                     where the cluster is served, and let a new, empty folder join; keep this one if it took writes"
+                ),
                 Err(error) => format!("It cannot begin anew: {error}"),
             };
             format!(
@@ -38,8 +41,9 @@ pub(super) fn stop_reason(divergence: Divergence, own: u64, context: &ReplicaCon
             format!(
                 "entry {index} of the log is committed here, and the leader, node {leader}, has another one in its place, so that an \
                  older copy of some node's data folder must have been put in its place. Acknowledged writes may be in this folder \
-                 alone: keep it. To read them, run `vivarium cluster recover --force` on a copy of the folder, and serve that. The \
-                 cluster goes on without them: run `vivarium cluster remove {own}`, and let a new folder join"
+                 alone: keep it. To read them, run `vivarium backup --data DIR --out FILE` on it, then `vivarium restore FILE \
+                 --data NEW`, and serve the new folder by itself. The cluster goes on without them: run `vivarium cluster \
+                 remove {own}`, and let a new folder join"
             )
         }
         Divergence::UnknownPeer { peer } => format!(

@@ -46,8 +46,13 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
         None => {}
         // The identity is written before these.
         Some(Leftovers::Node(path)) => {
-            let detail = "it is missing, and the folder holds what only a node leaves".to_owned();
-            return Err(Error::Corrupt { what: "identity", path, detail }.into());
+            let detail = format!(
+                "it is missing, although {} shows that a node has used the folder. For a member of a cluster, run `vivarium \
+                 cluster remove` with its number, move this folder aside, and let a new one join. For a node that never had \
+                 peers, run `vivarium cluster init` on a new folder, and copy the file `identity` from there",
+                path.display()
+            );
+            return Err(Error::Corrupt { what: "identity", path: folder.identity_file(), detail }.into());
         }
         Some(Leftovers::Joining) => {
             return Err(crate::Error::Refused(
@@ -79,7 +84,8 @@ pub(crate) fn expect_node(dir: &Path) -> Result<()> {
     let dir = dir.display();
     Err(crate::Error::Refused(format!(
         "it is empty, and --cluster-listen is for a node of a cluster. Is its disk not mounted? A new cluster begins with \
-         `vivarium cluster init --data {dir}`, and a new node of one that is there with `vivarium cluster join --data {dir}`"
+         `vivarium cluster init --data {dir}`, and a new node of one that is there with `vivarium cluster join --data {dir}`. \
+         If a member's data was here and is lost, first run `vivarium cluster remove` with its number, or it still counts as a voter"
     )))
 }
 
@@ -89,14 +95,23 @@ pub(crate) fn expect_node(dir: &Path) -> Result<()> {
 /// # Errors
 /// Storage errors; `Corrupt` when the log and the store contradict each other, or the log begins too late.
 pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Recovery> {
-    let NodeOptions { store, wal, runtime, .. } = options;
     if let Some(replacement) = folder.replacement()? {
         let detail = format!(
-            "that of node {} was lost, and the node waits to be replaced by its cluster: serve it with --cluster-listen",
+            "that of node {} was lost, and the node waits to be replaced by its cluster: serve it with --cluster-listen. If \
+             the cluster has no majority left, compare the folders of all nodes with `vivarium cluster recover`",
             replacement.node
         );
         return Err(Error::Corrupt { what: "log", path: folder.log(), detail }.into());
     }
+    open_log_and_store(folder, options)
+}
+
+/// As [`recover`], but ignores a replacement marker. For forced recovery, which contacts no peer.
+///
+/// # Errors
+/// As [`recover`].
+pub(crate) fn open_log_and_store(folder: &DataFolder, options: &NodeOptions) -> Result<Recovery> {
+    let NodeOptions { store, wal, runtime, .. } = options;
     folder.complete_log()?;
     let identity = folder.identity()?;
     if let Some(detail) = log_loss::missing_log(folder)? {

@@ -41,6 +41,11 @@ impl SalvageAssessment {
         self.voters == [node] && !self.reconfigures
     }
 
+    /// The term of the last recoverable entry.
+    pub fn last_term(&self) -> u64 {
+        self.log.as_ref().and_then(|log| log.term(self.last)).unwrap_or_default().max(self.position.term)
+    }
+
     /// Visits, in batches, the readable entries after the store's position.
     fn for_each_remaining(&self, mut take: impl FnMut(Vec<(u64, u64, Bytes)>) -> Result<()>) -> Result<()> {
         let Some(log) = &self.log else { return Ok(()) };
@@ -167,7 +172,7 @@ pub(crate) fn install_salvaged_log(
     };
     let Position { index, term, .. } = salvageable.position;
     let log = salvageable.log.as_ref();
-    let term_max = log.and_then(|log| log.term(salvageable.last)).unwrap_or(term).max(term);
+    let term_max = salvageable.last_term();
     let hard_state = log.and_then(|log| log.recovered().hard_state);
     let payload = raft::advance_hard_state(hard_state.as_deref(), term_max, index)
         .map_err(|detail| Error::Corrupt { what: "hard state", path: folder.log(), detail })?;

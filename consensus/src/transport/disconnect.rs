@@ -8,6 +8,10 @@ use std::time::Duration;
 use vivarium_storage::Epoch;
 use vivarium_storage::runtime::{Instant, now};
 
+/// Advice for a node of an earlier epoch, whose folder may hold the only copy of acknowledged writes.
+const REJOIN_ADVICE: &str = "move its data folder aside, keep that until its writes are known to be elsewhere, and join anew \
+    with an empty one";
+
 /// Why a connection ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum DisconnectReason {
@@ -138,13 +142,12 @@ impl Reason {
                 format!("node {from} looks for node {to} at this address, which is node {node}: correct its address")
             }
             Reason::OtherEpoch if hello.epoch < *epoch => format!(
-                "node {from} belongs to the cluster before its recovery of {}: delete the data folder of node {from} and \
-                 join anew with an empty one",
+                "node {from} belongs to the cluster before its recovery of {}: stop node {from}, {REJOIN_ADVICE}",
                 instant(*epoch)
             ),
             Reason::OtherEpoch => format!(
-                "this node belongs to the cluster before its recovery of {}, node {from} to the one after it: delete \
-                 this node's data folder and join anew with an empty one",
+                "this node belongs to the cluster before its recovery of {}, node {from} to the one after it: stop \
+                 this node, {REJOIN_ADVICE}",
                 instant(hello.epoch)
             ),
             Reason::Removed => format!("node {from} was removed from this cluster"),
@@ -176,16 +179,17 @@ impl Refusal {
                 "node {node} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade node {node}"
             ),
             Reason::OtherNode => {
-                format!("the address belongs to node {node}, not to node {to}: correct the address of node {to}")
+                format!(
+                    "the address belongs to node {node}, not to node {to}: correct the address of node {to}, or, if \
+                     its data is lost, run `vivarium cluster remove {to}`"
+                )
             }
             Reason::OtherEpoch if *epoch < self.epoch => format!(
-                "this node belongs to the cluster before its recovery of {}: delete its data folder and join anew with \
-                 an empty one",
+                "this node belongs to the cluster before its recovery of {}: stop this node, {REJOIN_ADVICE}",
                 instant(self.epoch)
             ),
             Reason::OtherEpoch => format!(
-                "node {node} belongs to the cluster before its recovery of {}: delete the data folder of node {node} and \
-                 join anew with an empty one",
+                "node {node} belongs to the cluster before its recovery of {}: stop node {node}, {REJOIN_ADVICE}",
                 instant(*epoch)
             ),
             Reason::Removed => format!("node {node} says that this node was removed from its cluster"),

@@ -330,22 +330,27 @@ mod tests {
         assert!(there.contains("belongs to cluster 00000000-0000-0000-0000-000000000007, this node to 0"), "{there}");
         let (here, there) = refused(Hello { to: 3, ..hello.clone() });
         assert_eq!(here, "node 1 looks for node 3 at this address, which is node 2: correct its address");
-        assert_eq!(there, "the address belongs to node 2, not to node 3: correct the address of node 3");
+        assert_eq!(
+            there,
+            "the address belongs to node 2, not to node 3: correct the address of node 3, or, if its data is lost, run \
+             `vivarium cluster remove 3`"
+        );
         let (here, there) = refused(Hello { protocol_min: 2, protocol_max: 3, ..hello.clone() });
         assert_eq!(here, "node 1 speaks the peer protocols 2 to 3, this node 1 to 1: upgrade this node");
         assert_eq!(there, "node 2 speaks the peer protocols 1 to 1, this node 1 to 1: upgrade node 2");
         let (here, _) = refused(Hello { protocol_min: 0, protocol_max: 0, ..hello.clone() });
         assert_eq!(here, "node 1 speaks the peer protocols 0 to 0, this node 1 to 1: upgrade node 1");
         let before = "belongs to the cluster before its recovery of 2026-11-18T11:06:40Z";
-        let anew = "and join anew with an empty one";
+        let anew = "move its data folder aside, keep that until its writes are known to be elsewhere, and join anew \
+                    with an empty one";
         let (here, there) = refused(Hello { epoch: Epoch(0), ..hello.clone() });
-        assert_eq!(here, format!("node 1 {before}: delete the data folder of node 1 {anew}"));
-        assert_eq!(there, format!("this node {before}: delete its data folder {anew}"));
+        assert_eq!(here, format!("node 1 {before}: stop node 1, {anew}"));
+        assert_eq!(there, format!("this node {before}: stop this node, {anew}"));
         let before = before.replace(":40Z", ":41Z");
         let (here, there) = refused(Hello { epoch: Epoch(local.epoch.0 + 1_000_000), ..hello.clone() });
         let after = "node 1 to the one after it";
-        assert_eq!(here, format!("this node {before}, {after}: delete this node's data folder {anew}"));
-        assert_eq!(there, format!("node 2 {before}: delete the data folder of node 2 {anew}"));
+        assert_eq!(here, format!("this node {before}, {after}: stop this node, {anew}"));
+        assert_eq!(there, format!("node 2 {before}: stop node 2, {anew}"));
         assert_eq!(local.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 1);
         assert_eq!(local.challenge(&Hello { to: 0, from: 0, epoch: Epoch(0), ..hello }).unwrap().node, 2);
     }

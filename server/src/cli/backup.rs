@@ -11,7 +11,8 @@ use clap::{Args, Subcommand};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use vivarium_consensus::{Error, Node};
+use tempfile::TempDir;
+use vivarium_consensus::{Error, Node, recover};
 use vivarium_storage::{DataFolder, Error as Storage};
 
 /// Copy a running server, or a folder that none has open, to one file.
@@ -91,12 +92,15 @@ impl Backup {
 /// Opens a folder as a server would, and copies it. Returns what was copied, as a sentence.
 fn back_up_folder(folder: &Path, writer: BackupWriter) -> Result<String, Failure> {
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
-    if looked.is_none() {
+    if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
         return Err(Failure::new(Exit::Folder, format!("There is no data folder {}.", folder.display())));
     }
-    let settings = offline_settings(folder)?;
+    let awaits_replacement = looked.map_or(Ok(false), |looked| looked.awaits_replacement());
+    let awaits_replacement = awaits_replacement.map_err(|error| folder_failure(folder, &error.into()))?;
     let runtime = runtime()?;
+    let shadow = awaits_replacement.then(|| runtime.block_on(recover_shadow(folder))).transpose()?;
+    let settings = offline_settings(shadow.as_ref().map_or(folder, |(copy, _)| copy.path()))?;
     runtime.block_on(async {
         let opened = Node::open(settings.node()).await;
         let node = opened.map_err(|error| match &error {
@@ -125,6 +129,22 @@ fn back_up_folder(folder: &Path, writer: BackupWriter) -> Result<String, Failure
         closed.map_err(|error| folder_failure(folder, &error))?;
         Ok(made)
     })
+}
+
+/// Recovers a shadow copy of a folder that waits for its replacement, and so cannot be opened itself. Also returns the
+/// locked original, whose files the copy links to.
+async fn recover_shadow(dir: &Path) -> Result<(TempDir, DataFolder), Failure> {
+    let folder = DataFolder::open(dir).map_err(|error| folder_failure(dir, &error.into()))?;
+    let copy = tempfile::tempdir().map_err(|error| Failure::file("write to", &std::env::temp_dir(), &error))?;
+    folder.shadow(copy.path()).map_err(|error| folder_failure(dir, &error.into()))?;
+    let recovered = recover(&offline_settings(copy.path())?.node(), true).await;
+    let report = recovered.map_err(|error| folder_failure(dir, &error))?;
+    let log = if report.damage.is_some() { ", and its log cannot be used (is a disk not mounted?)" } else { "" };
+    output::print_info(&format!(
+        "Warning: node {} waits to be replaced{log}. The backup ends at entry {}; other nodes may have later writes.",
+        report.node, report.last_index
+    ));
+    Ok((copy, folder))
 }
 
 /// Verifies and saves a backup as it arrives. Returns a one-sentence summary.

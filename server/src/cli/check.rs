@@ -107,6 +107,14 @@ impl Check {
         })?;
         let options = NodeOptions { dir: copy.path().into(), ..settings.node() };
         let mut report = self.read_copy(&options).await?;
+        if let Some(problem) = secret_problem(&folder).map_err(failed)? {
+            if report.problems.is_empty() {
+                report
+                    .advice
+                    .push_str("Copy the file `secret` from another node of its cluster, with the same rights.");
+            }
+            report.problems.push(problem);
+        }
         let (copy, data) = (copy.path().display().to_string(), self.data.display().to_string());
         for text in report.problems.iter_mut().chain([&mut report.advice]) {
             *text = text.replace(&copy, &data);
@@ -150,6 +158,21 @@ impl Check {
             };
         }
         node.close().await.map(|()| report).map_err(|error| failed(&error))
+    }
+}
+
+/// Reports a cluster member's missing or corrupt secret. The copy opens without peers, and so never reads it.
+fn secret_problem(folder: &DataFolder) -> Result<Option<String>, Storage> {
+    // Opening the copy reports an unusable identity.
+    let Ok(Some(identity)) = folder.identity() else { return Ok(None) };
+    if folder.peers()?.keys().all(|peer| *peer == identity.node) {
+        return Ok(None);
+    }
+    match folder.secret() {
+        Ok(Some(_)) => Ok(None),
+        Ok(None) => Ok(Some("The file `secret` is missing, so the node cannot connect to its cluster.".to_owned())),
+        Err(error @ Storage::Corrupt { .. }) => Ok(Some(sentence(&error.to_string()))),
+        Err(error) => Err(error),
     }
 }
 

@@ -72,7 +72,7 @@ impl DataFolder {
     pub(super) fn clear_started(&self) -> Result<()> {
         self.remove_file(STARTED_FILE)
     }
-    fn remove_file(&self, file: &str) -> Result<()> {
+    pub(super) fn remove_file(&self, file: &str) -> Result<()> {
         let path = self.dir.join(file);
         if !path.exists() {
             return Ok(());

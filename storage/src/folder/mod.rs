@@ -91,6 +91,15 @@ impl DataFolder {
     pub fn is_vacant(dir: &Path) -> Result<bool> {
         Ok(!dir.exists() || first_entry(dir)?.is_none())
     }
+    /// True when `dir` holds a node's files but has lost its `FORMAT` file.
+    pub fn has_lost_format(dir: &Path) -> bool {
+        let has = |name| dir.join(name).exists();
+        !has(FORMAT_FILE) && has(IDENTITY_FILE) && (has("log") || has("store")) && !restoring::is_in_progress(dir)
+    }
+    /// The file that holds the [`Identity`].
+    pub fn identity_file(&self) -> PathBuf {
+        self.dir.join(IDENTITY_FILE)
+    }
     /// The folder itself.
     pub fn dir(&self) -> &Path {
         &self.dir

@@ -1,7 +1,7 @@
 //! The on-disk steps by which a node retires its number and takes a new one.
 //!
-//! Invariant: once the marker exists, the log and store are never used under the old number. The marker is deleted
-//! last.
+//! Invariant: once the marker exists, the node never rejoins its peers under the old number. The marker is deleted
+//! last, by the replacement or by a forced recovery.
 
 use super::text_file::{hex, unhex, with_checksum};
 use super::{DataFolder, Identity};
@@ -30,7 +30,7 @@ impl DataFolder {
         let replacement = parse(&text).ok_or_else(|| self.corrupt(FILE, "replacement", "it names no attempt"))?;
         Ok(Some(replacement))
     }
-    /// Durably marks the node for replacement. Irreversible.
+    /// Durably marks the node for replacement. Only a forced recovery cancels it.
     ///
     /// # Errors
     /// [`crate::Error::Io`].
@@ -38,6 +38,21 @@ impl DataFolder {
         let Replacement { node, join_id } = replacement;
         let text = with_checksum(format!("node {node}\ncard {}\n", hex(join_id)));
         write_atomically(&self.dir.join(FILE), text.as_bytes())
+    }
+    /// True when the node is marked for replacement and has not been reset for its new number.
+    ///
+    /// # Errors
+    /// [`crate::Error::Corrupt`] when the marker or the identity is corrupt, [`crate::Error::Io`].
+    pub fn awaits_replacement(&self) -> Result<bool> {
+        let Some(begun) = self.replacement()? else { return Ok(false) };
+        Ok(self.identity()?.is_some_and(|identity| identity.node == begun.node) && !self.awaits_first_log())
+    }
+    /// Durably deletes the marker, if any. The node must be the sole voter of a new epoch.
+    ///
+    /// # Errors
+    /// [`crate::Error::Io`].
+    pub fn cancel_replacement(&self) -> Result<()> {
+        self.remove_file(FILE)
     }
     /// Gives the folder its new identity, and returns where the old data was moved. After a crash at any point, the
     /// same call completes it.

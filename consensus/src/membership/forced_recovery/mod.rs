@@ -33,6 +33,8 @@ pub struct RecoveryReport {
     pub applied_index: u64,
     /// The last entry in its log. Those after the one in its store are applied by the recovery.
     pub last_index: u64,
+    /// The term of that entry. Survivors are compared by term first, then by index.
+    pub last_term: u64,
     /// The newest commit in the survivor's store: before the recovery, or after it when it was done. Versions are
     /// microseconds since 1970.
     pub version: Version,
@@ -48,7 +50,8 @@ pub struct RecoveryReport {
 /// consequences. Writes that only other nodes hold are lost. Those nodes must never restart with their old data:
 /// together they could still form the old majority, although the recovered cluster rejects them.
 ///
-/// A node with a damaged log continues from its store. For a single node, that is the whole recovery.
+/// A node with a damaged log continues from its store. For a single node, that is the whole recovery. A replacement
+/// that the node still waits for is cancelled.
 ///
 /// # Errors
 /// `Refused` if the folder holds no node, or one that is already the sole voter; storage errors.
@@ -64,8 +67,12 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
     let Some(identity) = folder.identity()? else {
         return Err(Error::Refused(format!("the folder {} holds no node", options.dir.display())));
     };
-    let (found, damage) = match recovery::recover(&folder, options) {
-        Err(Error::Storage(error @ StorageError::Corrupt { .. })) if folder.replacement()?.is_none() => {
+    let awaits_replacement = folder.awaits_replacement()?;
+    let open = if awaits_replacement { recovery::open_log_and_store } else { recovery::recover };
+    let (found, damage) = match open(&folder, options) {
+        Err(Error::Storage(error @ StorageError::Corrupt { .. }))
+            if awaits_replacement || folder.replacement()?.is_none() =>
+        {
             let Some(salvageable) = recovery::assess_salvage(&folder, options, identity.node)? else {
                 return Err(error.into());
             };
@@ -76,10 +83,10 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
                 return Ok(damage.report(&identity, &salvageable, false));
             }
             recovery::install_salvaged_log(&folder, options, &salvageable)?;
-            if salvageable.is_sole_voter(identity.node) && salvageable.others.is_empty() {
+            if salvageable.is_sole_voter(identity.node) && salvageable.others.is_empty() && !awaits_replacement {
                 return Ok(damage.report(&identity, &salvageable, true));
             }
-            (recovery::recover(&folder, options)?, Some(damage))
+            (open(&folder, options)?, Some(damage))
         }
         found => (found?, None),
     };
@@ -100,7 +107,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
     }
     named.extend(voters.iter().chain(&learners));
     let others: BTreeSet<u64> = named.into_iter().filter(|node| *node != identity.node).collect();
-    if others.is_empty() && voters == [identity.node] {
+    if others.is_empty() && voters == [identity.node] && !awaits_replacement {
         return Err(Error::Refused(format!(
             "node {} is the only one of its cluster and decides alone: there is nothing to recover, start it",
             identity.node
@@ -113,6 +120,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         others: others.into_iter().collect(),
         applied_index: snapshot.position().index,
         last_index: found.recovered.last.0,
+        last_term: found.recovered.last.1,
         version: snapshot.version(),
         forced: false,
         entries_lost: damage.as_ref().map_or(Some(0), |damage| damage.lost),
@@ -128,9 +136,13 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         }
         let position = force_single_voter(&folder, found, options, identity.node).await?;
         // Ordinary startup recovery installs the new store.
-        let recovered = recovery::recover(&folder, options)?;
+        let recovered = open(&folder, options)?;
         assert!(recovered.store.position() == position, "what was decided is installed");
         recovered.wal.close();
+        if awaits_replacement {
+            // Last, so that a crash cannot return the node to its old peers with votes or entries missing.
+            folder.cancel_replacement()?;
+        }
         report.forced = true;
         report.version = position.version;
     }
@@ -189,6 +201,7 @@ impl LogDamage {
             others: salvageable.others.iter().copied().collect(),
             applied_index: salvageable.position.index,
             last_index: salvageable.last,
+            last_term: salvageable.last_term(),
             version: salvageable.position.version,
             forced,
             damage: Some(self.reason),

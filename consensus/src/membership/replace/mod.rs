@@ -1,6 +1,7 @@
 //! Replaces a node whose log is lost: it obtains a new id from the cluster and starts empty. See docs/decisions/0009.
 //!
-//! Each step can be repeated after a crash. Once the replacement marker is written, the old id is never used again.
+//! Each step can be repeated after a crash. Once the replacement marker is written, only a forced recovery can keep
+//! the old id.
 
 use super::changes::REMOVED;
 use super::join::{JoinClient, NodeAssignment};
@@ -21,6 +22,10 @@ const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the wait is logged.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
+/// Advice to the operator while no peer assigns an id.
+const NO_MAJORITY_ADVICE: &str = "Is the disk of its log not mounted? If a majority is lost or waits like this node, stop all \
+    nodes, mount their disks, compare ALL folders, this one too, with `vivarium cluster recover --data DIR`, and add --force for \
+    the one that ends last";
 
 /// Writes the replacement marker if the log is lost. False if the log is intact or no peer is known.
 ///
@@ -109,15 +114,14 @@ async fn request_id(
             tracing::warn!(
                 old,
                 last,
-                "no majority of the other nodes has put a new node in this one's place yet; it waits. If they never come \
-                 back: recover one that has its data with `vivarium cluster recover --force`, and let a new folder join"
+                "no majority of the other nodes has put a new node in this one's place yet; it waits. {NO_MAJORITY_ADVICE}"
             );
         }
         sleep(RETRY_INTERVAL).await;
     }
     Err(Error::Stopped(format!(
         "its log is lost, and no majority of the other nodes has put a new node in the place of node {old}, the last being \
-         {last}; start it again when they can be reached"
+         {last}; start it again when they can be reached. {NO_MAJORITY_ADVICE}"
     )))
 }
 

@@ -29,7 +29,11 @@ async fn mismatched_nodes_are_refused_with_a_reason() {
     assert!(other_secret.starts_with("node 2 does not know this node's secret: "), "{other_secret}");
     let other_epoch = refused(TransportOptions { epoch: Epoch(1_795_000_000_000_000), ..one() }, 2).await;
     assert!(other_epoch.starts_with("node 2 belongs to the cluster before its recovery of 2026-"), "{other_epoch}");
-    assert_eq!(refused(one(), 3).await, "the address belongs to node 2, not to node 3: correct the address of node 3");
+    assert_eq!(
+        refused(one(), 3).await,
+        "the address belongs to node 2, not to node 3: correct the address of node 3, or, if its data is lost, run \
+         `vivarium cluster remove 3`"
+    );
 }
 
 #[tokio::test]

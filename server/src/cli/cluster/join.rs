@@ -8,6 +8,7 @@ use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Token, join};
+use vivarium_storage::DataFolder;
 use vivarium_storage::runtime::{Runtime, now};
 
 /// The join timeout: the member forwards to its leader, which may have to be elected first.
@@ -71,7 +72,23 @@ impl Join {
             dir = self.data.display(),
             serve = commands.serve()
         ));
+        self.warn_of_shared_address(node).map_err(|error| failure(&self.data, &error.into()))?;
         output::data(&node.to_string())
+    }
+
+    /// Warns if another member has the new node's address, which suggests a lost node that was never removed.
+    fn warn_of_shared_address(&self, node: u64) -> vivarium_storage::Result<()> {
+        let Some(folder) = DataFolder::inspect(&self.data)? else { return Ok(()) };
+        let own = self.advertise.as_ref().unwrap_or(&self.cluster_listen);
+        for (peer, address) in folder.peers()? {
+            if peer != node && address == *own {
+                output::print_info(&format!(
+                    "Warning: {address} is also the address of node {peer}. If the new node replaces it and `vivarium cluster \
+                     status` still lists it, remove it first, or it still counts as a voter:\n\n    vivarium cluster remove {peer}\n"
+                ));
+            }
+        }
+        Ok(())
     }
 
     fn read_token(&self) -> Result<Token, Failure> {

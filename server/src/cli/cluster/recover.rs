@@ -84,21 +84,22 @@ impl Recover {
         }
         format!(
             "Nothing was changed. {what}\nWith --force the node goes on from there, and the old log is set aside. If a backup is newer, \
-             restore that to a new folder instead.\n"
+             restore that to a new folder instead. If the disk of the log is not mounted, mount it and run this again.\n"
         )
     }
 
     /// Describes the consequences of abandoning the lost majority.
     fn describe_lost_majority(&self, report: &RecoveryReport) -> String {
-        let RecoveryReport { cluster, node, applied_index, last_index, version, .. } = report;
+        let RecoveryReport { cluster, node, applied_index, last_index, last_term, version, .. } = report;
         let (voters, others) = (list(&report.voters), list(&report.others));
         let dir = self.data.display();
         let instant = crate::cli::schema::instant(&version.0.to_string());
         if report.forced {
             return format!(
                 "Node {node} is the only voter of cluster {cluster} now, at version {version} ({instant}).\n\n\
-                 Whatever only the others ({others}) had acknowledged is lost. Delete their folders before one of them \
-                 runs again: this node and those that join it refuse to talk to them, but together they could still \
+                 Whatever only the others ({others}) had acknowledged is missing here. Stop them, move their folders aside, \
+                 and keep those until their writes are known to be elsewhere (`vivarium backup --data` reads them). Never \
+                 serve them again: this node and those that join it refuse to talk to them, but together they could still \
                  decide in the old way, beside this node. Then start this node and have new folders join:\n\n    vivarium serve --data {dir} \
                  --cluster-listen HOST:PORT\n    vivarium cluster join --data NEW --cluster-listen HOST:PORT --member \
                  HOST:PORT --token TOKEN\n"
@@ -107,12 +108,13 @@ impl Recover {
         format!(
             "Nothing was changed. With --force, node {node} of cluster {cluster} would become its only voter.\n\n\
              Who voted, as far as this node knows: {voters}. Its store ends at entry {applied_index}, version {version} \
-             ({instant}); its log at entry {last_index}, and all of that is kept, also what was never acknowledged.\n\n\
+             ({instant}); its log at entry {last_index} of term {last_term}, and all of that is kept, also what was never acknowledged.\n\n\
              What may be lost: whatever the others ({others}) acknowledged and this node never heard of. If another node \
-             survived too, compare its last entry, and recover the one with the greater.\n\n\
-             Do this only when the others cannot come back with their data. Their folders must be deleted, for together \
-             they could still decide in the old way, beside this node. If they can come back, start them instead: \
-             nothing is lost then.\n"
+             survived too, even one that waits to be replaced, run this on its folder, and recover the one that ends last: in \
+             the greatest term, and then at the greatest entry.\n\n\
+             Do this only when the others cannot form a majority again. They must be stopped and their folders moved aside, \
+             for together they could still decide in the old way, beside this node. If a majority can come back with its \
+             data and does not wait to be replaced, start it instead: nothing is lost then.\n"
         )
     }
 }
