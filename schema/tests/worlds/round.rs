@@ -201,7 +201,12 @@ impl Round {
             };
             let mut found = answer["data"].clone();
             substitute_placeholders(&Json::Object(payloads), &mut found, &mut BTreeMap::new());
+            // The database reports every error of the failing field's input; the model stops at one of them.
+            let errors = answer["errors"].as_array().into_iter().flatten();
+            let mut of_field = errors.filter(|error| error["path"] == answer["errors"][0]["path"]);
+            let is_reported = refused.is_some_and(|code| of_field.any(|error| error["extensions"]["code"] == code));
             let shown = match code {
+                Some(_) if is_reported => expected.clone(),
                 Some(code) => code,
                 None => found.to_string(),
             };
