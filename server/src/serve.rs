@@ -84,9 +84,9 @@ async fn serve(
 ) -> Result<(), Failure> {
     let socket = listen(settings.listen).await?;
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
-    let listener = Listener::open(socket, &settings.http, &options.runtime.priority_threads())
+    let mut listener = Listener::open(socket, &settings.http, &options.runtime.priority_threads())
         .map_err(|error| Failure::new(Exit::Address, error.to_string()))?;
-    let node = open(&settings, options).await?;
+    let node = listener.refuse_during(open(&settings, options), &settings.http).await?;
     let ended = serve_node(&settings, schema, after_start, listener, AppState::new(node.clone())).await;
     // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;

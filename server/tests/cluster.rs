@@ -300,13 +300,16 @@ fn start_without_log(cluster: &Cluster, node: usize) -> String {
     let (log, unmounted) = (format!("{data}/log"), format!("{data}-log"));
     std::fs::rename(&log, &unmounted).unwrap();
     std::fs::create_dir(&log).unwrap();
-    let arguments = ["serve", "--data", &data, "--listen", "127.0.0.1:0", "--cluster-listen", &cluster.listen(node)];
+    let address = free_address();
+    let arguments = ["serve", "--data", &data, "--listen", &address, "--cluster-listen", &cluster.listen(node)];
     let mut child = harness::vivarium().args(arguments).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
     let waiting = lines.find(|line| line.contains("it waits")).unwrap_or_default();
+    let status = harness::run(&["status", "--url", &format!("http://{address}")]);
     child.kill().unwrap();
     child.wait().unwrap();
     assert!(waiting.contains("not mounted") && waiting.contains("compare ALL folders"), "{waiting}");
+    assert!(String::from_utf8_lossy(&status.stderr).contains("has not opened its data folder"), "{status:?}");
     unmounted
 }
 

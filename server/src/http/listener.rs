@@ -3,26 +3,32 @@
 //!
 //! Invariant: open connections never exceed `http.connections_max`.
 
+use super::accept::ResponseMediaType;
 use super::connection::{AcceptedConnection, ConnectionSlot, Connections, IDLE_WHEN_FULL};
 use super::health;
+use super::response::Refusal;
 use super::service::HttpService;
 use crate::config::HttpSettings;
 use crate::metrics::Metrics;
 use poem::endpoint::make_sync;
-use poem::http::{HeaderValue, header};
+use poem::http::{HeaderValue, StatusCode, header};
 use poem::web::LocalAddr;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
+use vivarium_schema::Code;
 use vivarium_storage::runtime::{Task, Threads};
 
 /// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+/// How long requests wait for a node that opens, before they are refused.
+const OPENING_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The capacity of the hand-off channels.
 const BACKLOG_MAX: usize = 64;
 /// The first bytes of a liveness probe.
@@ -60,13 +66,7 @@ impl Listener {
         let (others, incoming) = mpsc::channel(BACKLOG_MAX);
         let router = Router { probes, others, idle_max: settings.idle_max() };
         let permits = Arc::new(Semaphore::new(settings.connections_max));
-        let probing = Connections {
-            incoming: probing,
-            local: LocalAddr(address.into()),
-            idle_max: settings.idle_max(),
-            request_max: settings.arrival_max(),
-            exemptions: Arc::default(),
-        };
+        let probing = short_connections(probing, address, settings);
         let tasks = [
             threads.spawn("listener", accept_loop(listener, router, permits, Arc::clone(&metrics))),
             threads.spawn("probes", answer_probes(probing)),
@@ -84,6 +84,24 @@ impl Listener {
         Arc::clone(&self.metrics)
     }
 
+    /// Awaits `opening`. If that waits long, as a node without its log does for its peers, requests get 503 meanwhile.
+    pub async fn refuse_during<T>(&mut self, opening: impl Future<Output = T>, settings: &HttpSettings) -> T {
+        let mut opening = pin!(opening);
+        if let Ok(opened) = timeout(OPENING_WAIT_MAX, &mut opening).await {
+            return opened;
+        }
+        let (refused, incoming) = mpsc::channel(BACKLOG_MAX);
+        let (_while_opening, opened) = oneshot::channel();
+        tokio::spawn(refuse_requests(short_connections(incoming, self.address, settings), opened));
+        loop {
+            tokio::select! {
+                biased;
+                opened = &mut opening => return opened,
+                Some(connection) = self.incoming.recv() => drop(refused.send(connection).await),
+            }
+        }
+    }
+
     /// Splits into the HTTP service's acceptor and the tasks that feed it.
     pub(super) fn into_acceptor(self, service: &HttpService) -> (Connections, [Task; 2]) {
         let options = service.options();
@@ -96,6 +114,21 @@ impl Listener {
             exemptions: service.exemptions(),
         };
         (connections, self.tasks)
+    }
+}
+
+/// An acceptor for requests that are answered at once.
+fn short_connections(
+    incoming: mpsc::Receiver<AcceptedConnection>,
+    address: SocketAddr,
+    settings: &HttpSettings,
+) -> Connections {
+    Connections {
+        incoming,
+        local: LocalAddr(address.into()),
+        idle_max: settings.idle_max(),
+        request_max: settings.arrival_max(),
+        exemptions: Arc::default(),
     }
 }
 
@@ -152,5 +185,19 @@ async fn answer_probes(connections: Connections) {
     });
     if let Err(error) = poem::Server::new_with_acceptor(connections).run(live).await {
         tracing::error!(%error, "liveness probes are no longer served");
+    }
+}
+
+/// Answers every request with 503, and closes all connections when the sender of `opened` is dropped.
+async fn refuse_requests(connections: Connections, opened: oneshot::Receiver<()>) {
+    let refuse = make_sync(|_| {
+        let message = "This node has not opened its data folder yet. Its log says what it waits for.";
+        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
+            .into_response(ResponseMediaType::Json, "")
+    });
+    let opened = async { opened.await.unwrap_or_default() };
+    let server = poem::Server::new_with_acceptor(connections);
+    if let Err(error) = server.run_with_graceful_shutdown(refuse, opened, Some(OPENING_WAIT_MAX)).await {
+        tracing::error!(%error, "requests are not answered while the data folder opens");
     }
 }
