@@ -174,7 +174,9 @@ impl Attempt<'_> {
             fields.push(("id".to_owned(), Input::String(id)));
         }
         let id = self.writer().create_one(collection, &data, &[PathItem::Name("create".to_owned())]).await?;
-        if self.find_target(collection, bound).await?.is_some_and(|record| record.id == id) {
+        // A nested record may have taken the same key. The deferred check reports that.
+        let shares_key = matches!(&bound.by, Some(RecordKey::Unique(key)) if self.deferred.is_shared_by(key, id));
+        if shares_key || self.find_target(collection, bound).await?.is_some_and(|record| record.id == id) {
             return Ok(id);
         }
         let message =

@@ -61,6 +61,11 @@ impl Deferred {
         !self.broken.is_empty()
     }
 
+    /// True if the record has this key together with others.
+    pub(crate) fn is_shared_by(&self, key: &Key, id: DocumentId) -> bool {
+        self.shared.get(key).is_some_and(|owners| owners.iter().any(|owner| owner.id == id))
+    }
+
     /// Records a final violation, unless it repeats the previous one.
     pub(super) fn refuse(&mut self, failure: Failure) {
         if self.broken.last().is_some_and(|last| self.failures[*last] == failure) {

@@ -242,3 +242,17 @@ fn on_conflict_ignores_or_updates_existing_records() {
         verified(&server).await;
     });
 }
+
+#[test]
+fn an_upsert_whose_nested_record_takes_its_key_is_a_unique_violation() {
+    run(async {
+        let schema = r#"type Tag @collection { id: ID! slug: String! @unique
+          parent: Tag @relation(inverse: "children") children: [Tag!]! @relation(inverse: "parent") }"#;
+        let server = Server::open(schema).await;
+        for (slug, code) in [("a", "UNIQUE_VIOLATION"), ("b", "BAD_USER_INPUT")] {
+            let upsert = r#"mutation ($slug: String!) { upsertTag(by: { slug: "a" },
+              create: { slug: $slug, children: { create: [{ slug: "a" }] } }) { created } }"#;
+            assert_eq!(server.error(upsert, json!({ "slug": slug })).await["extensions"]["code"], code);
+        }
+    });
+}
