@@ -3,7 +3,9 @@
 //! A request goes one way: `database` -> `plan` -> `execute` -> `query` (reads) and `write` (mutations) -> `view` -> a
 //! transaction.
 
+pub mod access;
 pub mod api;
+pub mod auth;
 pub mod catalog;
 pub mod compute;
 pub mod database;
@@ -26,8 +28,9 @@ pub mod surrogate;
 pub mod view;
 pub mod write;
 
+pub use auth::Session;
 pub use catalog::Catalog;
-pub use database::{Database, Explain, Request, Response, Session, Timing};
+pub use database::{Database, Explain, Request, Response, Timing};
 pub use error::{Abort, Code, Failure, PathItem};
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};

@@ -2,6 +2,7 @@
 //!
 //! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that the next release reads it.
 
+mod access;
 mod aggregation;
 mod conversion;
 mod expression;
@@ -9,6 +10,7 @@ mod lookup;
 mod names;
 
 pub use crate::scalar::{Precision, Scalar};
+pub use access::{AccessOperation, Account, Rule};
 pub use aggregation::{Aggregation, KeyForm};
 pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
 pub use expression::{Computed, Expression, Function, ListAggregate};
@@ -39,6 +41,9 @@ pub struct Catalog {
     /// Interfaces and unions, by name.
     #[serde(rename = "families", default, skip_serializing_if = "Vec::is_empty")]
     pub abstract_types: Vec<AbstractType>,
+    /// `@account`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<Account>,
     /// The next number for a collection.
     pub next_collection: u32,
     /// The next number for an enum or embedded type.
@@ -74,6 +79,9 @@ pub struct Collection {
     pub indexes: Vec<Index>,
     /// `@check` on the type and on its fields, as predicates of the collection's Where language.
     pub checks: Vec<Check>,
+    /// `@access`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<Rule>,
     /// The next number for a field.
     pub next_field: u16,
 }
@@ -191,6 +199,9 @@ pub struct Field {
     /// `@computed`: an expression over the record's other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<Computed>,
+    /// `@access`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<Rule>,
 }
 
 /// A list field of values.

@@ -1,5 +1,6 @@
 //! One database: the way in for every request, and for everything that the control plane does.
 
+mod authenticate;
 pub mod bulk;
 mod compiled_schema;
 mod fingerprint;
@@ -13,10 +14,10 @@ mod size;
 mod sweep;
 mod verify;
 
-use crate::Catalog;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::write::Sequences;
+use crate::{Catalog, Session};
 use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
 use index_usage::IndexUsage;
@@ -30,7 +31,7 @@ use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
 pub use index_usage::IndexUse;
-pub use request::{Explain, Request, Response, Session, Timing};
+pub use request::{Explain, Request, Response, Timing};
 pub use schema_change::{
     Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaVersion, Step, apply, resume,
 };

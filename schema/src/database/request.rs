@@ -38,12 +38,6 @@ pub enum Explain {
     Analyze,
 }
 
-/// The caller's identity. It is empty: there is no authentication, and every caller may do everything.
-#[derive(Clone, Debug, Default)]
-pub struct Session {
-    _private: (),
-}
-
 /// The answer.
 #[derive(Clone, Debug)]
 pub struct Response {

@@ -65,6 +65,7 @@ pub(super) fn catalog(
     }
     builder.number_links();
     let mut catalog = Catalog {
+        account: None,
         version: previous.map_or(0, |previous| previous.version) + 1,
         sdl: sdl.to_owned(),
         collections: Vec::new(),
@@ -85,6 +86,7 @@ pub(super) fn catalog(
         let next_field = numbers.objects[at].next_field;
         match &shape.collection {
             Some(collection) => catalog.collections.push(Collection {
+                rules: Vec::new(),
                 id: numbers.collection(at),
                 name,
                 singular: collection.singular.clone(),
@@ -279,6 +281,7 @@ impl Builder<'_, '_> {
         let uses = field.uses;
         let start = |each: DirectiveUse<'_>| each.number("start").unwrap_or(AUTO_INCREMENT_START);
         Field {
+            rules: Vec::new(),
             id: self.numbers.field(at),
             name: field.name.to_string(),
             description: field.definition.description.as_ref().map(|text| text.to_string()),

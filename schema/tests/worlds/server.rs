@@ -70,14 +70,14 @@ impl Server {
 
     /// The whole answer.
     pub async fn ask(&self, text: &RequestText) -> Json {
-        let response = self.database.execute(Self::request(text), &Session::default()).await;
+        let response = self.database.execute(Self::request(text), &Session::admin()).await;
         serde_json::from_slice(&response.body)
             .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&response.body)))
     }
 
     /// How a query is going to be answered.
     pub async fn explain(&self, text: &RequestText) -> String {
-        match self.database.explain(Self::request(text), &Session::default()).await {
+        match self.database.explain(Self::request(text), &Session::admin()).await {
             Ok(plan) => plan,
             Err(response) => String::from_utf8_lossy(&response.body).into_owned(),
         }

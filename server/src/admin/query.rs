@@ -112,7 +112,7 @@ impl Query {
             variables: variables.map(|Json(variables)| variables.to_string()),
             ..Request::default()
         };
-        match database_of(context)?.explain(request, &Session::default()).await {
+        match database_of(context)?.explain(request, &Session::admin()).await {
             Ok(plan) => Ok(ExplainResult::Plan(Explanation { plan })),
             Err(response) => {
                 let refused: RefusedBody = serde_json::from_slice(&response.body)?;

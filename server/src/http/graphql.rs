@@ -206,7 +206,7 @@ async fn execute(
     let text = request.explain.is_none().then(|| (request.query.clone(), request.operation_name.clone()));
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
-    let session = Session::default();
+    let session = Session::admin();
     let answer = if by_get || !may_mutate(&request.query) {
         let deadline = began + service.options().operation_max;
         let start = || {

@@ -191,7 +191,7 @@ async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot:
         madsim::task::spawn(async move {
             match ask {
                 NodeRequest::Execute(request, answer) => {
-                    let response = database.execute(*request, &Session::default()).await;
+                    let response = database.execute(*request, &Session::admin()).await;
                     timeline::schema(number, database.served());
                     let _ = answer.send(response);
                 }

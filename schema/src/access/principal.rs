@@ -1,0 +1,38 @@
+//! An authenticated caller: the result of authentication, and the input of authorization.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_storage::DocumentId;
+
+/// The role that bypasses all rules. Only API keys grant it.
+pub const ADMIN: &str = "admin";
+/// The role that may read status and metrics. Only API keys grant it.
+pub const MONITOR: &str = "monitor";
+/// The role of every caller.
+pub const PUBLIC: &str = "public";
+/// The role of every caller with a user's session or a JWT.
+pub const USER: &str = "user";
+
+/// The claims of a verified JWT.
+pub type Claims = serde_json::Map<String, serde_json::Value>;
+
+/// A caller whose credential was verified. The default is an anonymous caller.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Principal {
+    /// The roles that the credential grants. Authorization adds `public` and the roles in the user's record.
+    pub roles: BTreeSet<String>,
+    /// The caller's record in the `@account` collection: `$user`.
+    pub user: Option<DocumentId>,
+    /// `$jwt`.
+    pub claims: Option<Arc<Claims>>,
+    /// Identifies the caller across tokens, such as `key:importer`. It scopes idempotency keys and rate limits. Empty without a
+    /// credential.
+    pub name: String,
+}
+
+impl Principal {
+    /// Whether rules do not apply.
+    pub fn is_admin(&self) -> bool {
+        self.roles.contains(ADMIN)
+    }
+}
