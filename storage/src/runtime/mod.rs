@@ -5,6 +5,8 @@
 mod disk;
 #[cfg(not(madsim))]
 mod meter;
+#[cfg(feature = "mutation-testing")]
+pub mod mutation_testing;
 mod network;
 mod offload;
 mod probes;

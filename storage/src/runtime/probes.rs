@@ -2,12 +2,15 @@
 //!
 //! The run's plan enables planted bugs process-wide, before any node starts.
 
-/// True when the planted bug `id` is on in this process. Always false outside simulation.
-#[cfg(not(madsim))]
+/// True when the planted bug `id` is on in this process. Always false outside simulation and tests.
+#[cfg(not(any(madsim, all(feature = "mutation-testing", debug_assertions))))]
 #[inline(always)]
 pub const fn mutant(_id: &str) -> bool {
     false
 }
+
+#[cfg(all(not(madsim), feature = "mutation-testing", debug_assertions))]
+pub use super::mutation_testing::mutant;
 
 /// Marks a rare path that simulation should cover. A no-op outside simulation.
 #[cfg(not(madsim))]

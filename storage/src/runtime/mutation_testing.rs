@@ -1,0 +1,39 @@
+//! Planted bugs in ordinary tests: a test runs another test in a child process, with one bug enabled, and requires it to fail.
+//!
+//! Only dev-dependencies enable this module's feature, and only builds with debug assertions read the variable.
+
+use std::process::Command;
+
+/// The environment variable that names the bug. Servers that a test starts inherit it.
+const VARIABLE: &str = "PLANTED_BUG";
+
+/// True when the planted bug `id` is on in this process.
+#[cfg(all(not(madsim), debug_assertions))]
+pub fn mutant(id: &str) -> bool {
+    use std::sync::LazyLock;
+    #[allow(clippy::disallowed_methods, reason = "the test harness passes no arguments to a test")]
+    static PLANTED: LazyLock<Option<String>> = LazyLock::new(|| std::env::var(VARIABLE).ok());
+    PLANTED.as_deref() == Some(id)
+}
+
+/// Runs `test`, the full name of a test of the current executable, with the planted bug `id`.
+///
+/// # Panics
+/// Unless that test exists and fails. Without debug assertions no bug can be planted, so callers are ignored there.
+pub fn assert_killed(id: &str, test: &str) {
+    let output = Command::new(std::env::current_exe().expect("a test has an executable"))
+        .args(["--exact", test, "--color", "never"])
+        .env(VARIABLE, id)
+        // The expected failure must not rewrite snapshots or spend time on a backtrace.
+        .env("INSTA_UPDATE", "no")
+        .env("INSTA_FORCE_PASS", "0")
+        .env("RUST_BACKTRACE", "0")
+        .output()
+        .expect("the test executable can be started");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        report.contains("test result: FAILED. 0 passed; 1 failed"),
+        "{test} does not detect the planted bug {id}:\n{report}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+}
