@@ -1,7 +1,9 @@
 //! The `vivarium` binary: reads the command line, runs one command, exits with that command's code.
 
 mod admin;
+mod admin_key;
 mod atomic_file;
+mod auth;
 mod backup;
 mod cli;
 mod client;
@@ -9,6 +11,7 @@ mod config;
 mod decompress;
 mod disk_space;
 mod http;
+mod https;
 mod import;
 mod logging;
 mod metrics;

@@ -1,0 +1,141 @@
+//! Parses a compact JWT and checks its claims. The signature, the only expensive check, comes last.
+
+use super::IssuerSettings;
+use super::key_set::{Algorithm, KeySet, PublicKey};
+use Rejection::Invalid;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_schema::access::{ADMIN, Claims, MONITOR};
+
+/// The usual header limit of proxies.
+pub const TOKEN_BYTES_MAX: usize = 8 << 10;
+/// The limit of OpenID Connect.
+const SUBJECT_BYTES_MAX: usize = 255;
+/// The allowed difference between the issuer's clock and this node's.
+const TOLERANCE_MICROS: i64 = 30_000_000;
+/// An issuer cannot revoke a token, so long-lived ones are refused.
+const LIFETIME_MICROS_MAX: i64 = 24 * 3600 * 1_000_000;
+/// Beyond any real date, and far from an overflow of microseconds.
+const SECONDS_MAX: f64 = 1e12;
+/// Header parameters that supply a key or demand an extension.
+const REFUSED_PARAMETERS: [&str; 4] = ["crit", "jku", "jwk", "x5u"];
+
+/// Why a token is not accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Rejection {
+    /// The token is invalid. The reason is for the log, and contains nothing of the token.
+    #[error("{0}")]
+    Invalid(&'static str),
+    /// The node has no current keys of the issuer.
+    #[error("the issuer's keys cannot be read")]
+    KeysUnavailable,
+}
+
+/// The contents of a valid token.
+#[derive(Debug)]
+pub struct Verified {
+    /// `sub`.
+    pub subject: String,
+    /// The roles in the configured claim, except those that only API keys grant.
+    pub roles: BTreeSet<String>,
+    /// All claims.
+    pub claims: Arc<Claims>,
+    /// `iat`.
+    pub issued_micros: Option<i64>,
+    /// `exp`, plus the clock tolerance.
+    pub expires_micros: i64,
+}
+
+/// A token with acceptable claims whose signature is still unchecked.
+pub struct Unverified<'a> {
+    algorithm: Algorithm,
+    key_id: Option<String>,
+    message: &'a str,
+    signature: Vec<u8>,
+    contents: Verified,
+}
+
+impl<'a> Unverified<'a> {
+    pub fn parse(token: &'a str, settings: &IssuerSettings, now_micros: i64) -> Result<Unverified<'a>, Rejection> {
+        const MALFORMED: Rejection = Invalid("malformed JWT");
+        if token.len() > TOKEN_BYTES_MAX {
+            return Err(Invalid("the JWT is longer than 8 KiB"));
+        }
+        let (message, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
+        let (header, claims) = message.split_once('.').ok_or(MALFORMED)?;
+        let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| MALFORMED);
+        let object = |part: &str| serde_json::from_slice::<Claims>(&decode(part)?).map_err(|_| MALFORMED);
+        let header = object(header)?;
+        if REFUSED_PARAMETERS.iter().any(|name| header.contains_key(*name)) {
+            return Err(Invalid("the header has crit, jku, jwk or x5u"));
+        }
+        let algorithm = header.get("alg").and_then(|alg| Algorithm::deserialize(alg).ok());
+        Ok(Unverified {
+            algorithm: algorithm.ok_or(Invalid("alg is not RS256, ES256 or EdDSA"))?,
+            key_id: header.get("kid").map(|id| id.as_str().map(str::to_owned).ok_or(MALFORMED)).transpose()?,
+            message,
+            signature: decode(signature)?,
+            contents: check_claims(object(claims)?, settings, now_micros)?,
+        })
+    }
+
+    /// The key that the token names.
+    pub fn key<'k>(&self, keys: &'k KeySet) -> Option<&'k PublicKey> {
+        keys.find(self.key_id.as_deref(), self.algorithm)
+    }
+
+    pub fn verify(self, keys: &KeySet) -> Result<Verified, Rejection> {
+        let key = self.key(keys).ok_or(Invalid("the issuer has no key with this kid and alg"))?;
+        key.verifies(self.message.as_bytes(), &self.signature)
+            .then_some(self.contents)
+            .ok_or(Invalid("wrong signature"))
+    }
+}
+
+fn check_claims(claims: Claims, settings: &IssuerSettings, now_micros: i64) -> Result<Verified, Rejection> {
+    if claims.get("iss").and_then(Value::as_str) != Some(&settings.issuer) {
+        return Err(Invalid("iss is not the configured issuer"));
+    }
+    if !strings(claims.get("aud")).any(|audience| audience == settings.audience) {
+        return Err(Invalid("aud is not the configured audience"));
+    }
+    let subject = claims.get("sub").and_then(Value::as_str).filter(|sub| (1..=SUBJECT_BYTES_MAX).contains(&sub.len()));
+    let subject = subject.ok_or(Invalid("sub is not a string of 1 to 255 bytes"))?.to_owned();
+    let expiry = micros(&claims, "exp")?.ok_or(Invalid("exp is missing"))?;
+    let expires_micros = expiry + TOLERANCE_MICROS;
+    if now_micros >= expires_micros {
+        return Err(Invalid("the JWT has expired"));
+    }
+    let issued_micros = micros(&claims, "iat")?;
+    if issued_micros.max(micros(&claims, "nbf")?).is_some_and(|start| start - TOLERANCE_MICROS > now_micros) {
+        return Err(Invalid("iat or nbf is in the future"));
+    }
+    if expiry - issued_micros.unwrap_or(now_micros) > LIFETIME_MICROS_MAX + TOLERANCE_MICROS {
+        return Err(Invalid("the JWT is valid for more than 24 hours"));
+    }
+    let roles = strings(settings.roles.as_deref().and_then(|path| claim(&claims, path)));
+    let roles = roles.filter(|role| ![ADMIN, MONITOR].contains(role)).map(str::to_owned).collect();
+    Ok(Verified { subject, roles, claims: Arc::new(claims), issued_micros, expires_micros })
+}
+
+fn micros(claims: &Claims, name: &str) -> Result<Option<i64>, Rejection> {
+    let Some(value) = claims.get(name) else { return Ok(None) };
+    let seconds = value.as_f64().filter(|seconds| (0.0..SECONDS_MAX).contains(seconds));
+    Ok(Some((seconds.ok_or(Invalid("exp, iat or nbf is not a number of seconds"))? * 1e6) as i64))
+}
+
+/// The strings of a claim that holds one or a list of them.
+fn strings(value: Option<&Value>) -> impl Iterator<Item = &str> {
+    let items = value.map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
+    items.into_iter().flatten().filter_map(Value::as_str)
+}
+
+/// Follows a dotted path. Names may contain dots too, because many issuers name custom claims by URL.
+fn claim<'c>(claims: &'c Claims, path: &str) -> Option<&'c Value> {
+    let nested = |(at, _): (usize, &str)| claim(claims.get(&path[..at])?.as_object()?, &path[at + 1..]);
+    claims.get(path).or_else(|| path.match_indices('.').find_map(nested))
+}

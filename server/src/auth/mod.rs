@@ -1,0 +1,3 @@
+//! Authentication of HTTP requests.
+
+pub mod jwt;

@@ -1,0 +1,33 @@
+//! TLS settings for outgoing HTTPS requests.
+
+use std::path::Path;
+use std::sync::Arc;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
+
+/// Trusts the certificate authorities in the PEM file `ca_file`, or else those of the system.
+///
+/// # Errors
+/// A message fragment, when the file is unreadable or holds no certificate.
+pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, String> {
+    let roots = match ca_file {
+        Some(path) => read_certificates(path)?,
+        // Without system certificates every handshake fails, and reports an unknown issuer.
+        None => rustls_native_certs::load_native_certs().certs,
+    };
+    let roots: Vec<_> = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
+    Ok(TlsConfig::builder()
+        .root_certs(RootCerts::new_with_certs(&roots))
+        .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
+        .build())
+}
+
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let pem = std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    match CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>() {
+        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
+        _ => Err(format!("{} is not a PEM file of certificates", path.display())),
+    }
+}
