@@ -10,7 +10,7 @@ use super::chunks::{
 use super::fjall::{Rows, Table};
 use super::snapshot::Snapshot;
 use super::store::{StagedTables, Store, encode_position, put_position};
-use super::{META_INTERNAL_END, Position, StoreOptions};
+use super::{META_INTERNAL_END, Position, Space, StoreOptions};
 use crate::runtime::{buggify, mutant};
 use crate::{Error, Result, Version};
 use std::path::{Path, PathBuf};
@@ -28,10 +28,13 @@ pub struct Export {
     watermark: Version,
     next: Next,
     rows: Option<Rows>,
+    filter: Option<CellFilter>,
     number: u32,
     chain: u32,
     count: u64,
 }
+
+type CellFilter = Box<dyn Fn(Space, &[u8]) -> bool + Send + Sync>;
 
 /// The content of the next chunk.
 #[derive(Clone, Copy)]
@@ -46,7 +49,7 @@ impl Snapshot {
     /// All that this snapshot sees, and the history that may still be read, as chunks.
     pub fn export(self: Arc<Snapshot>) -> Export {
         let watermark = self.watermark();
-        Export { snapshot: self, watermark, next: Next::Begin, rows: None, number: 0, chain: 0, count: 0 }
+        Export { snapshot: self, watermark, next: Next::Begin, rows: None, filter: None, number: 0, chain: 0, count: 0 }
     }
     /// Exports the snapshot without history: only its own version is readable after a restore.
     pub fn export_newest(self: Arc<Snapshot>) -> Export {
@@ -67,6 +70,14 @@ impl Iterator for Export {
 }
 
 impl Export {
+    /// Exports only the cells whose space and key `keep` accepts.
+    ///
+    /// # Panics
+    /// If the export includes history: use [`Snapshot::export_newest`].
+    pub fn retain(self, keep: impl Fn(Space, &[u8]) -> bool + Send + Sync + 'static) -> Export {
+        assert!(self.watermark >= self.snapshot.version(), "a filtered export has no history");
+        Export { filter: Some(Box::new(keep)), ..self }
+    }
     /// True when the last chunk was given out.
     pub fn is_over(&self) -> bool {
         matches!(self.next, Next::Nothing)
@@ -110,6 +121,7 @@ impl Export {
     fn rows(&mut self, table: Table) -> Result<Vec<u8>> {
         let snapshot = &self.snapshot;
         let rows = self.rows.get_or_insert_with(|| snapshot.engine.tables.all(&snapshot.view, table));
+        let filter = self.filter.as_ref().zip(Space::of_newest(table));
         let mut body = vec![table.tag()];
         let enough = if buggify("buggify: a chunk of a checkpoint is tiny") { body.len() + 1 } else { CHUNK_BYTES };
         while body.len() < enough {
@@ -119,7 +131,7 @@ impl Export {
             // compacted, so the stream depends on the log alone.
             let own = table == Table::Meta && *key < META_INTERNAL_END[..];
             let ended = table.holds_history() && history_end(&key).is_some_and(|end| end <= self.watermark);
-            if own || ended {
+            if own || ended || filter.is_some_and(|(keep, space)| !keep(space, &key)) {
                 continue;
             }
             let key_bytes = u16::try_from(key.len()).expect("a key is below 64 KiB");

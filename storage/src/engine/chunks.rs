@@ -57,9 +57,7 @@ pub struct TableRows {
 impl TableRows {
     /// The space whose newest cells these are; `None` for history.
     pub fn newest(&self) -> Option<Space> {
-        [Space::Meta, Space::Document, Space::Index, Space::KeyValue]
-            .into_iter()
-            .find(|space| space.newest() == self.table)
+        Space::of_newest(self.table)
     }
     /// Keys and values, without versions.
     pub fn cells(&self) -> impl Iterator<Item = (&[u8], &[u8])> {

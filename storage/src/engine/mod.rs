@@ -50,6 +50,10 @@ pub enum Space {
 }
 
 impl Space {
+    /// The space whose newest cells a table holds; `None` for history.
+    fn of_newest(table: Table) -> Option<Space> {
+        [Space::Meta, Space::Document, Space::Index, Space::KeyValue].into_iter().find(|space| space.newest() == table)
+    }
     fn newest(self) -> Table {
         match self {
             Space::Meta => Table::Meta,
