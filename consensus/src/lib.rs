@@ -37,6 +37,8 @@ pub use raft::{Follower, Role};
 pub use raft_loop::QueueDepths;
 pub use recovery::inspect;
 pub use running_node::Status;
-pub use state_machine::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
-pub use transaction::{CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstones};
+pub use state_machine::{FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
+pub use transaction::{
+    CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstone_marker, tombstones,
+};
 pub use transport::PeerTls;

@@ -14,7 +14,7 @@ use crate::progress::with_deadline;
 use crate::raft_loop::{DriverMessage, QueueDepths};
 use crate::rpc::snapshot_client;
 use crate::running_node::{ClusterAccess, RunningNode, Status};
-use crate::state_machine::{IdempotencyKey, Outcome, idempotency};
+use crate::state_machine::{FeatureLevel, IdempotencyKey, Outcome, idempotency};
 use crate::transaction::{Consistency, Transaction};
 use crate::transport::{Transport, TransportOptions};
 use crate::{Error, Result, recovery};
@@ -194,15 +194,23 @@ impl Node {
         Ok(membership::members(&*self.running()?))
     }
 
-    /// The members that are not known to run this release's feature level, in ascending order. While there are any, data
-    /// that an older release would misread must not be written: see `docs/wire.md`.
+    /// The members that are not known to run the feature level `required`, in ascending order. While there are any, data
+    /// of that level must not be written: see `docs/wire.md`.
     ///
     /// Free on a single node. In a cluster it costs one round trip, half a second at most, and needs no leader.
     ///
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`, `Storage`.
+    pub async fn members_below(&self, required: FeatureLevel) -> Result<Vec<u64>> {
+        membership::members_below(&self.running()?, required).await
+    }
+
+    /// The members below [`FeatureLevel::CONVERSIONS`].
+    ///
+    /// # Errors
+    /// As [`Node::members_below`].
     pub async fn outdated_members(&self) -> Result<Vec<u64>> {
-        membership::outdated_members(&self.running()?).await
+        self.members_below(FeatureLevel::CONVERSIONS).await
     }
 
     /// The cluster's join token; `None` for a standalone node.

@@ -10,21 +10,30 @@ const FORMAT: u8 = 1;
 
 /// Which kinds of replicated data a release understands. Each level includes all lower ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FeatureLevel(pub u8);
+pub struct FeatureLevel(pub(crate) u8);
 
 impl FeatureLevel {
     /// Releases that predate feature negotiation.
     pub const BASELINE: FeatureLevel = FeatureLevel(0);
-    /// This release: adds link tombstones, and schema changes that convert values or relations.
-    pub const CURRENT: FeatureLevel = FeatureLevel(1);
+    /// Adds link tombstones, and schema changes that convert values or relations.
+    pub const CONVERSIONS: FeatureLevel = FeatureLevel(1);
+    /// Adds API keys, accounts, access rules and further databases.
+    pub const ACCESS_CONTROL: FeatureLevel = FeatureLevel(2);
+    /// This release.
+    pub const CURRENT: FeatureLevel = FeatureLevel::ACCESS_CONTROL;
+
+    /// The key of the row with the level that a joining node must have. No member has the id 0.
+    pub(crate) fn required_key() -> Key {
+        FeatureLevel::key(0)
+    }
 
     /// The key of a member's row.
-    pub fn key(node: u64) -> Key {
+    pub(crate) fn key(node: u64) -> Key {
         [&[PREFIX][..], &node.to_be_bytes()].concat().into()
     }
 
     /// The value of a member's row.
-    pub fn encode(self) -> Vec<u8> {
+    pub(crate) fn encode(self) -> Vec<u8> {
         vec![FORMAT, self.0]
     }
 
@@ -32,7 +41,7 @@ impl FeatureLevel {
     ///
     /// # Errors
     /// `Corrupt` for an unknown format.
-    pub fn decode(row: Option<&Cell>) -> Result<FeatureLevel> {
+    pub(crate) fn decode(row: Option<&Cell>) -> Result<FeatureLevel> {
         match row.map(|cell| &*cell.value) {
             None => Ok(FeatureLevel::BASELINE),
             Some([FORMAT, level]) => Ok(FeatureLevel(*level)),

@@ -12,7 +12,7 @@ mod tests;
 
 pub(crate) use command::{EncodedCommit, Write, watermark};
 pub(crate) use configuration::stored_configuration;
-pub(crate) use feature_level::FeatureLevel;
+pub use feature_level::FeatureLevel;
 pub use idempotency::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
 pub(crate) use member_table::{JoinId, MEMBER_PREFIX, MemberRecord, MemberTable, PriorJoin, member_key, member_scan};
 

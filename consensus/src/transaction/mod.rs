@@ -4,6 +4,7 @@
 
 mod begin;
 mod commit;
+mod metadata;
 mod read_budget;
 mod scan;
 mod tombstone;
@@ -12,7 +13,7 @@ mod unlink;
 pub use begin::Consistency;
 pub use commit::{CommitOptions, RetryTicket};
 pub use read_budget::ReadLimit;
-pub use tombstone::{TombstoneId, tombstones};
+pub use tombstone::{TombstoneId, tombstone_marker, tombstones};
 
 use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
 use crate::running_node::RunningNode;

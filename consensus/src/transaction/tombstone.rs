@@ -86,7 +86,7 @@ pub(crate) fn is_tombstone(key: &[u8]) -> bool {
 
 /// The pseudo database whose catalog cell is written with each tombstone. Snapshots cache catalog versions, so they
 /// know without a read whether a database ever had tombstones.
-pub(crate) fn tombstone_marker(database: DatabaseId) -> DatabaseId {
+pub fn tombstone_marker(database: DatabaseId) -> DatabaseId {
     DatabaseId(!database.0)
 }
 

@@ -20,11 +20,11 @@ const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
 /// How long recording a changed level may take. A failed attempt is repeated in the next round.
 const RECORD_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// See [`crate::Node::outdated_members`].
+/// See [`crate::Node::members_below`].
 ///
 /// # Errors
-/// As [`crate::Node::outdated_members`].
-pub(crate) async fn outdated_members(node: &Arc<RunningNode>) -> Result<Vec<u64>> {
+/// As [`crate::Node::members_below`].
+pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLevel) -> Result<Vec<u64>> {
     let members = members(node);
     if is_alone(node, &members) {
         return Ok(Vec::new());
@@ -32,7 +32,7 @@ pub(crate) async fn outdated_members(node: &Arc<RunningNode>) -> Result<Vec<u64>
     let probed = join_all(members.iter().map(|member| probe(node, member))).await;
     let (_, recorded) = read_levels(node, &members).await?;
     let levels = probed.into_iter().zip(recorded).map(|(probed, recorded)| probed.unwrap_or(recorded));
-    let outdated = members.iter().zip(levels).filter(|(_, level)| *level < FeatureLevel::CURRENT);
+    let outdated = members.iter().zip(levels).filter(|(_, level)| *level < required);
     Ok(outdated.map(|(member, _)| member.node).collect())
 }
 

@@ -1,8 +1,8 @@
-//! Joining through a member that is being removed.
+//! Joining through a member that is being removed, and with an older release.
 
 use super::*;
 use crate::Node;
-use crate::membership::changes::mark_removed;
+use crate::membership::changes::{admit_member, mark_removed};
 use crate::membership::fixture::{free_address, options};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -30,4 +30,21 @@ async fn a_leaving_last_voter_still_admits_its_successor() {
     assert!(reason.contains("removed"), "{reason}");
     assert_eq!(successor.status().voters, [2]);
     successor.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_release_below_the_required_level_cannot_join() {
+    let dir = TempDir::new().unwrap();
+    let deadline = now() + Duration::from_secs(30);
+    let options = options(&dir, 1, &free_address());
+    initialise(&options.dir, &options.runtime).unwrap();
+    let node = Node::open(options).await.unwrap();
+    let mut transaction = node.begin(crate::Consistency::Strong, deadline).await.unwrap();
+    transaction.require_level(FeatureLevel::ACCESS_CONTROL).unwrap();
+    transaction.commit(crate::CommitOptions::default(), deadline).await.unwrap();
+    let address = free_address();
+    let admit = async |level| admit_member(&node.running().unwrap(), [7; 16], &address, level, deadline).await;
+    assert!(admit(FeatureLevel::CONVERSIONS).await.unwrap_err().to_string().contains("would misread"));
+    assert!(admit(FeatureLevel::ACCESS_CONTROL).await.is_ok());
+    node.close().await.unwrap();
 }

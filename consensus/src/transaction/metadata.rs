@@ -1,0 +1,71 @@
+//! Reads for callers that cache metadata and choose their own read set. None counts against the read limit.
+
+use super::{Transaction, tombstone};
+use crate::Result;
+use crate::conflict_check::uncommitted_cell;
+use crate::state_machine::{FeatureLevel, member_scan};
+use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
+
+impl Transaction {
+    /// One cell, own writes included, without adding it to the read set. Not for links, since it ignores tombstones.
+    ///
+    /// # Errors
+    /// `VersionGone`, `Storage`, `Reopened`.
+    pub fn peek(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
+        match self.writes.get(space, key) {
+            Some(written) => Ok(written.map(uncommitted_cell)),
+            None => self.peek_stored(space, key),
+        }
+    }
+
+    /// Adds a key to the read set without reading it.
+    pub fn depend_on(&mut self, space: Space, key: &Key) {
+        if self.recording {
+            self.read_set.key(space, key);
+        }
+    }
+
+    /// As [`Transaction::catalog_version`], without adding to the read set.
+    pub fn peek_catalog_version(&self, database: DatabaseId) -> Version {
+        self.snapshot.catalog_version(database)
+    }
+
+    /// Whether the buffered writes add more bytes of documents and index entries than they remove.
+    ///
+    /// # Errors
+    /// As [`Transaction::peek`].
+    pub fn grows_data(&self) -> Result<bool> {
+        let (mut added, mut removed) = (0, 0);
+        for (space, key, value) in self.writes.iter() {
+            if space == Space::Document || (space == Space::Index && !tombstone::is_tombstone(key)) {
+                added += value.map_or(0, |value| key.len() + value.len());
+                removed += self.peek_stored(space, key)?.map_or(0, |cell| key.len() + cell.value.len());
+            }
+        }
+        Ok(added > removed)
+    }
+
+    /// From this commit on, a node below `level` cannot join. The commit conflicts with a concurrent join.
+    ///
+    /// # Errors
+    /// As [`Transaction::peek`].
+    pub fn require_level(&mut self, level: FeatureLevel) -> Result<()> {
+        if self.required_level()? < level {
+            self.read_set.range(Space::Meta, member_scan().range);
+            self.put(Space::Meta, FeatureLevel::required_key(), level.encode());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn required_level(&mut self) -> Result<FeatureLevel> {
+        let key = FeatureLevel::required_key();
+        self.depend_on(Space::Meta, &key);
+        Ok(FeatureLevel::decode(self.peek(Space::Meta, &key)?.as_ref())?)
+    }
+
+    fn peek_stored(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
+        self.node.progress.check_reads()?;
+        let cells = self.snapshot.get_many(space, std::slice::from_ref(key), self.version);
+        Ok(cells.map_err(|error| self.read_error(error))?.pop().flatten())
+    }
+}
