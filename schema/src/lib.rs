@@ -17,6 +17,7 @@ pub mod filter;
 mod global_id;
 mod input;
 mod input_path;
+mod meta;
 pub mod plan;
 pub mod query;
 mod record_key;

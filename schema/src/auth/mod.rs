@@ -1,5 +1,31 @@
 //! Authentication: credentials, kept in the replicated store and checked in an operation's own snapshot.
+//!
+//! Everything here works within a given transaction; `database/` begins, retries and commits them. Times are
+//! microseconds since 1970, by the local clock.
 
+pub(crate) mod account;
+pub(crate) mod activity;
+pub(crate) mod api_key;
+pub(crate) mod audit;
+mod authenticator;
+pub(crate) mod cells;
+mod cluster;
+pub(crate) mod credential;
+pub(crate) mod garbage;
+mod identity;
 mod session;
+pub(crate) mod time;
+mod token;
+pub(crate) mod user;
 
-pub use session::Session;
+pub use account::{Mail, MailKind, SignedIn, SignedUp, StoredPassword};
+pub use api_key::{Expiry, Installed, IssuedKey, KeyInfo, NewKey, ROTATION_GRACE, check_key_name};
+pub use audit::{AuditEntry, AuditReport};
+pub(crate) use authenticator::Authenticator;
+pub use cluster::cursor_key;
+pub(crate) use cluster::{create_cursor_key, require_level};
+pub use identity::{Identity, Refusal, Scope, invalid_token, wrong_password};
+pub(crate) use session::Claim;
+pub use session::{Jwt, Origin, Session, ViewAs};
+pub use token::{Digest, Secret, Token, TokenKind};
+pub use user::{UserInfo, normalize_login};

@@ -1,22 +1,98 @@
-//! Checks a session's credential in the snapshot of an operation.
+//! Checks a session's credential: in the snapshot of an operation, or in one of its own.
 
 use super::Database;
+use super::compiled_schema::CompiledSchema;
+use super::control::{Attempt, Retry};
 use crate::access::Principal;
+use crate::auth::user::Directory;
+use crate::auth::{Identity, Refusal};
 use crate::{Abort, Catalog, Session};
 use std::sync::Arc;
-use vivarium_consensus::Transaction;
+use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_storage::runtime::{self, Instant};
 
 impl Database {
     /// The caller as of the transaction's snapshot, whose catalog is `catalog`. Whatever could revoke it joins the read set.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; those of the transaction.
+    /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
+    /// impersonation; `NOT_FOUND` in a dropped database; those of the transaction.
     pub async fn authenticate(
         &self,
         session: &Session,
-        _catalog: &Catalog,
-        _transaction: &mut Transaction,
+        catalog: &Catalog,
+        transaction: &mut Transaction,
     ) -> Result<Arc<Principal>, Abort> {
-        Ok(session.principal.clone())
+        Ok(self.identify_in(session, catalog, transaction)?.principal)
+    }
+
+    /// The caller as of a snapshot of the given consistency. A refusal is confirmed at the newest version, because the
+    /// credential may have just been issued by another node.
+    ///
+    /// # Errors
+    /// As [`Database::authenticate`].
+    pub async fn identify(&self, session: &Session, consistency: Consistency) -> Result<Identity, Refusal> {
+        match self.identify_at(session, consistency).await? {
+            (Err(_), false) => self.identify_at(session, Consistency::Strong).await?.0,
+            (identified, _) => identified,
+        }
+    }
+
+    /// The caller as of the local store, however stale it is. Needs no leader.
+    ///
+    /// # Errors
+    /// As [`Database::authenticate`].
+    pub async fn identify_local(&self, session: &Session) -> Result<Identity, Refusal> {
+        self.identify_at(session, Consistency::Stale).await?.0
+    }
+
+    pub(super) fn identify_in(
+        &self,
+        session: &Session,
+        catalog: &Catalog,
+        transaction: &mut Transaction,
+    ) -> Result<Identity, Refusal> {
+        self.inner.registration.check_live(transaction)?;
+        self.inner.authenticator.identify(session, Directory { database: self.id(), catalog }, transaction)
+    }
+
+    /// Commits what authentication has observed: the use of tokens, and the reuse of replaced ones.
+    pub(super) async fn flush_activity(&self) -> Result<(), Abort> {
+        let queue = &self.inner.authenticator.activity;
+        let pending = queue.pending();
+        if !pending.is_empty() {
+            let write = |attempt: &mut Attempt<'_>| {
+                Ok(pending.iter().try_for_each(|activity| activity.write(&mut attempt.transaction, attempt.now))?)
+            };
+            Retry::new(self).run(write).await?;
+            queue.remove(&pending);
+        }
+        Ok(())
+    }
+
+    /// Begins a transaction, and loads the schema of its snapshot.
+    pub(super) async fn begin_with_schema(
+        &self,
+        consistency: Consistency,
+        deadline: Instant,
+    ) -> Result<(Transaction, Arc<CompiledSchema>), Error> {
+        loop {
+            let mut transaction = self.node().begin(consistency, deadline).await?;
+            match self.compiled_schema(&mut transaction).await {
+                Err(Error::Conflict | Error::Reopened) if runtime::now() < deadline => tokio::task::yield_now().await,
+                schema => return Ok((transaction, schema?)),
+            }
+        }
+    }
+
+    /// The outcome, and whether the snapshot was the newest.
+    async fn identify_at(
+        &self,
+        session: &Session,
+        consistency: Consistency,
+    ) -> Result<(Result<Identity, Refusal>, bool), Error> {
+        let (mut transaction, schema) = self.begin_with_schema(consistency, self.default_deadline()).await?;
+        transaction.read_only();
+        Ok((self.identify_in(session, &schema.catalog, &mut transaction), transaction.is_newest()))
     }
 }

@@ -3,10 +3,14 @@
 mod authenticate;
 pub mod bulk;
 mod compiled_schema;
+mod control;
+mod databases;
 mod fingerprint;
 mod index_usage;
 mod mutate;
 mod operation;
+mod quota;
+mod registry;
 mod request;
 mod response;
 mod schema_change;
@@ -14,23 +18,28 @@ mod size;
 mod sweep;
 mod verify;
 
+use crate::auth::Authenticator;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::write::Sequences;
-use crate::{Catalog, Session};
+use crate::{Abort, Catalog, Failure, Session};
 use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
 use index_usage::IndexUsage;
+use registry::Registration;
 use schema_change::ActiveChanges;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tracing::Instrument;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
+pub use databases::Databases;
 pub use index_usage::IndexUse;
+pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use request::{Explain, Request, Response, Timing};
 pub use schema_change::{
     Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaVersion, Step, apply, resume,
@@ -52,6 +61,10 @@ struct Inner {
     compiled_schema: ArcSwap<CompiledSchema>,
     active_changes: ActiveChanges,
     uses: IndexUsage,
+    authenticator: Authenticator,
+    registration: Registration,
+    /// The latest result of [`Database::measure`].
+    measured_bytes: AtomicU64,
 }
 
 /// The errors of control-plane calls.
@@ -91,6 +104,13 @@ fn lines(changes: &[Change]) -> String {
     changes.iter().map(|change| format!("\n{change}")).collect()
 }
 
+impl Abort {
+    /// The failure to report. The message of an `INTERNAL_SERVER_ERROR` is for the log, not for the client.
+    pub fn into_failure(self) -> Failure {
+        response::failure(self)
+    }
+}
+
 impl Database {
     /// Opens a database of a node. A schema change that was interrupted goes on while requests are answered. A database without
     /// a catalog is empty, and waits for a schema.
@@ -98,16 +118,9 @@ impl Database {
     /// # Errors
     /// Those of the node.
     pub async fn open(node: Node, database: DatabaseId, limits: Limits) -> Result<Database, Error> {
-        schema_change::adopt(&node, database).await?;
-        let empty = CompiledSchema::new(Version(0), Catalog::default(), &limits);
-        let sequences = Sequences::new(node.clone(), database);
-        let compiled_schema = ArcSwap::from_pointee(empty);
-        let (active_changes, uses) = (ActiveChanges::default(), IndexUsage::default());
-        let inner = Inner { node, id: database, limits, sequences, compiled_schema, active_changes, uses };
-        let opened = Database { inner: Arc::new(inner) };
-        opened.newest().await?;
-        runtime::spawn("schema change", schema_change::resume_interrupted(Arc::downgrade(&opened.inner))).detach();
-        runtime::spawn("sweep", sweep::run(Arc::downgrade(&opened.inner))).detach();
+        let opened = Database::new(node, database, limits);
+        opened.load().await?;
+        opened.spawn_tasks();
         Ok(opened)
     }
 
@@ -154,10 +167,41 @@ impl Database {
         self.inner.id
     }
 
+    /// A handle that has read nothing yet. The first request loads the catalog.
+    fn new(node: Node, id: DatabaseId, limits: Limits) -> Database {
+        let inner = Inner {
+            sequences: Sequences::new(node.clone(), id),
+            compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
+            active_changes: ActiveChanges::default(),
+            uses: IndexUsage::default(),
+            authenticator: Authenticator::new(node.runtime().clone()),
+            registration: Registration::new(id),
+            measured_bytes: AtomicU64::new(0),
+            node,
+            id,
+            limits,
+        };
+        Database { inner: Arc::new(inner) }
+    }
+
+    /// Adopts an older release's pending schema change, and loads the newest catalog.
+    async fn load(&self) -> Result<(), Error> {
+        schema_change::adopt(self.node(), self.id()).await?;
+        self.newest().await.map(drop)
+    }
+
+    fn spawn_tasks(&self) {
+        runtime::spawn("schema change", schema_change::resume_interrupted(Arc::downgrade(&self.inner))).detach();
+        runtime::spawn("sweep", sweep::run(Arc::downgrade(&self.inner))).detach();
+    }
+
+    fn default_deadline(&self) -> runtime::Instant {
+        runtime::now() + Duration::from_millis(self.inner.limits.timeout_ms)
+    }
+
     /// What the newest catalog serves.
     async fn newest(&self) -> Result<Arc<CompiledSchema>, Error> {
-        let deadline = runtime::now() + Duration::from_millis(self.inner.limits.timeout_ms);
-        let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
+        let mut transaction = self.node().begin(Consistency::Strong, self.default_deadline()).await?;
         transaction.read_only();
         Ok(self.compiled_schema(&mut transaction).await?)
     }

@@ -1,0 +1,313 @@
+//! A user's credentials: password hash, sessions and mailed tokens, in one cell outside all collections.
+//!
+//! A token's own cell only leads to the account. The token is valid while the account lists it or its session, so one
+//! write ends any number of tokens.
+
+use super::cells::CellKind;
+use super::time::{DAY, HOUR, MINUTE, SECOND};
+use super::user::User;
+use super::{Digest, Secret, Token, TokenKind, activity, invalid_token};
+use crate::meta::{self, Marker};
+use crate::{Abort, Code, Failure, GlobalId};
+use serde::{Deserialize, Serialize};
+use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::runtime::Runtime;
+use vivarium_storage::{DatabaseId, Key, Space, Version};
+
+const SESSION_IDLE_MAX: u64 = 30 * DAY;
+const SESSION_AGE_MAX: u64 = 90 * DAY;
+/// Sessions per user. A further one ends the one that would expire first.
+const SESSIONS_MAX: usize = 32;
+/// How long a replaced token still works, for requests in flight and for a retried refresh.
+const REFRESH_GRACE: u64 = 30 * SECOND;
+/// Refreshes per session, each of which leaves a cell: more than one every 15 minutes for 90 days.
+const REFRESHES_MAX: u32 = 10_000;
+/// The least time between two mails of one kind to one address.
+const MAIL_INTERVAL_MIN: u64 = MINUTE;
+/// Valid mailed tokens per user and kind. No more are issued until one expires, so a stranger's requests can neither
+/// flood a mailbox nor invalidate a token in it.
+const MAILS_MAX: usize = 5;
+
+/// A session's new token.
+pub struct SignedIn {
+    /// The token.
+    pub token: Secret,
+    /// When the session expires unless it is used.
+    pub expires_at: u64,
+    /// The user's record.
+    pub user: GlobalId,
+}
+
+/// The result of a sign-up.
+pub enum SignedUp {
+    /// The user is signed in.
+    SignedIn(SignedIn),
+    /// The schema requires verification. The client must not learn whether there is a mail, or of which kind.
+    Pending(Option<Mail>),
+}
+
+/// What a mailed token allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum MailKind {
+    /// Verifying the address, for a day.
+    Verify,
+    /// Setting the password, for an hour.
+    Reset,
+}
+
+/// A token to send to a user.
+pub struct Mail {
+    /// The login as it is stored.
+    pub to: String,
+    /// What the token allows.
+    pub kind: MailKind,
+    /// The token.
+    pub token: Secret,
+}
+
+/// A password hash for the server to compare.
+#[derive(Clone)]
+pub struct StoredPassword {
+    /// The user's record.
+    pub user: GlobalId,
+    /// The hash, as the server made it.
+    pub hash: Secret,
+}
+
+/// A user with its credentials.
+pub(crate) struct Account {
+    pub user: User,
+    pub state: AccountState,
+}
+
+/// The stored form of an account.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct AccountState {
+    /// [`User::created`]; `None` if that is the version of this cell.
+    created: Option<Version>,
+    pub password: Option<String>,
+    pub blocked: bool,
+    sessions: Vec<UserSession>,
+    mails: Vec<SentMail>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct UserSession {
+    id: u64,
+    started_at: u64,
+    /// The current token.
+    token: Digest,
+    issued_at: u64,
+    refreshes: u32,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SentMail {
+    token: Digest,
+    pub kind: MailKind,
+    pub to: String,
+    sent_at: u64,
+}
+
+/// The cell of a session's current or replaced token.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SessionToken {
+    user: String,
+    pub session: u64,
+    /// For a replaced token, the end of its grace.
+    pub grace_until: Option<u64>,
+}
+
+impl SessionToken {
+    /// The token and its account, unless the session was ended. It may have expired.
+    pub(crate) fn resolve(
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        digest: Digest,
+    ) -> Result<Option<(SessionToken, Account)>, Error> {
+        // Every change of this cell also writes the account, which joins the read set.
+        let key = CellKind::SessionToken.key(database, &digest.0);
+        let Some(token) = meta::peek::<SessionToken>(transaction, &key)? else { return Ok(None) };
+        let account = Account::by_id(transaction, database, &token.user)?;
+        Ok(account.filter(|account| account.session(token.session).is_some()).map(|account| (token, account)))
+    }
+}
+
+impl Account {
+    /// A user's account. It is empty if none is stored, or if the stored one belongs to a deleted record with this id.
+    pub(crate) fn of(transaction: &mut Transaction, user: User) -> Result<Account, Error> {
+        let mut account = Account { user, state: AccountState::default() };
+        let key = account.key();
+        transaction.depend_on(Space::Meta, &key);
+        if let Some(cell) = transaction.peek(Space::Meta, &key)? {
+            let state: AccountState = meta::decode(&cell.value)?;
+            if state.created.unwrap_or(cell.version) == account.user.created() {
+                account.state = state;
+            }
+        }
+        account.state.created = Some(account.user.created()).filter(|created| *created != Transaction::OWN);
+        Ok(account)
+    }
+
+    pub(super) fn by_id(
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        id: &str,
+    ) -> Result<Option<Account>, Error> {
+        let Some(id) = GlobalId::parse(id) else { return Ok(None) };
+        User::read(transaction, database, id)?.map(|user| Account::of(transaction, user)).transpose()
+    }
+
+    /// The account that a mailed token was issued for. [`Account::mail`] tells whether the token is still valid.
+    pub(crate) fn by_mail(
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        digest: Digest,
+    ) -> Result<Option<Account>, Error> {
+        match meta::peek::<String>(transaction, &CellKind::MailToken.key(database, &digest.0))? {
+            Some(id) => Account::by_id(transaction, database, &id),
+            None => Ok(None),
+        }
+    }
+
+    pub(super) fn key(&self) -> Key {
+        CellKind::Account.key(self.user.database, self.user.id.to_string().as_bytes())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        let AccountState { password, blocked, sessions, mails, .. } = &self.state;
+        password.is_none() && !blocked && sessions.is_empty() && mails.is_empty()
+    }
+
+    pub(crate) fn save(&self, transaction: &mut Transaction) {
+        meta::put(transaction, self.key(), &self.state);
+    }
+
+    pub(crate) fn stored_password(self) -> Option<StoredPassword> {
+        Some(StoredPassword { user: self.user.id, hash: Secret::new(self.state.password?) })
+    }
+
+    /// Whether the hash that the server compared is still this user's.
+    pub(crate) fn has_password(&self, compared: &StoredPassword) -> bool {
+        self.user.id == compared.user && self.state.password.as_deref() == Some(compared.hash.expose())
+    }
+
+    /// Sets the password, and invalidates all mailed tokens.
+    pub(crate) fn set_password(&mut self, hash: &Secret) {
+        self.state.password = Some(hash.expose().to_owned());
+        self.state.mails.clear();
+    }
+
+    pub(crate) fn start_session(
+        &mut self,
+        transaction: &mut Transaction,
+        runtime: &Runtime,
+    ) -> Result<SignedIn, Error> {
+        if self.state.sessions.len() >= SESSIONS_MAX {
+            let first = self.session_expiries(transaction)?.into_iter().min().map(|(_, id)| id);
+            self.end_sessions(transaction, |id| Some(id) == first);
+        }
+        let (token, Token { digest, .. }) = Token::generate(TokenKind::Session, runtime);
+        let (id, now) = (runtime.random(), runtime.now_micros());
+        self.state.sessions.push(UserSession { id, started_at: now, token: digest, issued_at: now, refreshes: 0 });
+        self.put_token(transaction, digest, id, None);
+        Ok(SignedIn { token, expires_at: self.session_expiry(transaction, id)?, user: self.user.id })
+    }
+
+    /// Replaces a session's token. The old token's cell stays as long as the session, to detect its reuse.
+    pub(crate) fn refresh_session(
+        &mut self,
+        transaction: &mut Transaction,
+        id: u64,
+        runtime: &Runtime,
+    ) -> Result<SignedIn, Abort> {
+        let session = self.state.sessions.iter_mut().find(|session| session.id == id).ok_or_else(invalid_token)?;
+        if session.refreshes >= REFRESHES_MAX {
+            let message = format!("A session can be refreshed {REFRESHES_MAX} times: sign in again.");
+            return Err(Failure::new(Code::Unauthenticated, message).into());
+        }
+        let (token, Token { digest, .. }) = Token::generate(TokenKind::Session, runtime);
+        let (replaced, now) = (session.token, runtime.now_micros());
+        *session = UserSession { token: digest, issued_at: now, refreshes: session.refreshes + 1, ..*session };
+        self.put_token(transaction, replaced, id, Some(now + REFRESH_GRACE));
+        self.put_token(transaction, digest, id, None);
+        Marker::Revocation(self.user.database).touch(transaction);
+        Ok(SignedIn { token, expires_at: self.session_expiry(transaction, id)?, user: self.user.id })
+    }
+
+    /// Ends the sessions whose ids `ends` accepts, and invalidates the credential caches of the database.
+    pub(crate) fn end_sessions(&mut self, transaction: &mut Transaction, ends: impl Fn(u64) -> bool) {
+        self.state.sessions.retain(|session| !ends(session.id));
+        Marker::Revocation(self.user.database).touch(transaction);
+    }
+
+    /// When a session expires unless it is used; 0 if it was ended.
+    pub(super) fn session_expiry(&self, transaction: &Transaction, id: u64) -> Result<u64, Error> {
+        let (Some(session), database) = (self.session(id), self.user.database) else { return Ok(0) };
+        // Backups leave out the cells of tokens.
+        if transaction.peek(Space::Meta, &CellKind::SessionToken.key(database, &session.token.0))?.is_none() {
+            return Ok(0);
+        }
+        let used_at = activity::last_use(transaction, database, session.token)?.unwrap_or(0).max(session.issued_at);
+        Ok((used_at + SESSION_IDLE_MAX).min(session.started_at + SESSION_AGE_MAX))
+    }
+
+    /// The expiry and id of each session.
+    pub(crate) fn session_expiries(&self, transaction: &Transaction) -> Result<Vec<(u64, u64)>, Error> {
+        self.state
+            .sessions
+            .iter()
+            .map(|session| Ok((self.session_expiry(transaction, session.id)?, session.id)))
+            .collect()
+    }
+
+    /// Issues a token for the address `to`, unless too many were issued recently.
+    pub(crate) fn issue_mail(
+        &mut self,
+        transaction: &mut Transaction,
+        to: String,
+        kind: MailKind,
+        runtime: &Runtime,
+    ) -> Option<Mail> {
+        let now = runtime.now_micros();
+        self.state.mails.retain(|mail| now < mail.expires_at());
+        let earlier = || self.state.mails.iter().filter(|mail| mail.kind == kind);
+        if earlier().count() >= MAILS_MAX
+            || earlier().any(|mail| mail.to == to && now < mail.sent_at + MAIL_INTERVAL_MIN)
+        {
+            return None;
+        }
+        let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
+        meta::put(transaction, CellKind::MailToken.key(self.user.database, &digest.0), &self.user.id.to_string());
+        self.state.mails.push(SentMail { token: digest, kind, to: to.clone(), sent_at: now });
+        Some(Mail { to, kind, token })
+    }
+
+    /// The mail with this token, unless it was used or has expired.
+    pub(crate) fn mail(&self, digest: Digest, now: u64) -> Option<&SentMail> {
+        self.state.mails.iter().find(|mail| mail.token == digest && now < mail.expires_at())
+    }
+
+    pub(crate) fn invalidate_mails(&mut self, kind: MailKind) {
+        self.state.mails.retain(|mail| mail.kind != kind);
+    }
+
+    fn session(&self, id: u64) -> Option<&UserSession> {
+        self.state.sessions.iter().find(|session| session.id == id)
+    }
+
+    fn put_token(&self, transaction: &mut Transaction, digest: Digest, session: u64, grace_until: Option<u64>) {
+        let token = SessionToken { user: self.user.id.to_string(), session, grace_until };
+        meta::put(transaction, CellKind::SessionToken.key(self.user.database, &digest.0), &token);
+    }
+}
+
+impl SentMail {
+    fn expires_at(&self) -> u64 {
+        match self.kind {
+            MailKind::Verify => self.sent_at + DAY,
+            MailKind::Reset => self.sent_at + HOUR,
+        }
+    }
+}

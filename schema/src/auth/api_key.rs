@@ -1,0 +1,240 @@
+//! API keys. Within its owner a name has one current key, and the keys that rotation replaced until their grace ends.
+
+use super::cells::CellKind;
+use super::time::{self, DAY};
+use super::{Digest, Secret, activity};
+use crate::access::{ADMIN, MONITOR, USER};
+use crate::meta::{self, CLUSTER, Marker};
+use crate::{Code, Failure};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::{DatabaseId, Space};
+
+/// How long a rotated key stays valid by default.
+pub const ROTATION_GRACE: Duration = Duration::from_micros(DAY);
+
+const DEFAULT_LIFETIME: u64 = 90 * DAY;
+/// Keys per owner: every change reads them all.
+const KEYS_MAX: usize = 1_000;
+const ROLES_MAX: usize = 32;
+const NAME_BYTES_MAX: usize = 64;
+
+/// When a new key expires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expiry {
+    /// After 90 days; never for a key with the role `admin`.
+    Default,
+    /// It is valid until revoked.
+    Never,
+    /// After this time.
+    After(Duration),
+}
+
+/// A key to create.
+#[derive(Clone, Debug)]
+pub struct NewKey {
+    /// Unique within its scope.
+    pub name: String,
+    /// The roles that it grants.
+    pub roles: BTreeSet<String>,
+    /// When it expires.
+    pub expiry: Expiry,
+}
+
+/// A key, without its token.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyInfo {
+    /// Its name.
+    pub name: String,
+    /// Its database; `None` for a cluster key.
+    pub database: Option<DatabaseId>,
+    /// The roles that it grants.
+    pub roles: BTreeSet<String>,
+    /// When it was created.
+    pub created_at: u64,
+    /// When it expires.
+    pub expires_at: Option<u64>,
+    /// A time on the last UTC day on which it was used.
+    pub last_used_at: Option<u64>,
+    /// Whether rotation has replaced it.
+    pub rotated: bool,
+}
+
+/// A new key with its token, which cannot be read again.
+pub struct IssuedKey {
+    /// The token.
+    pub token: Secret,
+    /// The key.
+    pub info: KeyInfo,
+    /// Whether this key closed the cluster.
+    pub first: bool,
+}
+
+/// The result of installing a given token as a cluster admin key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Installed {
+    /// The token is now a key.
+    Created,
+    /// It was one already.
+    Unchanged,
+    /// It was revoked, rotated or replaced earlier, or has expired. Nothing was changed.
+    Revoked,
+}
+
+/// The stored form of a key.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ApiKey {
+    pub owner: DatabaseId,
+    pub digest: Digest,
+    pub name: String,
+    pub roles: BTreeSet<String>,
+    pub created_at: u64,
+    pub expires_at: Option<u64>,
+    pub rotated: bool,
+}
+
+/// What remains of a revoked key. It names the key in the log, and keeps a key file from installing it again.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct RevokedKey {
+    pub name: String,
+    pub revoked_at: u64,
+}
+
+/// All keys of one owner, by name and age.
+pub(crate) struct KeyRing(pub Vec<ApiKey>);
+
+impl KeyInfo {
+    /// The key that a cell of the meta space holds, if any. For reading backups; the last use is left out.
+    pub fn from_cell(key: &[u8], value: &[u8]) -> Option<KeyInfo> {
+        let (_, CellKind::ApiKey, _) = CellKind::split(key)? else { return None };
+        Some(meta::decode::<ApiKey>(value).ok()?.info())
+    }
+}
+
+impl ApiKey {
+    pub(crate) fn new(owner: DatabaseId, digest: Digest, new: NewKey, now: u64) -> Result<ApiKey, Failure> {
+        new.roles.iter().chain([&new.name]).try_for_each(|name| check_key_name(name))?;
+        validate(owner, &new).map_err(|message| Failure::new(Code::BadUserInput, message))?;
+        let NewKey { name, roles, expiry } = new;
+        let expires_at = match expiry {
+            Expiry::Default if !roles.contains(ADMIN) => Some(now + DEFAULT_LIFETIME),
+            Expiry::Default | Expiry::Never => None,
+            Expiry::After(lifetime) => Some(now + time::micros(lifetime)),
+        };
+        Ok(ApiKey { owner, digest, name, roles, created_at: now, expires_at, rotated: false })
+    }
+
+    pub(crate) fn is_cluster_admin(&self) -> bool {
+        self.owner == CLUSTER && self.roles.contains(ADMIN)
+    }
+
+    pub(crate) fn has_expired(&self, now: u64) -> bool {
+        self.expires_at.is_some_and(|expiry| expiry <= now)
+    }
+
+    pub(crate) fn is_current(&self, now: u64) -> bool {
+        !self.rotated && !self.has_expired(now)
+    }
+
+    pub(crate) fn info(&self) -> KeyInfo {
+        let ApiKey { owner, name, roles, created_at, expires_at, rotated, .. } = self.clone();
+        let database = (owner != CLUSTER).then_some(owner);
+        KeyInfo { name, database, roles, created_at, expires_at, last_used_at: None, rotated }
+    }
+
+    pub(crate) fn save(&self, transaction: &mut Transaction) {
+        meta::put(transaction, CellKind::ApiKey.key(self.owner, &self.digest.0), self);
+    }
+
+    /// Writes a successor with the same lifetime, and lets this key expire after `grace`.
+    pub(crate) fn rotate(&self, transaction: &mut Transaction, digest: Digest, grace: Duration, now: u64) -> ApiKey {
+        if grace.is_zero() {
+            // Unlike an expiry, a revocation does not depend on the clocks of other nodes.
+            self.revoke(transaction, now);
+        } else {
+            let expiry = self.expires_at.unwrap_or(u64::MAX).min(now + time::micros(grace));
+            ApiKey { expires_at: Some(expiry), rotated: true, ..self.clone() }.save(transaction);
+            Marker::Revocation(self.owner).touch(transaction);
+        }
+        let expires_at = self.expires_at.map(|expiry| now + expiry.saturating_sub(self.created_at));
+        let successor = ApiKey { digest, created_at: now, expires_at, ..self.clone() };
+        successor.save(transaction);
+        successor
+    }
+
+    pub(crate) fn revoke(&self, transaction: &mut Transaction, now: u64) {
+        transaction.delete(Space::Meta, CellKind::ApiKey.key(self.owner, &self.digest.0));
+        let revoked = RevokedKey { name: self.name.clone(), revoked_at: now };
+        meta::put(transaction, CellKind::RevokedKey.key(self.owner, &self.digest.0), &revoked);
+        Marker::Revocation(self.owner).touch(transaction);
+    }
+}
+
+impl KeyRing {
+    pub(crate) async fn read(transaction: &mut Transaction, owner: DatabaseId) -> Result<KeyRing, Error> {
+        let mut keys: Vec<ApiKey> = meta::get_all(transaction, CellKind::ApiKey.range(owner)).await?;
+        keys.sort_by(|one, other| (&one.name, one.created_at).cmp(&(&other.name, other.created_at)));
+        Ok(KeyRing(keys))
+    }
+
+    /// The newest key of a name. It may have expired.
+    pub(crate) fn named(&self, name: &str) -> Result<&ApiKey, Failure> {
+        self.0.iter().find(|key| key.name == name && !key.rotated).ok_or_else(|| {
+            Failure::new(Code::NotFound, format!("There is no key named {name}: `vivarium key list` shows all."))
+        })
+    }
+
+    pub(crate) fn check_room(&self) -> Result<(), Failure> {
+        if self.0.len() < KEYS_MAX {
+            return Ok(());
+        }
+        Err(Failure::new(
+            Code::PreconditionFailed,
+            format!("The limit of {KEYS_MAX} keys is reached: revoke one first."),
+        ))
+    }
+
+    /// Revokes all keys of a name, rotated ones included.
+    pub(crate) fn revoke(&self, transaction: &mut Transaction, name: &str, now: u64) {
+        self.0.iter().filter(|key| key.name == name).for_each(|key| key.revoke(transaction, now));
+    }
+
+    pub(crate) fn describe(&self, transaction: &Transaction) -> Result<Vec<KeyInfo>, Error> {
+        let describe = |key: &ApiKey| {
+            Ok(KeyInfo { last_used_at: activity::last_use(transaction, key.owner, key.digest)?, ..key.info() })
+        };
+        self.0.iter().map(describe).collect()
+    }
+}
+
+/// Checks the name of a key, or of one of its roles.
+///
+/// # Errors
+/// `BAD_USER_INPUT`.
+pub fn check_key_name(name: &str) -> Result<(), Failure> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte);
+    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
+        return Ok(());
+    }
+    let message =
+        format!("Names of keys and roles have 1 to {NAME_BYTES_MAX} ASCII letters, digits, `_`, `-`, `.` or `:`.");
+    Err(Failure::new(Code::BadUserInput, message))
+}
+
+fn validate(owner: DatabaseId, NewKey { roles, expiry, .. }: &NewKey) -> Result<(), String> {
+    if !(1..=ROLES_MAX).contains(&roles.len()) {
+        return Err(format!("A key has 1 to {ROLES_MAX} roles."));
+    }
+    if roles.contains(USER) {
+        return Err("The role user is reserved for signed-in users: give the key a role of its own.".into());
+    }
+    if roles.contains(MONITOR) && owner != CLUSTER {
+        return Err("The role monitor covers all databases: create a cluster key for it.".into());
+    }
+    if *expiry == Expiry::After(Duration::ZERO) {
+        return Err("The key would expire immediately: choose a longer lifetime.".into());
+    }
+    Ok(())
+}

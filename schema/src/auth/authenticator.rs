@@ -1,0 +1,163 @@
+//! Turns a session into an identity, with a cache of verified credentials.
+//!
+//! The revocation marker validates the cache but never joins a read set: only the caller's own cells do. Invalid
+//! credentials are not cached, so they cannot evict valid ones.
+
+use super::activity::ActivityQueue;
+use super::credential::{Credential, Verifier, user_principal};
+use super::session::admin_principal;
+use super::user::Directory;
+use super::{Claim, Digest, Identity, Jwt, Origin, Refusal, Session, Token, TokenKind, ViewAs};
+use crate::access::Principal;
+use crate::meta::{CLUSTER, Marker};
+use crate::{Abort, Code, Failure, GlobalId};
+use quick_cache::sync::{Cache, DefaultLifecycle};
+use quick_cache::{OptionsBuilder, Weighter};
+use std::hash::{BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+use vivarium_consensus::Transaction;
+use vivarium_storage::runtime::Runtime;
+use vivarium_storage::{Key, Space};
+
+/// Cached credentials per database, of under 1 KiB each.
+const CACHED_MAX: usize = 16_384;
+/// A JWT counts as this many, because it holds its claims.
+const JWT_WEIGHT: u64 = 4;
+/// Fixed, because the default depends on the number of cores and would not be deterministic.
+const SHARDS: usize = 8;
+
+/// Authenticates the callers of one database.
+pub(crate) struct Authenticator {
+    pub activity: ActivityQueue,
+    cache: Cache<Digest, Arc<Credential>, CredentialWeighter, BuildHasherDefault<DefaultHasher>>,
+    runtime: Runtime,
+    admin: Arc<Principal>,
+    public: Arc<Principal>,
+    closed_key: Key,
+}
+
+#[derive(Clone, Copy)]
+enum Bearer<'a> {
+    Token(&'a Token),
+    Jwt(&'a Jwt),
+}
+
+/// A principal, and whether its roles hold for the whole cluster.
+type Caller = (Arc<Principal>, bool);
+
+#[derive(Clone)]
+struct CredentialWeighter;
+
+impl Weighter<Digest, Arc<Credential>> for CredentialWeighter {
+    fn weight(&self, _: &Digest, credential: &Arc<Credential>) -> u64 {
+        if credential.principal.claims.is_some() { JWT_WEIGHT } else { 1 }
+    }
+}
+
+impl Authenticator {
+    pub(crate) fn new(runtime: Runtime) -> Authenticator {
+        let options = OptionsBuilder::new()
+            .shards(SHARDS)
+            .estimated_items_capacity(CACHED_MAX)
+            .weight_capacity(CACHED_MAX as u64)
+            .build()
+            .expect("the capacities are given");
+        Authenticator {
+            activity: ActivityQueue::default(),
+            cache: Cache::with_options(options, CredentialWeighter, Default::default(), DefaultLifecycle::default()),
+            runtime,
+            admin: Arc::new(admin_principal()),
+            public: Arc::default(),
+            closed_key: Marker::Closed.key(),
+        }
+    }
+
+    /// The caller as of the transaction's snapshot. Whatever could revoke it joins the read set.
+    pub(crate) fn identify(
+        &self,
+        session: &Session,
+        directory: Directory<'_>,
+        transaction: &mut Transaction,
+    ) -> Result<Identity, Refusal> {
+        let open = matches!(session.claim, Claim::Development(_)) || !Marker::Closed.is_set(transaction);
+        let (principal, cluster_wide) = match &session.claim {
+            Claim::Assumed(principal) => (principal.clone(), true),
+            Claim::Token(token) => self.verify(Bearer::Token(token), directory, transaction)?,
+            Claim::Jwt(jwt) => self.verify(Bearer::Jwt(jwt), directory, transaction)?,
+            Claim::Anonymous(origin) | Claim::Development(origin) if open => {
+                self.while_open(*origin, directory, transaction)
+            }
+            Claim::Anonymous(_) | Claim::Development(_) => (self.public.clone(), false),
+        };
+        let (principal, cluster_wide) = match &session.view_as {
+            Some(target) => (Arc::new(impersonate(&principal, target, directory, transaction)?), false),
+            None => (principal, cluster_wide),
+        };
+        let user = directory.catalog.account.zip(principal.user);
+        let user = user.map(|(account, document)| GlobalId { collection: account.collection, document });
+        Ok(Identity { principal, cluster_wide, open, accounts: directory.has_passwords(), user })
+    }
+
+    fn while_open(&self, origin: Origin, directory: Directory<'_>, transaction: &mut Transaction) -> Caller {
+        transaction.depend_on(Space::Meta, &self.closed_key);
+        match origin {
+            Origin::Local => (self.admin.clone(), true),
+            // Another database may have rules, which a page could bypass with a cluster key of its own making.
+            Origin::ForeignPage if !directory.catalog.has_rules() => {
+                (self.admin.clone(), !Marker::Registry.is_set(transaction))
+            }
+            Origin::ForeignPage | Origin::Remote => (self.public.clone(), false),
+        }
+    }
+
+    fn verify(
+        &self,
+        bearer: Bearer<'_>,
+        directory: Directory<'_>,
+        transaction: &mut Transaction,
+    ) -> Result<Caller, Refusal> {
+        let mut verifier =
+            Verifier { transaction, directory, activity: &self.activity, now: self.runtime.now_micros() };
+        let (digest, jwt) = match bearer {
+            Bearer::Token(token) => (token.digest, None),
+            Bearer::Jwt(jwt) => (jwt.digest, Some(jwt)),
+        };
+        let credential = match self.cache.get(&digest) {
+            Some(cached) if verifier.still_holds(&cached, jwt)? => cached,
+            _ => {
+                let verified = Arc::new(match bearer {
+                    Bearer::Token(token) => match token.kind {
+                        TokenKind::Key => verifier.api_key(digest)?,
+                        TokenKind::Session => verifier.session(digest)?,
+                        TokenKind::Mail => return Err(Refusal::invalid("a mailed token is not a bearer token")),
+                    },
+                    Bearer::Jwt(jwt) => verifier.jwt(jwt)?,
+                });
+                self.cache.insert(digest, verified.clone());
+                verified
+            }
+        };
+        credential.guard(transaction);
+        Ok((credential.principal.clone(), credential.owner == CLUSTER))
+    }
+}
+
+fn impersonate(
+    caller: &Principal,
+    target: &ViewAs,
+    directory: Directory<'_>,
+    transaction: &mut Transaction,
+) -> Result<Principal, Abort> {
+    if !caller.is_admin() {
+        return Err(Failure::new(Code::Forbidden, "Only an admin can view the database as another caller.").into());
+    }
+    let principal = match target {
+        ViewAs::User(name) => user_principal(&directory.find(transaction, name)?),
+        ViewAs::Roles(roles) => {
+            let name = format!("role={}", Vec::from_iter(roles.iter().map(String::as_str)).join(","));
+            Principal { roles: roles.clone(), name, ..Principal::default() }
+        }
+    };
+    let name = format!("{} as {}", super::audit::actor(&caller.name), principal.name);
+    Ok(Principal { name, ..principal })
+}

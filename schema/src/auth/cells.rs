@@ -1,0 +1,36 @@
+//! The keys of credential cells: `[0b][owner u32][kind][id]`. See docs/format.md, "Credentials".
+
+use crate::meta::{self, CREDENTIALS};
+use vivarium_storage::{DatabaseId, Key, KeyRange};
+
+/// What a credential cell holds. The numbers are stored, and never reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CellKind {
+    ApiKey = 1,
+    RevokedKey = 2,
+    Account = 3,
+    SessionToken = 4,
+    MailToken = 5,
+    NotBefore = 6,
+    LastUse = 7,
+    CursorKey = 8,
+}
+
+impl CellKind {
+    pub(crate) fn key(self, owner: DatabaseId, id: &[u8]) -> Key {
+        meta::key(CREDENTIALS, owner, &[&[self as u8][..], id].concat())
+    }
+
+    pub(crate) fn range(self, owner: DatabaseId) -> KeyRange {
+        KeyRange::prefix(&self.key(owner, &[]))
+    }
+
+    /// The owner, kind and id of a key; `None` for other keys, and for kinds of later releases.
+    pub(crate) fn split(key: &[u8]) -> Option<(DatabaseId, CellKind, &[u8])> {
+        use CellKind::*;
+        let (owner, rest) = meta::split(CREDENTIALS, key)?;
+        let (tag, id) = rest.split_first()?;
+        let kinds = [ApiKey, RevokedKey, Account, SessionToken, MailToken, NotBefore, LastUse, CursorKey];
+        Some((owner, kinds.into_iter().find(|kind| *kind as u8 == *tag)?, id))
+    }
+}

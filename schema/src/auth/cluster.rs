@@ -1,0 +1,44 @@
+//! What access control needs of the cluster: a release that enforces it on every member, and a shared key for cursors.
+
+use super::cells::CellKind;
+use crate::{Abort, Code, Failure, meta};
+use vivarium_consensus::{FeatureLevel, Node, Transaction};
+use vivarium_storage::DatabaseId;
+use vivarium_storage::runtime::Runtime;
+
+/// The key that signs a database's snapshot cursors. It exists once the first API key does, and never changes.
+///
+/// # Errors
+/// Those of the transaction.
+pub async fn cursor_key(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<[u8; 32]>, Abort> {
+    Ok(meta::peek(transaction, &CellKind::CursorKey.key(database, &[]))?)
+}
+
+/// Writes a database's cursor key, unless it has one.
+pub(crate) fn create_cursor_key(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    runtime: &Runtime,
+) -> Result<(), Abort> {
+    let key = CellKind::CursorKey.key(database, &[]);
+    if meta::get::<[u8; 32]>(transaction, &key)?.is_none() {
+        let secret: [u8; 32] = std::array::from_fn(|_| runtime.random() as u8);
+        meta::put(transaction, key, &secret);
+    }
+    Ok(())
+}
+
+/// Fails while a member runs a release without access control. Once the transaction commits, no such node can join.
+pub(crate) async fn require_level(node: &Node, transaction: &mut Transaction) -> Result<(), Abort> {
+    let outdated = node.members_below(FeatureLevel::ACCESS_CONTROL).await?;
+    if outdated.is_empty() {
+        return Ok(transaction.require_level(FeatureLevel::ACCESS_CONTROL)?);
+    }
+    let nodes: Vec<String> = outdated.iter().map(|node| format!("node {node}")).collect();
+    let message = format!(
+        "Older releases ignore keys, accounts, access rules and further databases. Finish the upgrade first: this \
+         release is not known to run on {}.",
+        nodes.join(", ")
+    );
+    Err(Failure::new(Code::PreconditionFailed, message).into())
+}

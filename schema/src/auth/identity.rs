@@ -1,0 +1,98 @@
+//! The outcome of authentication: an identity with its privileges, or a refusal.
+
+use crate::access::{MONITOR, Principal};
+use crate::{Abort, Code, Failure, GlobalId};
+use std::sync::Arc;
+
+/// An authenticated caller of one database.
+#[derive(Clone, Debug)]
+pub struct Identity {
+    /// The input of authorization.
+    pub principal: Arc<Principal>,
+    /// Whether its roles also hold for the cluster and for all other databases.
+    pub cluster_wide: bool,
+    /// Whether local callers need no credential: no key exists yet, or this is a development session.
+    pub open: bool,
+    /// Whether the database has password sign-in.
+    pub accounts: bool,
+    /// The caller's user record.
+    pub user: Option<GlobalId>,
+}
+
+/// What an API key or an audit log belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The cluster with all its databases.
+    Cluster,
+    /// One database.
+    Database,
+}
+
+/// A failed authentication.
+#[derive(Debug)]
+pub struct Refusal {
+    /// The error for the client.
+    pub abort: Abort,
+    /// Why the credential is invalid. For the log only.
+    pub reason: Option<String>,
+}
+
+impl Identity {
+    /// Whether it manages this database.
+    pub fn is_admin(&self) -> bool {
+        self.principal.is_admin()
+    }
+
+    /// Whether it manages members, databases and cluster keys.
+    pub fn is_cluster_admin(&self) -> bool {
+        self.cluster_wide && self.is_admin()
+    }
+
+    /// Whether it may read the cluster's status and metrics.
+    pub fn is_cluster_monitor(&self) -> bool {
+        self.cluster_wide && (self.is_admin() || self.principal.roles.contains(MONITOR))
+    }
+
+    pub(crate) fn require_admin(&self, scope: Scope) -> Result<(), Failure> {
+        let message = match scope {
+            Scope::Cluster if !self.is_cluster_admin() => "This needs a cluster key with the role admin.",
+            Scope::Database if !self.is_admin() => "This needs a key with the role admin.",
+            Scope::Cluster | Scope::Database => return Ok(()),
+        };
+        Err(Failure::new(Code::Forbidden, message))
+    }
+}
+
+impl Refusal {
+    pub(super) fn invalid(reason: impl Into<String>) -> Refusal {
+        Refusal { abort: invalid_token().into(), reason: Some(reason.into()) }
+    }
+}
+
+impl From<Abort> for Refusal {
+    fn from(abort: Abort) -> Refusal {
+        Refusal { abort, reason: None }
+    }
+}
+
+impl From<vivarium_consensus::Error> for Refusal {
+    fn from(error: vivarium_consensus::Error) -> Refusal {
+        Abort::from(error).into()
+    }
+}
+
+impl From<Refusal> for Abort {
+    fn from(refusal: Refusal) -> Abort {
+        refusal.abort
+    }
+}
+
+/// The answer to every invalid token, whatever is wrong with it.
+pub fn invalid_token() -> Failure {
+    Failure::new(Code::Unauthenticated, "This token is not valid: sign in again.")
+}
+
+/// The answer to an unknown login and to a wrong password alike.
+pub fn wrong_password() -> Failure {
+    Failure::new(Code::Unauthenticated, "Address or password is wrong.")
+}

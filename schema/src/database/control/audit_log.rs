@@ -1,0 +1,47 @@
+//! Reading and checking the audit log.
+
+use super::Retry;
+use crate::auth::{AuditEntry, AuditReport, Scope, audit};
+use crate::{Abort, Database, Session};
+
+impl Database {
+    /// Up to `limit` entries (1 to 1,000) before a sequence number, newest first.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; those of the node.
+    pub async fn audit_log(
+        &self,
+        session: &Session,
+        scope: Scope,
+        before: Option<u64>,
+        limit: usize,
+    ) -> Result<Vec<AuditEntry>, Abort> {
+        let mut attempt = Retry::new(self).begin_as_admin(session, scope).await?;
+        Ok(audit::page(&mut attempt.transaction, attempt.owner, before, limit).await?)
+    }
+
+    /// Checks the hash chain.
+    ///
+    /// # Errors
+    /// As [`Database::audit_log`].
+    pub async fn verify_audit_log(&self, session: &Session, scope: Scope) -> Result<AuditReport, Abort> {
+        let mut attempt = Retry::new(self).begin_as_admin(session, scope).await?;
+        attempt.transaction.read_only();
+        Ok(audit::verify(&mut attempt.transaction, attempt.owner).await?)
+    }
+
+    /// Appends an entry in a commit of its own, for an action that has no transaction in this crate.
+    ///
+    /// # Errors
+    /// As [`Database::audit_log`].
+    pub async fn record_audit(&self, session: &Session, scope: Scope, action: &str, detail: &str) -> Result<(), Abort> {
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(session, scope).await?;
+            attempt.audit(action, detail)?;
+            if retry.commit(attempt).await? {
+                return Ok(());
+            }
+        }
+    }
+}

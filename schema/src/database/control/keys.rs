@@ -1,0 +1,154 @@
+//! Creating, listing, rotating and revoking API keys. The first key closes all databases for good.
+
+use super::{Attempt, Retry};
+use crate::access::ADMIN;
+use crate::auth::api_key::{ApiKey, KeyRing, RevokedKey};
+use crate::auth::cells::CellKind;
+use crate::auth::{self, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Scope, Token, TokenKind};
+use crate::database::registry;
+use crate::meta::{self, CLUSTER, Marker};
+use crate::{Abort, Code, Database, Failure, Session};
+use std::time::Duration;
+use vivarium_storage::Space;
+
+impl Database {
+    /// The keys of a scope, by name.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; those of the node.
+    pub async fn keys(&self, session: &Session, scope: Scope) -> Result<Vec<KeyInfo>, Abort> {
+        let mut attempt = Retry::new(self).begin_as_admin(session, scope).await?;
+        Ok(attempt.key_ring().await?.describe(&attempt.transaction)?)
+    }
+
+    /// Creates a key.
+    ///
+    /// # Errors
+    /// As [`Database::keys`]; `BAD_USER_INPUT`; `UNIQUE_VIOLATION` if the name is taken; `PRECONDITION_FAILED` during an
+    /// upgrade, at the limit of keys, and for a first key that is not a cluster admin's.
+    pub async fn create_key(&self, session: &Session, scope: Scope, new: NewKey) -> Result<IssuedKey, Abort> {
+        let (token, Token { digest, .. }) = Token::generate(TokenKind::Key, self.node().runtime());
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(session, scope).await?;
+            let key = ApiKey::new(attempt.owner, digest, new.clone(), attempt.now)?;
+            let ring = attempt.key_ring().await?;
+            if ring.named(&key.name).is_ok() {
+                let message = format!("A key named {} exists: rotate it, revoke it, or choose another name.", key.name);
+                return Err(Failure::new(Code::UniqueViolation, message).into());
+            }
+            ring.check_room()?;
+            let first = attempt.add_key(&key, "key.create").await?;
+            if retry.commit(attempt).await? {
+                return Ok(IssuedKey { token, info: key.info(), first });
+            }
+        }
+    }
+
+    /// Gives a key a new token and restarts its lifetime. The old token stays valid for `grace`.
+    ///
+    /// # Errors
+    /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` at the limit of keys.
+    pub async fn rotate_key(
+        &self,
+        session: &Session,
+        scope: Scope,
+        name: &str,
+        grace: Duration,
+    ) -> Result<IssuedKey, Abort> {
+        let (token, Token { digest, .. }) = Token::generate(TokenKind::Key, self.node().runtime());
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(session, scope).await?;
+            let ring = attempt.key_ring().await?;
+            ring.check_room()?;
+            let key = ring.named(name)?.rotate(&mut attempt.transaction, digest, grace, attempt.now);
+            attempt.audit("key.rotate", name)?;
+            if retry.commit(attempt).await? {
+                return Ok(IssuedKey { token, info: key.info(), first: false });
+            }
+        }
+    }
+
+    /// Revokes a key, with its rotated tokens.
+    ///
+    /// # Errors
+    /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` for the last cluster admin key.
+    pub async fn revoke_key(&self, session: &Session, scope: Scope, name: &str) -> Result<(), Abort> {
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(session, scope).await?;
+            let (ring, now) = (attempt.key_ring().await?, attempt.now);
+            let is_admin = |key: &ApiKey| key.is_cluster_admin() && key.is_current(now);
+            if is_admin(ring.named(name)?) && ring.0.iter().filter(|key| is_admin(key)).count() == 1 {
+                let message = format!("{name} is the cluster's last admin key: create another one first.");
+                return Err(Failure::new(Code::PreconditionFailed, message).into());
+            }
+            ring.revoke(&mut attempt.transaction, name, now);
+            attempt.audit("key.revoke", name)?;
+            if retry.commit(attempt).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// See [`crate::database::Databases::install_key`].
+    pub(in crate::database) async fn install_key(&self, name: &str, token: Token) -> Result<Installed, Abort> {
+        let unsuitable =
+            || Failure::new(Code::BadUserInput, "This token cannot be an admin key: use a new vivk_ token.");
+        if token.kind != TokenKind::Key {
+            return Err(unsuitable().into());
+        }
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(&Session::admin(), Scope::Cluster).await?;
+            let ring = attempt.key_ring().await?;
+            let revoked: Option<RevokedKey> =
+                meta::get(&mut attempt.transaction, &CellKind::RevokedKey.key(CLUSTER, &token.digest.0))?;
+            match ring.0.iter().find(|key| key.digest == token.digest) {
+                Some(key) if !key.is_cluster_admin() => return Err(unsuitable().into()),
+                Some(key) if key.is_current(attempt.now) => return Ok(Installed::Unchanged),
+                None if revoked.is_none() => {}
+                _ => return Ok(Installed::Revoked),
+            }
+            let new = NewKey { name: name.to_owned(), roles: [ADMIN.to_owned()].into(), expiry: Expiry::Never };
+            let key = ApiKey::new(CLUSTER, token.digest, new, attempt.now)?;
+            ring.revoke(&mut attempt.transaction, name, attempt.now);
+            attempt.add_key(&key, "key.install").await?;
+            if retry.commit(attempt).await? {
+                return Ok(Installed::Created);
+            }
+        }
+    }
+}
+
+impl Attempt<'_> {
+    async fn key_ring(&mut self) -> Result<KeyRing, Abort> {
+        Ok(KeyRing::read(&mut self.transaction, self.owner).await?)
+    }
+
+    /// Writes a new key. Returns whether it is the first.
+    async fn add_key(&mut self, key: &ApiKey, action: &str) -> Result<bool, Abort> {
+        let (node, transaction) = (self.database.node(), &mut self.transaction);
+        auth::require_level(node, transaction).await?;
+        transaction.depend_on(Space::Meta, &Marker::Closed.key());
+        let first = !Marker::Closed.is_set(transaction);
+        if key.is_cluster_admin() {
+            // Not only with the first key: after a restore of another database alone, `main` has no cursor key.
+            for database in registry::all(transaction).await?.iter().filter(|database| !database.purging) {
+                auth::create_cursor_key(transaction, database.id, node.runtime())?;
+            }
+        } else if first {
+            let message = "The first key closes all databases, so it must be a cluster admin key: run `vivarium key \
+                           create admin --role admin` first.";
+            return Err(Failure::new(Code::PreconditionFailed, message).into());
+        }
+        if first {
+            Marker::Closed.touch(transaction);
+        }
+        key.save(transaction);
+        let roles = Vec::from_iter(key.roles.iter().map(String::as_str)).join(", ");
+        self.audit(action, &format!("{} ({roles})", key.name))?;
+        Ok(first)
+    }
+}

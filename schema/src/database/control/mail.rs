@@ -1,0 +1,164 @@
+//! Sign-up, and the mailed tokens that prove ownership of an address.
+//!
+//! Verification starts no session, because a stranger may have registered the address and chosen its password. The
+//! owner then gets in only by a reset, which replaces that password and ends all sessions.
+
+use super::{Attempt, Retry};
+use crate::auth::account::Account;
+use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, Token, normalize_login};
+use crate::{Abort, Code, Database, Failure, GlobalId};
+use vivarium_storage::Space;
+
+/// The longest mail address.
+const LOGIN_BYTES_MAX: usize = 254;
+
+impl Database {
+    /// Creates a user with a password, under the schema's CREATE rules. `data_json` holds the record's other fields.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` if the schema has no `@account(login:)`; `UNIQUE_VIOLATION` for a taken login, unless the schema
+    /// verifies logins; those of creating a record.
+    pub async fn sign_up(&self, login: &str, hash: &Secret, data_json: Option<&str>) -> Result<SignedUp, Abort> {
+        let normalized = normalize_login(login);
+        if !(1..=LOGIN_BYTES_MAX).contains(&normalized.len()) || normalized.contains(char::is_control) {
+            let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
+            return Err(Failure::new(Code::BadUserInput, message).into());
+        }
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin().await?;
+            let signed_up = match attempt.account_by_login(login)? {
+                None => {
+                    let mut account = attempt.create_user(&normalized, data_json).await?;
+                    account.set_password(hash);
+                    attempt.welcome(account)?
+                }
+                Some(account) => {
+                    // Rehearse the sign-up as if the login were free, so that its errors reveal nothing about the login.
+                    let mut rehearsal = retry.begin().await?;
+                    if let Some(entry) = rehearsal.directory().0.login_entry(&normalized) {
+                        rehearsal.transaction.delete(Space::Index, entry);
+                    }
+                    rehearsal.create_user(&normalized, data_json).await?;
+                    attempt.offer_reset(account)?
+                }
+            };
+            if retry.commit(attempt).await? {
+                return Ok(signed_up);
+            }
+        }
+    }
+
+    /// Issues a token to mail to a user. `None` if there is nothing to send, which the client must not learn.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
+    pub async fn request_mail(&self, login: &str, kind: MailKind) -> Result<Option<Mail>, Abort> {
+        let request = |attempt: &mut Attempt<'_>| {
+            Ok(attempt.account_by_login(login)?.and_then(|mut account| attempt.issue_mail(&mut account, kind)))
+        };
+        Retry::new(self).run(request).await
+    }
+
+    /// Marks a login as verified.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address; as
+    /// [`Database::request_mail`].
+    pub async fn verify_login(&self, token: Token) -> Result<GlobalId, Abort> {
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin().await?;
+            let account = attempt.redeem(token, MailKind::Verify).await?;
+            account.save(&mut attempt.transaction);
+            if retry.commit(attempt).await? {
+                return Ok(account.user.id);
+            }
+        }
+    }
+
+    /// Sets the password, marks the login as verified, and replaces all of the user's sessions by a new one.
+    ///
+    /// # Errors
+    /// As [`Database::verify_login`].
+    pub async fn reset_password(&self, token: Token, new_hash: &Secret) -> Result<SignedIn, Abort> {
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin().await?;
+            let mut account = attempt.redeem(token, MailKind::Reset).await?;
+            account.set_password(new_hash);
+            account.end_sessions(&mut attempt.transaction, |_| true);
+            let signed_in = attempt.start_session(account)?;
+            if retry.commit(attempt).await? {
+                return Ok(signed_in);
+            }
+        }
+    }
+}
+
+impl Attempt<'_> {
+    async fn create_user(&mut self, login: &str, data_json: Option<&str>) -> Result<Account, Abort> {
+        let document = self.database.create_account(&mut self.transaction, login, data_json).await?;
+        self.database.check_write(&mut self.transaction)?;
+        let collection = self.catalog.account.expect("a user was created").collection;
+        let deleted = || Failure::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
+        Ok(self.account_by_id(GlobalId { collection, document })?.ok_or_else(deleted)?)
+    }
+
+    /// Completes the sign-up of a new user.
+    fn welcome(&mut self, mut account: Account) -> Result<SignedUp, Abort> {
+        if account.user.verified(&self.catalog).is_none() {
+            return self.start_session(account).map(SignedUp::SignedIn);
+        }
+        account.save(&mut self.transaction);
+        Ok(SignedUp::Pending(self.issue_mail(&mut account, MailKind::Verify)))
+    }
+
+    /// Completes a sign-up with a taken login.
+    fn offer_reset(&mut self, mut account: Account) -> Result<SignedUp, Failure> {
+        if account.user.verified(&self.catalog).is_none() {
+            return Err(Failure::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
+        }
+        // Saved even without a mail, so that the answer waits for a commit as that for a new login does.
+        account.save(&mut self.transaction);
+        // The owner must not confirm the earlier sign-up's password by following the wrong mail.
+        account.invalidate_mails(MailKind::Verify);
+        Ok(SignedUp::Pending(self.issue_mail(&mut account, MailKind::Reset)))
+    }
+
+    /// Issues a token and saves the account, if the user may have one of this kind.
+    fn issue_mail(&mut self, account: &mut Account, kind: MailKind) -> Option<Mail> {
+        let Account { user, state } = &*account;
+        let applies = match kind {
+            MailKind::Verify => user.verified(&self.catalog) == Some(false),
+            // A first password would let the user of an outside issuer bypass that issuer's second factor.
+            MailKind::Reset => state.password.is_some() || user.subject(&self.catalog).is_none(),
+        };
+        let to = user.login(&self.catalog).filter(|_| applies && !state.blocked)?.to_owned();
+        let mail = account.issue_mail(&mut self.transaction, to, kind, self.database.node().runtime())?;
+        account.save(&mut self.transaction);
+        Some(mail)
+    }
+
+    /// Uses up a token, which proves the address. The caller saves the account.
+    async fn redeem(&mut self, token: Token, kind: MailKind) -> Result<Account, Abort> {
+        self.require_passwords()?;
+        let now = self.now;
+        let (directory, transaction) = self.directory();
+        let accepts = |account: &Account| {
+            let sent_to = account.mail(token.digest, now).filter(|mail| mail.kind == kind).map(|mail| &*mail.to);
+            directory.covers(account.user.id)
+                && !account.state.blocked
+                && sent_to.is_some()
+                && sent_to == account.user.login(directory.catalog)
+        };
+        let mut account = Account::by_mail(transaction, directory.database, token.digest)?
+            .filter(accepts)
+            .ok_or_else(|| Failure::new(Code::Unauthenticated, "This token is not valid: request a new mail."))?;
+        account.invalidate_mails(kind);
+        if account.user.verified(&self.catalog) == Some(false) {
+            self.database.mark_verified(&mut self.transaction, account.user.id.document).await?;
+        }
+        Ok(account)
+    }
+}

@@ -1,0 +1,140 @@
+//! What admins do with users: list, block, unblock and sign out.
+
+use super::{Attempt, Retry};
+use crate::auth::account::Account;
+use crate::auth::user::User;
+use crate::auth::{self, MailKind, Scope, UserInfo, credential};
+use crate::{Abort, Database, GlobalId, Session};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::{Document, Space, key};
+
+const PAGE_MAX: usize = 1_000;
+
+#[derive(Clone, Copy, PartialEq)]
+enum UserAction {
+    Block,
+    Unblock,
+    SignOut,
+}
+
+impl Database {
+    /// Up to `limit` users (1 to 1,000) in the order of their ids. Empty if the schema has no `@account`.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin; those of the node.
+    pub async fn users(
+        &self,
+        session: &Session,
+        after: Option<GlobalId>,
+        limit: usize,
+    ) -> Result<Vec<UserInfo>, Abort> {
+        let mut attempt = Retry::new(self).begin_as_admin(session, Scope::Database).await?;
+        attempt.transaction.read_only();
+        let Some(collection) = attempt.catalog.account.map(|account| account.collection) else { return Ok(Vec::new()) };
+        let mut range = key::documents(self.id(), collection);
+        if let Some(after) = after {
+            range.start = key::successor(&key::document(self.id(), collection, after.document));
+        }
+        let scan = Scan { range, reverse: false, limit: limit.clamp(1, PAGE_MAX) };
+        let mut users = Vec::new();
+        for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
+            Document::open(&cell.value)?;
+            let id = GlobalId { collection, document: key::document_id(&row)? };
+            users.push(attempt.describe(User { database: self.id(), id, cell })?);
+        }
+        Ok(users)
+    }
+
+    /// Signs a user out, and refuses its sign-ins and JWTs. `user` is a global id, a login or a JWT subject.
+    ///
+    /// # Errors
+    /// As [`Database::users`]; `NOT_FOUND`.
+    pub async fn block_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
+        self.manage_user(session, user, UserAction::Block).await
+    }
+
+    /// Lets a blocked user sign in again.
+    ///
+    /// # Errors
+    /// As [`Database::block_user`].
+    pub async fn unblock_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
+        self.manage_user(session, user, UserAction::Unblock).await
+    }
+
+    /// Invalidates all of a user's sessions, JWTs and reset tokens.
+    ///
+    /// # Errors
+    /// As [`Database::block_user`].
+    pub async fn sign_out_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
+        self.manage_user(session, user, UserAction::SignOut).await
+    }
+
+    /// Invalidates the JWTs that a subject was issued so far. It needs no record.
+    ///
+    /// # Errors
+    /// As [`Database::users`]; `PRECONDITION_FAILED` during an upgrade.
+    pub async fn sign_out_subject(&self, session: &Session, subject: &str) -> Result<(), Abort> {
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
+            auth::require_level(self.node(), &mut attempt.transaction).await?;
+            credential::sign_out_subject(&mut attempt.transaction, self.id(), subject, attempt.now)?;
+            attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
+            if retry.commit(attempt).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), Abort> {
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
+            attempt.manage_user(name, action)?;
+            if retry.commit(attempt).await? {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl Attempt<'_> {
+    fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), Abort> {
+        let now = self.now;
+        let (directory, transaction) = self.directory();
+        let user = directory.find(transaction, name)?;
+        let mut account = Account::of(transaction, user)?;
+        if action != UserAction::Unblock {
+            account.end_sessions(transaction, |_| true);
+            account.invalidate_mails(MailKind::Reset);
+            if let Some(subject) = account.user.subject(directory.catalog) {
+                credential::sign_out_subject(transaction, directory.database, subject, now)?;
+            }
+        }
+        let (action, blocked) = match action {
+            UserAction::Block => ("user.block", true),
+            UserAction::Unblock => ("user.unblock", false),
+            UserAction::SignOut => ("user.sign-out", account.state.blocked),
+        };
+        account.state.blocked = blocked;
+        account.save(transaction);
+        // By id: the log cannot be edited, and must not keep the address of a deleted user.
+        self.audit(action, &account.user.id.to_string())
+    }
+
+    fn describe(&mut self, user: User) -> Result<UserInfo, Abort> {
+        let account = Account::of(&mut self.transaction, user)?;
+        let expiries = account.session_expiries(&self.transaction)?;
+        let Account { user, state } = account;
+        Ok(UserInfo {
+            id: user.id,
+            login: user.login(&self.catalog).map(str::to_owned),
+            subject: user.subject(&self.catalog).map(str::to_owned),
+            verified: user.verified(&self.catalog),
+            blocked: state.blocked,
+            has_password: state.password.is_some(),
+            sessions: expiries.iter().filter(|(expiry, _)| self.now < *expiry).count(),
+            created_at: user.created().0,
+        })
+    }
+}

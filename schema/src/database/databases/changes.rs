@@ -1,0 +1,146 @@
+//! Changes of the registry, which only cluster admins make.
+
+use super::Databases;
+use crate::auth::{self, Scope};
+use crate::database::control::{Attempt, Retry};
+use crate::database::registry::{self, DatabaseInfo, MAIN, Quotas};
+use crate::meta::{DATABASE_ID_END, Marker};
+use crate::{Abort, Code, Failure, Session};
+use vivarium_storage::{DatabaseId, Space};
+
+/// Databases per cluster, dropped ones included. Each has its own caches and background polls.
+const DATABASES_MAX: usize = 256;
+const NAME_BYTES_MAX: usize = 63;
+
+impl Databases {
+    /// Creates an empty database.
+    ///
+    /// # Errors
+    /// As [`Databases::list`]; `BAD_USER_INPUT`; `UNIQUE_VIOLATION` if the name is taken; `PRECONDITION_FAILED` during
+    /// an upgrade, and at the limit of databases.
+    pub async fn create(&self, session: &Session, name: &str, quotas: Quotas) -> Result<DatabaseInfo, Abort> {
+        let create = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| {
+            check_name(all, name)?;
+            let transaction = &mut attempt.transaction;
+            let id = DatabaseId(all.iter().map(|info| info.id).fold(registry::last_id(transaction)?, Ord::max).0 + 1);
+            if all.len() >= DATABASES_MAX || id.0 >= DATABASE_ID_END {
+                let message = format!("The limit of {DATABASES_MAX} databases is reached: drop and purge one first.");
+                return Err(Failure::new(Code::PreconditionFailed, message).into());
+            }
+            transaction.depend_on(Space::Meta, &Marker::Closed.key());
+            if Marker::Closed.is_set(transaction) {
+                auth::create_cursor_key(transaction, id, self.main().node().runtime())?;
+            }
+            Ok(DatabaseInfo::new(id, name, attempt.now, checked(quotas)?))
+        };
+        self.change(session, "database.create", create).await
+    }
+
+    /// Replaces a database's quotas.
+    ///
+    /// # Errors
+    /// As [`Databases::list`]; `NOT_FOUND`; `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade.
+    pub async fn set_quotas(&self, session: &Session, name: &str, quotas: Quotas) -> Result<DatabaseInfo, Abort> {
+        self.change(session, "database.quotas", |_, all| {
+            Ok(DatabaseInfo { quotas: checked(quotas)?, ..live(all, name)? })
+        })
+        .await
+    }
+
+    /// Hides a database and frees its name. Its cells are deleted after 7 days.
+    ///
+    /// # Errors
+    /// As [`Databases::set_quotas`].
+    pub async fn drop_database(&self, session: &Session, name: &str) -> Result<DatabaseInfo, Abort> {
+        let hide = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| match live(all, name)? {
+            DatabaseInfo { id: MAIN, .. } => {
+                Err(Failure::new(Code::BadUserInput, "The database main cannot be dropped.").into())
+            }
+            info => Ok(DatabaseInfo { dropped_at: Some(attempt.now), ..info }),
+        };
+        self.change(session, "database.drop", hide).await
+    }
+
+    /// Brings back the database that was last dropped under this name, with its keys and users.
+    ///
+    /// # Errors
+    /// As [`Databases::set_quotas`]; `UNIQUE_VIOLATION` if the name is in use again.
+    pub async fn undrop(&self, session: &Session, name: &str) -> Result<DatabaseInfo, Abort> {
+        let undrop = |_: &mut Attempt<'_>, all: &[DatabaseInfo]| {
+            let info = dropped(all, name)?;
+            check_name(all, name)?;
+            Ok(DatabaseInfo { dropped_at: None, ..info })
+        };
+        self.change(session, "database.undrop", undrop).await
+    }
+
+    /// Starts to delete the cells of the database that was last dropped under this name. This cannot be undone.
+    ///
+    /// # Errors
+    /// As [`Databases::set_quotas`].
+    pub async fn purge(&self, session: &Session, name: &str) -> Result<DatabaseInfo, Abort> {
+        self.change(session, "database.purge", |_, all| Ok(DatabaseInfo { purging: true, ..dropped(all, name)? })).await
+    }
+
+    /// Writes the entry that `decide` returns, and its audit entry.
+    async fn change(
+        &self,
+        session: &Session,
+        action: &str,
+        decide: impl Fn(&mut Attempt<'_>, &[DatabaseInfo]) -> Result<DatabaseInfo, Abort>,
+    ) -> Result<DatabaseInfo, Abort> {
+        let mut retry = Retry::new(self.main());
+        loop {
+            let mut attempt = retry.begin_as_admin(session, Scope::Cluster).await?;
+            auth::require_level(self.main().node(), &mut attempt.transaction).await?;
+            let all = registry::all(&mut attempt.transaction).await?;
+            let info = decide(&mut attempt, &all)?;
+            info.save(&mut attempt.transaction)?;
+            if info.quotas == Quotas::default() {
+                attempt.audit(action, &info.name)?;
+            } else {
+                attempt.audit(action, &format!("{} {}", info.name, serde_json::json!(info.quotas)))?;
+            }
+            if retry.commit(attempt).await? {
+                return Ok(info);
+            }
+        }
+    }
+}
+
+fn live(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, Failure> {
+    all.iter().find(|info| info.name == name && info.is_live()).cloned().ok_or_else(|| {
+        Failure::new(Code::NotFound, format!("There is no database named {name}: `vivarium database list` shows all."))
+    })
+}
+
+fn dropped(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, Failure> {
+    let candidates = all.iter().filter(|info| info.name == name && !info.is_live() && !info.purging);
+    candidates.max_by_key(|info| info.dropped_at).cloned().ok_or_else(|| {
+        Failure::new(Code::NotFound, format!("There is no dropped database named {name}, or it is purged already."))
+    })
+}
+
+fn check_name(all: &[DatabaseInfo], name: &str) -> Result<(), Failure> {
+    let is_valid = name.len() <= NAME_BYTES_MAX
+        && name.starts_with(|first: char| first.is_ascii_lowercase())
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-'));
+    if !is_valid {
+        let message = format!(
+            "A database name has up to {NAME_BYTES_MAX} lowercase letters, digits, `_` or `-`, and starts with a letter."
+        );
+        return Err(Failure::new(Code::BadUserInput, message));
+    }
+    if live(all, name).is_ok() {
+        return Err(Failure::new(Code::UniqueViolation, format!("A database named {name} exists already.")));
+    }
+    Ok(())
+}
+
+fn checked(quotas: Quotas) -> Result<Quotas, Failure> {
+    let Quotas { bytes, requests_per_second, concurrent_operations, cost } = quotas;
+    if [bytes, cost].contains(&Some(0)) || [requests_per_second, concurrent_operations].contains(&Some(0)) {
+        return Err(Failure::new(Code::BadUserInput, "A quota is at least 1: leave it out for no limit."));
+    }
+    Ok(quotas)
+}

@@ -1,0 +1,95 @@
+//! Deletes obsolete credentials and purged databases in small commits. Every step may be interrupted or repeated.
+
+use super::Hosted;
+use crate::auth::{Scope, garbage};
+use crate::database::control::{Attempt, Retry};
+use crate::database::registry::{self, DatabaseInfo};
+use crate::meta::CREDENTIALS;
+use crate::{Abort, Session};
+use vivarium_consensus::{CommitOptions, Consistency};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::key::successor;
+use vivarium_storage::{Key, KeyRange, Space};
+
+/// Cells per commit: few enough not to delay other commits, and to fit into one even with the longest keys.
+const BATCH: usize = 500;
+
+impl Hosted {
+    /// Removes the credentials that were obsolete at `time`, and marks the databases for purging that were due then.
+    pub(super) async fn expire(&self, time: u64) -> Result<(), Abort> {
+        self.mark_due_databases(time).await?;
+        let mut scan = Scan { range: KeyRange::prefix(&[CREDENTIALS]), reverse: false, limit: BATCH };
+        loop {
+            // Searching in a transaction of its own keeps active users out of the commit's read set.
+            let mut search = self.read(Consistency::Stale).await?;
+            let rows = search.scan_rows(Space::Meta, &scan).await?;
+            let Some((last, _)) = rows.last() else { return Ok(()) };
+            scan.range.start = successor(last);
+            let mut obsolete = Vec::new();
+            for (key, cell) in rows {
+                if garbage::is_obsolete(&mut search, &key, &cell.value, time)? {
+                    obsolete.push(key);
+                }
+            }
+            drop(search);
+            if !obsolete.is_empty() {
+                let remove = |attempt: &mut Attempt<'_>| {
+                    Ok(obsolete.iter().try_for_each(|key| garbage::remove(&mut attempt.transaction, key, time))?)
+                };
+                Retry::new(&self.main).run(remove).await?;
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Deletes the cells of the databases that are marked for purging, then their entries. The mark is final, so a stale
+    /// read of it suffices.
+    pub(super) async fn purge(&self) -> Result<(), Abort> {
+        let mut purging = self.list()?;
+        purging.retain(|info| info.purging);
+        for info in purging {
+            for (space, range) in registry::ranges(info.id) {
+                self.delete_range(space, range).await?;
+            }
+            let delete = |attempt: &mut Attempt<'_>| {
+                info.delete(&mut attempt.transaction);
+                Ok(())
+            };
+            Retry::new(&self.main).run(delete).await?;
+            tracing::info!(database = info.name, "dropped database purged");
+        }
+        Ok(())
+    }
+
+    async fn mark_due_databases(&self, time: u64) -> Result<(), Abort> {
+        let mut retry = Retry::new(&self.main);
+        loop {
+            let mut attempt = retry.begin_as_admin(&Session::admin(), Scope::Cluster).await?;
+            for info in registry::all(&mut attempt.transaction).await? {
+                if !info.purging && info.purge_at().is_some_and(|due| due <= time) {
+                    attempt.audit("database.purge", &info.name)?;
+                    DatabaseInfo { purging: true, ..info }.save(&mut attempt.transaction)?;
+                }
+            }
+            if retry.commit(attempt).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn delete_range(&self, space: Space, range: KeyRange) -> Result<(), Abort> {
+        let (node, mut scan) = (self.main.node(), Scan { range, reverse: false, limit: BATCH });
+        loop {
+            let deadline = self.main.default_deadline();
+            let mut transaction = node.begin(Consistency::Strong, deadline).await?;
+            // Blind writes: they cannot conflict, and they include tombstoned links.
+            let snapshot = node.store()?.snapshot();
+            let last = snapshot
+                .visit_keys(space, &scan, snapshot.version(), &mut |key| transaction.delete(space, Key::from(key)))?;
+            drop(snapshot);
+            transaction.commit(CommitOptions::default(), deadline).await?;
+            let Some(last) = last else { return Ok(()) };
+            scan.range.start = successor(&last);
+        }
+    }
+}

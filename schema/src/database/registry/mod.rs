@@ -1,0 +1,122 @@
+//! The replicated registry of databases: one cell each, and a counter so that ids are never reused.
+//!
+//! `main` always exists, and has a cell only once it has had quotas.
+
+mod ownership;
+mod registration;
+
+pub use ownership::backup_filter;
+pub(super) use ownership::{data_ranges, ranges};
+pub(super) use registration::Registration;
+
+use crate::auth::time::DAY;
+use crate::meta::{self, CLUSTER, Marker, REGISTRY};
+use serde::{Deserialize, Serialize};
+use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::{DatabaseId, Key, KeyRange, Snapshot, Space};
+
+/// The database that every cluster has.
+pub const MAIN: DatabaseId = DatabaseId(1);
+/// Its name.
+pub const MAIN_NAME: &str = "main";
+
+/// How long a dropped database can be brought back.
+const DROP_RETENTION: u64 = 7 * DAY;
+
+/// A database's limits; `None` is unlimited. The server enforces all but `bytes`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quotas {
+    /// Bytes of records and index entries, before compression.
+    pub bytes: Option<u64>,
+    /// Requests per second on each node.
+    pub requests_per_second: Option<u32>,
+    /// Operations that run at once on each node.
+    pub concurrent_operations: Option<u32>,
+    /// The cost of one operation.
+    pub cost: Option<u64>,
+}
+
+/// A database's entry in the registry. Times are microseconds since 1970.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DatabaseInfo {
+    /// The prefix of its keys.
+    pub id: DatabaseId,
+    /// Unique among the databases that are not dropped.
+    pub name: String,
+    /// When it was created; 0 for `main`.
+    pub created_at: u64,
+    /// When it was dropped.
+    pub dropped_at: Option<u64>,
+    /// Whether its cells are being deleted, so that it cannot be brought back.
+    pub purging: bool,
+    /// Its limits.
+    pub quotas: Quotas,
+}
+
+impl DatabaseInfo {
+    /// When a dropped database is deleted for good.
+    pub fn purge_at(&self) -> Option<u64> {
+        self.dropped_at.map(|dropped_at| dropped_at + DROP_RETENTION)
+    }
+
+    /// The entry that a cell of the meta space holds, if any. For reading backups.
+    pub fn from_cell(key: &[u8], value: &[u8]) -> Option<DatabaseInfo> {
+        entries().covers(key).then(|| meta::decode(value).ok()).flatten()
+    }
+
+    pub(super) fn new(id: DatabaseId, name: &str, created_at: u64, quotas: Quotas) -> DatabaseInfo {
+        DatabaseInfo { id, name: name.to_owned(), created_at, dropped_at: None, purging: false, quotas }
+    }
+
+    pub(super) fn is_live(&self) -> bool {
+        self.dropped_at.is_none()
+    }
+
+    pub(super) fn save(&self, transaction: &mut Transaction) -> Result<(), Error> {
+        // On every write, because the backup of a single database has no counter.
+        if last_id(transaction)? < self.id {
+            meta::put(transaction, key(CLUSTER), &self.id);
+        }
+        meta::put(transaction, key(self.id), self);
+        Marker::Registry.touch(transaction);
+        Ok(())
+    }
+
+    pub(super) fn delete(&self, transaction: &mut Transaction) {
+        transaction.delete(Space::Meta, key(self.id));
+        Marker::Registry.touch(transaction);
+    }
+}
+
+/// All databases by id, dropped ones included.
+pub(super) async fn all(transaction: &mut Transaction) -> Result<Vec<DatabaseInfo>, Error> {
+    meta::get_all(transaction, entries()).await.map(with_main)
+}
+
+/// As [`all`], outside a transaction.
+pub(super) fn all_in(snapshot: &Snapshot) -> Result<Vec<DatabaseInfo>, Error> {
+    let scan = Scan { range: entries(), reverse: false, limit: usize::MAX };
+    let rows = snapshot.scan(Space::Meta, &scan, snapshot.version())?;
+    rows.map(|row| meta::decode(&row?.1.value)).collect::<Result<_, _>>().map(with_main)
+}
+
+/// The greatest id that the registry has written.
+pub(super) fn last_id(transaction: &mut Transaction) -> Result<DatabaseId, Error> {
+    Ok(meta::get(transaction, &key(CLUSTER))?.unwrap_or(MAIN))
+}
+
+fn with_main(mut databases: Vec<DatabaseInfo>) -> Vec<DatabaseInfo> {
+    if databases.first().is_none_or(|first| first.id != MAIN) {
+        databases.insert(0, DatabaseInfo::new(MAIN, MAIN_NAME, 0, Quotas::default()));
+    }
+    databases
+}
+
+fn key(database: DatabaseId) -> Key {
+    meta::key(REGISTRY, database, &[])
+}
+
+fn entries() -> KeyRange {
+    KeyRange { start: key(MAIN), end: [REGISTRY + 1].into() }
+}

@@ -1,0 +1,39 @@
+//! Which cells belong to a database: what a purge deletes, a quota counts and a backup keeps.
+
+use crate::auth::cells::CellKind;
+use crate::meta::{self, AUDIT, CREDENTIALS, Marker};
+use vivarium_consensus::{tombstone_marker, tombstones};
+use vivarium_storage::engine::catalog_key;
+use vivarium_storage::{DatabaseId, KeyRange, Space};
+
+/// The prefixes in the meta space that a database's id follows (docs/format.md): pending schema change, its resume
+/// point, catalog, sequences, schema history, import sources, unfinished imports, credentials and audit log. The
+/// pending change comes first, so that a purge stops it before deleting what it writes.
+const META_PREFIXES: [u8; 9] = [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, CREDENTIALS, AUDIT];
+
+/// The cells that a backup keeps: those of the cluster, or of one database. Sessions and mailed tokens are left out, so
+/// that a restore cannot revive one that was ended since.
+pub fn backup_filter(only: Option<DatabaseId>) -> impl Fn(Space, &[u8]) -> bool + Send + Sync + 'static {
+    let kept: Option<Vec<_>> = only.map(|database| {
+        let shared = [super::key(database), Marker::Registry.key(), Marker::Closed.key()];
+        ranges(database).into_iter().chain(shared.map(|key| (Space::Meta, KeyRange::prefix(&key)))).collect()
+    });
+    move |space, key| {
+        let is_token = space == Space::Meta
+            && matches!(CellKind::split(key), Some((_, CellKind::SessionToken | CellKind::MailToken, _)));
+        !is_token && kept.as_ref().is_none_or(|kept| kept.iter().any(|(of, range)| *of == space && range.covers(key)))
+    }
+}
+
+/// All cells of a database but its registry entry, and its idempotency records, whose keys are hashed.
+pub(crate) fn ranges(database: DatabaseId) -> Vec<(Space, KeyRange)> {
+    let markers = [Marker::Revocation(database).key(), catalog_key(tombstone_marker(database))];
+    let prefixes = META_PREFIXES.map(|prefix| meta::key(prefix, database, &[])).into_iter().chain(markers);
+    let metadata = prefixes.map(|prefix| (Space::Meta, KeyRange::prefix(&prefix)));
+    metadata.chain([(Space::Index, tombstones(database))]).chain(data_ranges(database)).collect()
+}
+
+/// A database's records and index entries.
+pub(crate) fn data_ranges(database: DatabaseId) -> [(Space, KeyRange); 2] {
+    [Space::Document, Space::Index].map(|space| (space, KeyRange::prefix(&database.0.to_be_bytes())))
+}

@@ -1,0 +1,78 @@
+//! An open database's cached view of its own registry entry.
+
+use super::{DatabaseInfo, MAIN, Quotas};
+use crate::meta::{self, CLUSTER, Marker};
+use crate::{Abort, Code, Failure};
+use arc_swap::ArcSwap;
+use std::sync::Arc;
+use vivarium_consensus::{Error, Node, Transaction};
+use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
+
+pub(crate) struct Registration {
+    id: DatabaseId,
+    key: Key,
+    cached: ArcSwap<State>,
+}
+
+/// The default is the state before the registry's first write.
+#[derive(Clone, Copy, Default)]
+struct State {
+    /// The version of the registry's marker.
+    version: Version,
+    dropped: bool,
+    quotas: Quotas,
+}
+
+impl Registration {
+    pub(crate) fn new(id: DatabaseId) -> Registration {
+        Registration { id, key: super::key(id), cached: ArcSwap::default() }
+    }
+
+    /// Fails in a dropped database, and makes the transaction's commit conflict with a drop.
+    pub(crate) fn check_live(&self, transaction: &mut Transaction) -> Result<(), Abort> {
+        if self.id == MAIN {
+            return Ok(());
+        }
+        transaction.depend_on(Space::Meta, &self.key);
+        if self.state_in(transaction)?.dropped {
+            return Err(Failure::new(Code::NotFound, "This database was dropped.").into());
+        }
+        Ok(())
+    }
+
+    pub(crate) fn quotas_in(&self, transaction: &Transaction) -> Result<Quotas, Error> {
+        Ok(self.state_in(transaction)?.quotas)
+    }
+
+    /// The quotas in the local store; the last known ones while that cannot be read.
+    pub(crate) fn quotas(&self, node: &Node) -> Quotas {
+        let newest = node.store().and_then(|store| {
+            let snapshot = store.snapshot();
+            self.state(snapshot.catalog_version(Marker::Registry.id()), |key| {
+                Ok(snapshot.get_many(Space::Meta, std::slice::from_ref(key), snapshot.version())?.pop().flatten())
+            })
+        });
+        newest.map_or_else(|_| self.cached.load().quotas, |state| state.quotas)
+    }
+
+    fn state_in(&self, transaction: &Transaction) -> Result<State, Error> {
+        self.state(Marker::Registry.version(transaction), |key| transaction.peek(Space::Meta, key))
+    }
+
+    fn state(&self, version: Version, read: impl Fn(&Key) -> Result<Option<Cell>, Error>) -> Result<State, Error> {
+        let cached = **self.cached.load();
+        if cached.version == version {
+            return Ok(cached);
+        }
+        let mut state = State { version, ..State::default() };
+        if let Some(cell) = read(&self.key)? {
+            let info: DatabaseInfo = meta::decode(&cell.value)?;
+            (state.dropped, state.quotas) = (!info.is_live(), info.quotas);
+        } else if let Some(counter) = read(&super::key(CLUSTER))? {
+            // An id that was assigned and has no entry is that of a purged database.
+            state.dropped = self.id != MAIN && self.id <= meta::decode(&counter.value)?;
+        }
+        self.cached.store(Arc::new(state));
+        Ok(state)
+    }
+}
