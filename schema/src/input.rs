@@ -1,6 +1,7 @@
 //! Input values after variables are bound: what arguments hold before they are given a stored type.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 use std::sync::Arc;
 use vivarium_storage::Value;
 
@@ -39,6 +40,20 @@ pub struct CoercedScalar {
 }
 
 impl Input {
+    /// JSON as an untyped input. Its strings are moved out.
+    pub(crate) fn from_json(json: &mut Json) -> Input {
+        match json {
+            Json::Null => Input::Null,
+            Json::Bool(value) => Input::Bool(*value),
+            Json::Number(number) => number.as_i64().map_or_else(|| Input::Number(number.to_string()), Input::Int),
+            Json::String(text) => Input::String(std::mem::take(text)),
+            Json::Array(elements) => Input::List(elements.iter_mut().map(Input::from_json).collect()),
+            Json::Object(fields) => {
+                Input::Object(fields.iter_mut().map(|(name, value)| (name.clone(), Input::from_json(value))).collect())
+            }
+        }
+    }
+
     /// The input as the client sent it.
     pub(crate) fn source(&self) -> &Input {
         if let Input::Coerced(coerced) = self { &coerced.source } else { self }

@@ -90,7 +90,7 @@ fn record(catalog: &Catalog, collection: &Collection) -> Definition {
 }
 
 pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
-    let required = if field.required { "!" } else { "" };
+    let required = if field.is_non_null() { "!" } else { "" };
     let of = match &field.list {
         _ if field.is_to_many() => format!("{}!", target(catalog, field).connection_type()),
         Some(list) => {
@@ -185,7 +185,7 @@ fn is_optional_target(catalog: &Catalog, collection: &Collection) -> bool {
     let inner = catalog.embedded.iter().flat_map(|each| &each.fields);
     own.chain(inner).any(|field| match field.kind {
         FieldKind::ToOne { target, .. } | FieldKind::OneToOne { target, .. } => {
-            target == collection.id && !field.required
+            target == collection.id && !field.is_non_null() && !field.restrictions.opaque
         }
         _ => false,
     })
@@ -194,7 +194,7 @@ fn is_optional_target(catalog: &Catalog, collection: &Collection) -> bool {
 pub(super) fn field_filter(catalog: &Catalog, field: &Field) -> Option<Member> {
     let many = field.list.is_some();
     let of = match field.kind {
-        _ if field.hidden => return None,
+        _ if !field.is_queryable() => return None,
         FieldKind::Scalar(scalar) => {
             if many {
                 filter::list_type(scalar)
@@ -234,7 +234,7 @@ fn order(catalog: &Catalog, collection: &Collection) -> Definition {
 
 pub(super) fn field_order(catalog: &Catalog, field: &Field) -> Option<Member> {
     let of = match field.kind {
-        _ if field.hidden || field.list.is_some() => return None,
+        _ if !field.is_queryable() || field.list.is_some() => return None,
         FieldKind::Scalar(Scalar::Json) => return None,
         FieldKind::Scalar(_) | FieldKind::Enum(_) => "SortDirection".to_owned(),
         FieldKind::Embedded(id) => {

@@ -18,7 +18,7 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
         if field.relation().is_some_and(|(_, inverse)| inverse.is_some()) {
             definitions.push(create(catalog, collection, Some(field)));
         }
-        if !field.read_only
+        if (field.is_created() || field.is_updated())
             && let Some(pair) = relation_inputs(catalog, collection, field)
         {
             definitions.extend(pair);
@@ -29,7 +29,7 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
 
 /// Whether `CustomerUpdate` has a field.
 pub(super) fn can_be_updated(collection: &Collection) -> bool {
-    collection.fields.iter().any(Field::is_written)
+    collection.fields.iter().any(Field::is_updated)
 }
 
 /// What an update takes beside `data`, as far as the collection has fields for it.
@@ -143,10 +143,11 @@ fn key_types<'a>(catalog: &'a Catalog, collection: &'a Collection, index: &Index
 fn create(catalog: &Catalog, collection: &Collection, without: Option<&Field>) -> Definition {
     let mut members = vec![Member::new("id", "ID")];
     let known = |field: &&Field| without.is_some_and(|without| without.id == field.id);
-    for field in collection.fields.iter().filter(|field| field.is_written() && !known(field)) {
+    for field in collection.fields.iter().filter(|field| field.is_created() && !known(field)) {
         members.push(match relation(field) {
             Some(_) => {
-                let required = if field.required && !field.is_to_many() { "!" } else { "" };
+                let required =
+                    if field.required && !field.is_to_many() && !field.defaults_to_caller() { "!" } else { "" };
                 let of = format!("{}{required}", collection.relation_create_type(field));
                 Member { description: field.description.clone(), ..Member::new(&field.name, of) }
             }
@@ -159,7 +160,7 @@ fn create(catalog: &Catalog, collection: &Collection, without: Option<&Field>) -
 
 /// `CustomerUpdate`, and `CustomerUpdateIn` for one in a list of related records.
 fn update(catalog: &Catalog, collection: &Collection) -> Option<[Definition; 2]> {
-    let fields: Vec<&Field> = collection.fields.iter().filter(|field| field.is_written()).collect();
+    let fields: Vec<&Field> = collection.fields.iter().filter(|field| field.is_updated()).collect();
     if fields.is_empty() {
         return None;
     }
@@ -208,13 +209,14 @@ fn conflict(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
 fn created_field(catalog: &Catalog, field: &Field) -> Member {
     let of = written_type(catalog, field);
     let of = if field.list.is_some() { list_type(&of, field) } else { of };
-    let mut literal = String::new();
-    if let Some(Default::Value(value)) = &field.default {
-        write_literal(&as_given(catalog, field, value), &mut literal);
-    }
+    let literal = match &field.default {
+        Some(Default::Value(value)) => literal(&as_given(catalog, field, value)),
+        _ => String::new(),
+    };
     // Client tools cannot parse object or list defaults of a scalar, so those go into the description.
     let in_words = field.kind == FieldKind::Scalar(Scalar::Json) && literal.starts_with(['{', '[']);
-    let filled_elsewhere = field.default == Some(Default::Now) || field.auto_increment.is_some() || in_words;
+    let filled_elsewhere =
+        matches!(field.default, Some(Default::Now | Default::Caller(_))) || field.auto_increment.is_some() || in_words;
     let required = if field.required && !filled_elsewhere { "!" } else { "" };
     let mut member = Member::new(&field.name, format!("{of}{required}"));
     member.description.clone_from(&field.description);
@@ -289,7 +291,8 @@ fn relation_inputs(catalog: &Catalog, collection: &Collection, field: &Field) ->
     }
     creates.push(connect());
     let mut updates = creates.clone();
-    let can_be_updated = target.operations.update && can_be_updated(target);
+    let is_readable = !field.restrictions.opaque;
+    let can_be_updated = is_readable && target.operations.update && can_be_updated(target);
     let form = if field.is_to_many() {
         updates.extend([named("disconnect", &target.key_type()), named("set", &target.key_type())]);
         if can_be_updated {
@@ -307,7 +310,7 @@ fn relation_inputs(catalog: &Catalog, collection: &Collection, field: &Field) ->
         if can_be_updated {
             updates.push(Member::new("update", target.update_type()).described("Changes the related record."));
         }
-        if target.operations.delete && !field.required {
+        if is_readable && target.operations.delete && !field.required {
             updates.push(Member::new("delete", "Boolean").described("True deletes the related record."));
         }
         Form::OneOf
@@ -317,6 +320,13 @@ fn relation_inputs(catalog: &Catalog, collection: &Collection, field: &Field) ->
         Definition::new(form, collection.relation_update_type(field), updates),
     ];
     Some(definitions.map(|definition| definition.by(&collection.name)))
+}
+
+/// An input as GraphQL text.
+pub(crate) fn literal(value: &Input) -> String {
+    let mut text = String::new();
+    write_literal(value, &mut text);
+    text
 }
 
 fn write_literal(value: &Input, out: &mut String) {

@@ -17,6 +17,8 @@ use apollo_compiler::validation::Valid;
 use definition::{Definition, Member};
 use std::collections::BTreeMap;
 
+pub(crate) use input::literal;
+
 /// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NameCollision {

@@ -58,7 +58,7 @@ fn query(catalog: &Catalog) -> Definition {
     }
     members.extend(catalog.abstract_types.iter().map(abstract_type::root));
     let query = Definition::new(Form::Object(&[]), "Query", members);
-    if catalog.collections.is_empty() { query.described(EMPTY) } else { query }
+    if catalog.collections.is_empty() && !catalog.is_restricted { query.described(EMPTY) } else { query }
 }
 
 /// The argument that names one record.

@@ -1,5 +1,6 @@
 //! `@access` and `@account`, as the catalog stores them.
 
+use super::{Catalog, Collection, Default, Field};
 use crate::Input;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{CollectionId, FieldId};
@@ -45,10 +46,35 @@ pub struct Account {
     pub verified: Option<FieldId>,
 }
 
+/// How the catalog of a set of roles restricts a field. Never stored.
+#[derive(Clone, Copy, Debug, std::default::Default, PartialEq, Eq)]
+pub struct Restrictions {
+    /// It is hidden on some records at least, so nothing may depend on its value: no filter, order, aggregate or increment.
+    pub opaque: bool,
+    /// It may read as null although it is required.
+    pub nullable: bool,
+    /// It is in no Create input.
+    pub no_create: bool,
+    /// It is in no Update input.
+    pub no_update: bool,
+}
+
+impl Rule {
+    /// Its `where` and its `check`, as far as they are given.
+    pub fn conditions(&self) -> impl Iterator<Item = &Input> {
+        self.filter.iter().chain(&self.check)
+    }
+}
+
 impl AccessOperation {
     /// All operations, in the order of the SDL's enum.
     pub const ALL: [AccessOperation; 7] =
         [Self::Read, Self::Create, Self::Update, Self::Delete, Self::Link, Self::Subscribe, Self::History];
+
+    /// Whether it leaves a record that a `check` can test.
+    pub fn has_check(self) -> bool {
+        matches!(self, Self::Create | Self::Update | Self::Link)
+    }
 
     /// Its name in SDL.
     pub fn name(self) -> &'static str {
@@ -64,9 +90,67 @@ impl AccessOperation {
     }
 }
 
-impl super::Catalog {
-    /// Whether any collection has an `@access` rule.
+impl Field {
+    /// Whether filters, orders and aggregates may use the field.
+    pub fn is_queryable(&self) -> bool {
+        !self.hidden && !self.restrictions.opaque
+    }
+
+    /// Whether it never reads as null.
+    pub fn is_non_null(&self) -> bool {
+        self.required && !self.restrictions.nullable
+    }
+
+    /// Whether Create inputs have the field.
+    pub fn is_created(&self) -> bool {
+        self.is_written() && !self.restrictions.no_create
+    }
+
+    /// Whether Update inputs have the field.
+    pub fn is_updated(&self) -> bool {
+        self.is_written() && !self.restrictions.no_update
+    }
+
+    /// Whether its default is a value of the caller.
+    pub fn defaults_to_caller(&self) -> bool {
+        matches!(self.default, Some(Default::Caller(_)))
+    }
+
+    /// Whether a create fails without the field.
+    pub(crate) fn must_be_given(&self) -> bool {
+        self.required
+            && self.is_stored()
+            && self.is_written()
+            && self.default.is_none()
+            && self.auto_increment.is_none()
+    }
+}
+
+impl Collection {
+    /// The fields that a field's value comes from: itself, or those that it is computed from.
+    pub(crate) fn sources<'a>(&'a self, field: &'a Field) -> Vec<&'a Field> {
+        let Some(computed) = &field.computed else { return vec![field] };
+        let mut ids = Vec::new();
+        computed.expression.fields(&mut ids);
+        self.fields.iter().filter(|source| ids.contains(&source.id)).collect()
+    }
+}
+
+impl Catalog {
+    /// The collection with `@account`.
+    pub fn users(&self) -> Option<&Collection> {
+        self.collection(self.account?.collection)
+    }
+
+    /// The rules of all collections and fields.
+    pub fn rules(&self) -> impl Iterator<Item = &Rule> {
+        self.collections
+            .iter()
+            .flat_map(|each| each.rules.iter().chain(each.fields.iter().flat_map(|field| &field.rules)))
+    }
+
+    /// Whether there is any `@access` rule.
     pub fn has_rules(&self) -> bool {
-        self.collections.iter().any(|collection| !collection.rules.is_empty())
+        self.rules().next().is_some()
     }
 }

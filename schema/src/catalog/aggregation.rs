@@ -155,7 +155,7 @@ const COUNT: &str = "count";
 impl Field {
     /// The field's aggregates; `None` for lists, JSON, embedded values and relations stored elsewhere.
     pub fn aggregation(&self) -> Option<Aggregation> {
-        if self.hidden || self.list.is_some() || self.name == COUNT {
+        if !self.is_queryable() || self.list.is_some() || self.name == COUNT {
             return None;
         }
         match self.kind {
@@ -167,7 +167,7 @@ impl Field {
 
     /// How records are grouped by the field, if they can be.
     pub fn key_form(&self) -> Option<KeyForm> {
-        if self.hidden || self.list.is_some() {
+        if !self.is_queryable() || self.list.is_some() {
             return None;
         }
         match self.kind {

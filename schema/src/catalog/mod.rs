@@ -10,7 +10,7 @@ mod lookup;
 mod names;
 
 pub use crate::scalar::{Precision, Scalar};
-pub use access::{AccessOperation, Account, Rule};
+pub use access::{AccessOperation, Account, Restrictions, Rule};
 pub use aggregation::{Aggregation, KeyForm};
 pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
 pub use expression::{Computed, Expression, Function, ListAggregate};
@@ -56,6 +56,9 @@ pub struct Catalog {
     /// The catalog that replaces this one when the running backfill completes.
     #[serde(default, rename = "becoming", skip_serializing_if = "Option::is_none")]
     pub pending: Option<Box<PendingCatalog>>,
+    /// True for the catalog of a set of roles, which is never stored.
+    #[serde(skip)]
+    pub is_restricted: bool,
 }
 
 /// A type with `@collection`: its records are stored on their own.
@@ -199,6 +202,9 @@ pub struct Field {
     /// `@computed`: an expression over the record's other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<Computed>,
+    /// Set only in the catalog of a set of roles.
+    #[serde(skip)]
+    pub restrictions: Restrictions,
     /// `@access`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rules: Vec<Rule>,
@@ -284,6 +290,8 @@ pub enum Default {
     Value(Input),
     /// `now: true`: the transaction's time.
     Now,
+    /// A parameter such as `$user.id`. A caller that lacks it has no default.
+    Caller(String),
 }
 
 /// `@check`.

@@ -108,7 +108,7 @@ impl Collection {
     }
     /// The values of [`Collection::field_type`], each with its field.
     pub fn field_values(&self) -> Vec<(String, FieldId)> {
-        let stored = self.fields.iter().filter(|field| field.is_written() && field.is_stored());
+        let stored = self.fields.iter().filter(|field| field.is_updated() && field.is_stored());
         enum_names(stored.map(|field| (field.name.clone(), field.id)))
     }
     /// `CustomerUpdate`.
@@ -276,22 +276,23 @@ impl EnumType {
 impl Field {
     /// Whether clients write the field: the server does not set it itself.
     pub fn is_written(&self) -> bool {
-        !self.read_only && !self.updated_at && self.computed.is_none()
+        // Admins have no values of their own, so they give such a field.
+        (!self.read_only || self.defaults_to_caller()) && !self.updated_at && self.computed.is_none()
     }
     /// Whether `increment` adds to the field.
     pub fn takes_increments(&self) -> bool {
         let number = matches!(self.kind, FieldKind::Scalar(scalar) if scalar.info().incrementable);
-        number && self.list.is_none() && self.is_written()
+        number && self.list.is_none() && self.is_updated() && !self.restrictions.opaque
     }
     /// Whether `push` and `pull` change the field.
     pub fn takes_list_changes(&self) -> bool {
         let stored = matches!(self.kind, FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_));
-        stored && self.list.is_some() && self.is_written()
+        stored && self.list.is_some() && self.is_updated() && !self.restrictions.opaque
     }
     /// Whether `merge` changes the field.
     pub fn takes_merges(&self) -> bool {
         let merged = matches!(self.kind, FieldKind::Scalar(Scalar::Json) | FieldKind::Embedded(_));
-        merged && self.list.is_none() && self.is_written()
+        merged && self.list.is_none() && self.is_updated() && !self.restrictions.opaque
     }
     /// Whether the document holds the field: not the far side of a relation, not links, not what is computed when
     /// it is read.

@@ -1,14 +1,20 @@
 //! One database: the way in for every request, and for everything that the control plane does.
 
+mod account_record;
 mod authenticate;
+mod authorize;
+mod begin;
 pub mod bulk;
+mod compiled_api;
 mod compiled_schema;
 mod control;
 mod databases;
 mod fingerprint;
+mod freshness;
 mod index_usage;
 mod mutate;
 mod operation;
+mod prepared_operation;
 mod quota;
 mod registry;
 mod request;
@@ -126,9 +132,9 @@ impl Database {
 
     /// Answers one GraphQL request. Never fails: what goes wrong is in the answer.
     pub async fn execute(&self, request: Request, session: &Session) -> Response {
-        let Session { .. } = session;
+        let session = session.clone();
         let (database, preparing) = (self.clone(), operation::preparing(&request));
-        let answered = async move { operation::execute(&database, &request).await };
+        let answered = async move { operation::execute(&database, &request, &session).await };
         // What it logs belongs to the request, whatever thread it is on.
         runtime::offload(preparing, answered.in_current_span()).await
     }
@@ -138,9 +144,9 @@ impl Database {
     /// # Errors
     /// The failures that the operation would have been refused with, as a response.
     pub async fn explain(&self, request: Request, session: &Session) -> Result<String, Response> {
-        let Session { .. } = session;
+        let session = session.clone();
         let (database, preparing) = (self.clone(), operation::preparing(&request));
-        runtime::offload(preparing, async move { operation::explain(&database, &request).await }).await
+        runtime::offload(preparing, async move { operation::explain(&database, &request, &session).await }).await
     }
 
     /// The generated SDL and the schema version that it belongs to (an ETag).
@@ -149,7 +155,7 @@ impl Database {
     /// Those of the node.
     pub async fn api(&self) -> Result<(Arc<str>, u32), Error> {
         let compiled_schema = self.newest().await?;
-        Ok((compiled_schema.api.clone(), compiled_schema.catalog.version))
+        Ok((compiled_schema.admin_api.sdl.clone(), compiled_schema.catalog.version))
     }
 
     /// The version of the schema that it served last; 0 before any.

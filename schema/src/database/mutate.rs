@@ -1,25 +1,25 @@
 //! Mutations: one transaction for the whole operation, run again when it conflicts, remembered under its key.
 
+use super::Database;
+use super::authorize::Authorization;
 use super::fingerprint::{self, Fingerprint, hash};
-use super::operation::{PreparedOperation, new_json_writer, too_large};
+use super::operation::{new_json_writer, too_large};
+use super::prepared_operation::{PreparedOperation, binder};
 use super::request::{Request, Response};
 use super::response::{self, Extensions};
-use super::{Database, schema_change};
 use crate::error::bad_input;
 use crate::execute::mutation::Attempt;
 use crate::execute::{Placeholder, ResponseData};
-use crate::plan::bind::Binder;
+
 use crate::plan::bind_write::BoundWrite;
 use crate::plan::tree::Root;
 use crate::plan::{bind_write, index_usage};
-use crate::view::{Statistics, View};
+use crate::view::Statistics;
 use crate::write::Deferred;
-use crate::{Abort, Code, Failure, Input};
+use crate::{Abort, Code, Failure, Input, Session};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use vivarium_consensus::{
-    CommitOptions, Consistency, Error, IdempotencyKey, Outcome, ReadLimit, RetryTicket, Transaction,
-};
+use vivarium_consensus::{CommitOptions, Error, IdempotencyKey, Outcome, ReadLimit, RetryTicket, Transaction};
 use vivarium_storage::IndexId;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
@@ -39,10 +39,12 @@ const KEY_CHARS_MAX: usize = 255;
 pub(super) async fn remembered(
     database: &Database,
     request: &Request,
+    session: &Session,
     deadline: Instant,
 ) -> Result<Option<Response>, Abort> {
-    let key = request.idempotency_key.as_deref().and_then(|text| scoped(database, text).ok());
-    let Some(key) = key else { return Ok(None) };
+    let Some(text) = &request.idempotency_key else { return Ok(None) };
+    let (caller, _) = database.authorize_newest(session, deadline).await?;
+    let Ok(key) = scoped(database, &caller, text) else { return Ok(None) };
     let Some(earlier) = database.node().outcome(&key, deadline).await? else { return Ok(None) };
     match replayed(request, &earlier) {
         Ok(response) => {
@@ -70,30 +72,32 @@ struct StoredResponse {
 /// How a mutation ends.
 pub(super) enum MutationResult {
     Answered(Response),
-    /// The catalog changed after planning: plan it again.
-    CatalogChanged,
+    /// The catalog or the caller's rights changed after planning: plan it again.
+    Replan,
 }
 
 /// Runs a mutation to its end.
 pub(super) async fn run(
     database: &Database,
-    request: &Request,
+    (request, session): (&Request, &Session),
     ready: &PreparedOperation,
     transaction: Transaction,
     deadline: Instant,
 ) -> MutationResult {
-    let mutation = match Mutation::new(database, request, ready, deadline) {
+    let mutation = match Mutation::new(database, request, session, ready, deadline) {
         Ok(mutation) => mutation,
         Err(failures) => return MutationResult::Answered(response::refused(request, true, failures)),
     };
     MutationResult::Answered(match mutation.outcome(transaction).await {
         Ok(Some(response)) => response,
-        Ok(None) => return MutationResult::CatalogChanged,
+        Ok(None) => return MutationResult::Replan,
         Err(abort) => {
             let failure = response::failure(abort);
             match failure.code {
-                // These do not depend on the data, and map to HTTP statuses.
-                Code::DeadlineExceeded | Code::Unavailable => response::refused(request, true, failure.all()),
+                // These map to HTTP statuses.
+                Code::DeadlineExceeded | Code::Unavailable | Code::Unauthenticated | Code::Forbidden => {
+                    response::refused(request, true, failure.all())
+                }
                 _ => response::rolled_back(request, failure.all()),
             }
         }
@@ -103,6 +107,7 @@ pub(super) async fn run(
 struct Mutation<'a> {
     database: &'a Database,
     request: &'a Request,
+    session: &'a Session,
     ready: &'a PreparedOperation,
     writes: Vec<Option<BoundWrite<'a>>>,
     key: Option<IdempotencyKey>,
@@ -113,19 +118,14 @@ impl<'a> Mutation<'a> {
     fn new(
         database: &'a Database,
         request: &'a Request,
+        session: &'a Session,
         ready: &'a PreparedOperation,
         deadline: Instant,
     ) -> Result<Mutation<'a>, Vec<Failure>> {
         let mut writes = Vec::with_capacity(ready.plan.roots.len());
         let mut failures = Vec::new();
-        let (catalog, statistics) = (&ready.compiled_schema.catalog, &Statistics::of(database.node()));
-        let binder = Binder {
-            catalog,
-            database: database.id(),
-            limits: &database.inner.limits,
-            variables: &ready.variables,
-            statistics,
-        };
+        let statistics = Statistics::of(database.node());
+        let binder = binder(database, &ready.caller, &ready.variables, &statistics);
         for root in &ready.plan.roots {
             let Root::Write(plan) = &root.kind else {
                 writes.push(None);
@@ -143,10 +143,10 @@ impl<'a> Mutation<'a> {
             return Err(failures);
         }
         let key = key(database, request, ready).map_err(|failure| vec![failure])?;
-        Ok(Mutation { database, request, ready, writes, key, deadline })
+        Ok(Mutation { database, request, session, ready, writes, key, deadline })
     }
 
-    /// The answer; `None` when the catalog has changed.
+    /// The answer; `None` if the operation must be planned again.
     async fn outcome(&self, first: Transaction) -> Result<Option<Response>, Abort> {
         let known = match &self.key {
             Some(key) => self.database.node().local_outcome(key)?,
@@ -200,11 +200,10 @@ impl<'a> Mutation<'a> {
         }
     }
 
-    /// A transaction under the catalog that the operation was planned with, if that is still the newest.
+    /// A transaction at the newest snapshot, if the catalog and the rights that the operation was planned with still hold.
     async fn begin(&self) -> Result<Option<Transaction>, Abort> {
-        let mut transaction = self.database.node().begin(Consistency::Strong, self.deadline).await?;
-        let planned = transaction.catalog_version(self.database.id()) == self.ready.compiled_schema.version;
-        Ok(planned.then_some(transaction))
+        let (caller, transaction) = self.database.authorize_newest(self.session, self.deadline).await?;
+        Ok(caller.is_equivalent(&self.ready.caller).then_some(transaction))
     }
 
     async fn wait(&self, attempt: u32) {
@@ -226,7 +225,7 @@ impl<'a> Mutation<'a> {
         out.shown = Transaction::OWN;
         let runtime = database.node().runtime();
         let mut attempt = Attempt {
-            view: View::new(database.node(), database.id(), &ready.compiled_schema.catalog, &mut transaction),
+            view: ready.caller.view(database, &mut transaction),
             runtime,
             sequences: &database.inner.sequences,
             now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
@@ -245,7 +244,8 @@ impl<'a> Mutation<'a> {
             }
             return Err(abort);
         }
-        schema_change::dual_write(database, &mut transaction, &ready.compiled_schema.catalog).await?;
+        ready.caller.dual_write(database, &mut transaction).await?;
+        database.check_write(&mut transaction)?;
         let extensions = ready.extensions(self.request);
         let options = CommitOptions {
             idempotency: self.key.clone(),
@@ -318,7 +318,7 @@ fn unreadable(error: &postcard::Error) -> Abort {
     Failure::new(Code::InternalServerError, format!("a remembered answer cannot be used: {error}")).into()
 }
 
-/// The operation's idempotency key, scoped to its database.
+/// The operation's idempotency key, scoped to its database and its caller.
 fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, Failure> {
     let directive = ready.plan.idempotency.as_ref().and_then(|template| template.bind(&ready.variables));
     let text = match (directive.as_deref(), &request.idempotency_key) {
@@ -327,13 +327,19 @@ fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Res
         (None, Some(text)) => text,
         (None, None) => return Ok(None),
     };
-    scoped(database, text).map(Some)
+    scoped(database, &ready.caller, text).map(Some)
 }
 
-fn scoped(database: &Database, text: &str) -> Result<IdempotencyKey, Failure> {
+fn scoped(database: &Database, caller: &Authorization, text: &str) -> Result<IdempotencyKey, Failure> {
     if text.is_empty() || text.chars().count() > KEY_CHARS_MAX {
         return Err(bad_input(&format!("An idempotency key has 1 to {KEY_CHARS_MAX} characters."), &[]));
     }
-    let scope = database.id().0.to_be_bytes();
+    let mut scope = database.id().0.to_be_bytes().to_vec();
+    // An admin without a credential has the database's scope alone, under which earlier releases stored their keys.
+    if !mutant("acc-22") {
+        scope.extend(caller.policy().map(|_| 0));
+        scope.extend(caller.principal.user.iter().flat_map(|user| user.0));
+        scope.extend(caller.principal.name.bytes());
+    }
     Ok(IdempotencyKey(hash([scope.as_slice(), text.as_bytes()].into_iter()).to_vec()))
 }

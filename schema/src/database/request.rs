@@ -17,6 +17,8 @@ pub struct Request {
     pub read_only: bool,
     /// How long it may take; the limit's default when absent.
     pub timeout: Option<Duration>,
+    /// Lowers `limits.cost_max` for this request.
+    pub cost_max: Option<u64>,
     /// Wait until this version can be read (`Prefer-Version`).
     pub at_least: Option<Version>,
     /// `Idempotency-Key` header: as `@idempotent(key:)`, which wins.

@@ -2,6 +2,7 @@
 
 use super::{Database, Error};
 use crate::plan::{Plan, Sizes};
+use crate::view::Policy;
 use vivarium_consensus::Node;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, Space, key};
@@ -41,15 +42,25 @@ impl Database {
     }
 }
 
-/// How large the collections and relations are that a plan reads.
-pub(super) async fn of_plan(database: &Database, plan: &Plan) -> vivarium_consensus::Result<Sizes> {
+/// How large the collections and relations are that a plan reads. The cost is shown to the caller, so what has hidden records
+/// is not counted.
+pub(super) async fn of_plan(
+    database: &Database,
+    plan: &Plan,
+    policy: Option<&Policy>,
+) -> vivarium_consensus::Result<Sizes> {
     let counted = |size: Size| if size.whole { u64::from(size.rows) } else { u64::MAX };
     let mut sizes = Sizes::wanted(plan);
     for (collection, size) in &mut sizes.records {
-        *size = counted(records(database.node(), database.id(), *collection).await?);
+        *size = if policy.is_some_and(|policy| policy.hides(*collection)) {
+            u64::MAX
+        } else {
+            counted(records(database.node(), database.id(), *collection).await?)
+        };
     }
     for (index, size) in &mut sizes.links {
-        *size = counted(entries(database.node(), database.id(), *index).await?);
+        *size =
+            if policy.is_some() { u64::MAX } else { counted(entries(database.node(), database.id(), *index).await?) };
     }
     Ok(sizes)
 }

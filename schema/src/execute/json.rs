@@ -342,7 +342,7 @@ impl JsonWriter<'_> {
     pub(super) fn cursor(&mut self, order: &Order, position: &[u8]) -> Written {
         let version = if self.bound.keeps_version { self.version } else { Version(0) };
         self.answer.data.push(b'"');
-        Cursor::write(order, version, position, &mut self.answer.data);
+        Cursor::write(order, version, self.bound.signature, position, &mut self.answer.data);
         self.answer.data.push(b'"');
         Ok(())
     }

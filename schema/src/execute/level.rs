@@ -10,6 +10,7 @@ use crate::query::{Page, Reader, Selection};
 use crate::view::{IndexRef, Record};
 use std::future::Future;
 use std::pin::Pin;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DocumentId, FieldId, ValueRef};
 
 /// Records of one selection, and what was read below them.
@@ -92,7 +93,7 @@ impl<'a> Resolver<'a> {
                         .for_each(|record| references(record.document().field(path[0]), &path[1..], &mut ids));
                     ids.sort_unstable();
                     ids.dedup();
-                    let found = self.reader.records(record.collection, &ids).await?;
+                    let found = self.reader.records_unless_mutant(mutant("acc-02"), record.collection, &ids).await?;
                     Child::Reference(self.level(record, found).await?)
                 }
                 ChildPlan::OneToOne { index, record } => {
@@ -103,7 +104,7 @@ impl<'a> Resolver<'a> {
                         self.reader.view.referrers(IndexRef::new(*index, record.collection), &parents).await?;
                     let mut ids: Vec<DocumentId> = referring.iter().flatten().copied().collect();
                     ids.sort_unstable();
-                    let found = self.reader.records(record.collection, &ids).await?;
+                    let found = self.reader.records_unless_mutant(mutant("acc-02"), record.collection, &ids).await?;
                     let level = self.level(record, found).await?;
                     let place = |record: &Record| level.place(referring[parents.binary_search(&record.id).ok()?]?);
                     let of = records.iter().map(place).collect();

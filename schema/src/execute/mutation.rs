@@ -16,8 +16,8 @@ use crate::write::{Deferred, Origin, Sequences, Writer};
 use crate::{Abort, Code, Failure, GlobalId, Input, PathItem, scalar};
 use serde_json::Value;
 use std::borrow::Cow;
-use vivarium_storage::runtime::{Instant, Runtime};
-use vivarium_storage::{DocumentId, Version};
+use vivarium_storage::runtime::{Instant, Runtime, mutant};
+use vivarium_storage::{CollectionId, DocumentId, Version};
 
 /// One attempt at a mutation, in one transaction.
 pub(crate) struct Attempt<'a> {
@@ -159,7 +159,7 @@ impl Attempt<'_> {
     async fn find_target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Option<Record>, Abort> {
         let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
         let Some(id) = self.view.resolve(collection.id, key).await? else { return Ok(None) };
-        let found = self.view.records(collection.id, &[id]).await?;
+        let found = self.view.unless_mutant(mutant("acc-19")).records(collection.id, &[id]).await?;
         Ok(found.into_iter().flatten().next())
     }
 
@@ -176,7 +176,9 @@ impl Attempt<'_> {
         let id = self.writer().create_one(collection, &data, &[PathItem::Name("create".to_owned())]).await?;
         // A nested record may have taken the same key. The deferred check reports that.
         let shares_key = matches!(&bound.by, Some(RecordKey::Unique(key)) if self.deferred.is_shared_by(key, id));
-        if shares_key || self.find_target(collection, bound).await?.is_some_and(|record| record.id == id) {
+        if shares_key
+            || self.view.resolve(collection.id, bound.by.as_ref().unwrap_or(&RecordKey::NoMatch)).await? == Some(id)
+        {
             return Ok(id);
         }
         let message =
@@ -244,13 +246,13 @@ impl Attempt<'_> {
             levels.push(match &field.kind {
                 PayloadField::Record(record) | PayloadField::Records(record) => {
                     let mut resolver = self.resolver();
-                    let records = resolver.reader.records(record.collection, ids).await?;
+                    let records = resolver.payload_records(record.collection, ids).await?;
                     PayloadLevel::Records(resolver.level(record, records).await?)
                 }
                 PayloadField::Edge { views, order, .. } => {
                     let bound = self.bound;
                     let mut resolver = self.resolver();
-                    let records = resolver.reader.records(plan.collection, ids).await?;
+                    let records = resolver.payload_records(plan.collection, ids).await?;
                     let keys = resolver.reader.sort_keys(bound.order(*order), &records).await?;
                     let mut below = Vec::with_capacity(views.len());
                     for view in views {
@@ -307,6 +309,20 @@ impl Attempt<'_> {
             (PayloadField::Query(roots), PayloadLevel::Query(levels)) => out.query(roots, levels),
             _ => unreachable!("each field was read as it was planned"),
         }))
+    }
+}
+
+impl Resolver<'_> {
+    /// The records that a write was about, all of which the caller must be able to read.
+    async fn payload_records(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
+        let records = self.reader.records_unless_mutant(mutant("acc-12"), collection, ids).await?;
+        if records.len() < ids.len() && self.reader.view.hides(collection) {
+            let name = self.reader.view.collection(collection).name.as_str();
+            let message =
+                format!("You may not read this {name} as written, so nothing was written: select commit instead.");
+            return Err(Failure::new(Code::Forbidden, message).with("type", name).into());
+        }
+        Ok(records)
     }
 }
 

@@ -49,7 +49,8 @@ impl Resolver<'_> {
                 if found.is_none() && mutant("idx-09") {
                     found = self.next_of(record.collection, bound.key(*slot)).await?;
                 }
-                let records = self.reader.records(record.collection, found.as_slice()).await?;
+                let records =
+                    self.reader.records_unless_mutant(mutant("acc-01"), record.collection, found.as_slice()).await?;
                 RootLevel::Get(self.level(record, records).await?)
             }
             Root::List(connection) => {
@@ -91,7 +92,7 @@ impl Resolver<'_> {
             let mut wanted: Vec<DocumentId> = ids.iter().filter_map(own).collect();
             wanted.sort_unstable();
             wanted.dedup();
-            let records = self.reader.records(variant.collection, &wanted).await?;
+            let records = self.reader.records_unless_mutant(mutant("acc-01"), variant.collection, &wanted).await?;
             levels.push(self.level(variant, records).await?);
         }
         let variant_of =

@@ -35,14 +35,19 @@ impl Filter {
             }
         }
         let root = Predicate::Value { field, test: Test { operators, folded: false } };
-        Some(Filter { collection: collection.id, root, relations: Vec::new() })
+        Some(Filter { collection: collection.id, root, relations: Vec::new(), requires: None })
     }
 
     /// The records with these ids.
     pub fn ids(collection: &Collection, mut ids: Vec<DocumentId>) -> Filter {
         ids.sort_unstable();
         ids.dedup();
-        Filter { collection: collection.id, root: Predicate::Id { ids, among: true }, relations: Vec::new() }
+        Filter {
+            collection: collection.id,
+            root: Predicate::Id { ids, among: true },
+            relations: Vec::new(),
+            requires: None,
+        }
     }
 
     /// The records of which some, all or no related records match `inner`. `None` unless `field` is a relation to the collection of
@@ -59,6 +64,7 @@ impl Filter {
             collection: collection.id,
             root: Predicate::Related(0),
             relations: vec![Relation { kind, target, condition }],
+            requires: None,
         })
     }
 

@@ -9,8 +9,9 @@ mod compile;
 mod json;
 mod predicate;
 mod relations;
+mod rule;
 
-use crate::catalog::{Catalog, Check, Collection, Embedded};
+use crate::catalog::{AccessOperation, Catalog, Check, Collection, Embedded};
 use crate::view::{Record, View};
 use crate::{Abort, Failure, Input, PathItem};
 use compile::{Compiler, EmptyConditions};
@@ -23,6 +24,7 @@ pub use comparison::{Operator, TextOperator};
 pub(crate) use json::{JSON_CONTAINER, JsonTest, walk};
 pub use predicate::Quantifier;
 pub(crate) use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Truth};
+pub(crate) use rule::ANY_CLAIM;
 
 /// A compiled predicate over the records of one collection.
 #[derive(Clone, Debug)]
@@ -31,6 +33,8 @@ pub struct Filter {
     pub(crate) root: Predicate,
     /// The relations that the predicate follows, as [`Predicate::Related`] numbers them.
     pub(crate) relations: Vec<Relation>,
+    /// Only records on which the caller may do this match: for the filter of an update or a delete.
+    pub(crate) requires: Option<AccessOperation>,
 }
 
 impl Filter {
@@ -70,6 +74,17 @@ impl Filter {
     /// # Errors
     /// Those of the transaction.
     pub async fn matches(&self, view: &mut View<'_>, records: &[Record]) -> Result<Vec<bool>, Abort> {
+        let mut matches = self.evaluate(view, records).await?;
+        if let Some(operation) = self.requires.filter(|_| view.policy().is_some()) {
+            let ids =
+                records.iter().zip(&matches).filter(|(_, matches)| **matches).map(|(record, _)| record.id).collect();
+            let permitted = view.permitted(self.collection, operation, ids).await?;
+            matches = records.iter().map(|record| permitted.binary_search(&record.id).is_ok()).collect();
+        }
+        Ok(matches)
+    }
+
+    async fn evaluate(&self, view: &mut View<'_>, records: &[Record]) -> Result<Vec<bool>, Abort> {
         let first = |record: &Record| self.root.truth(&Scope::document(record), &Unresolved);
         let mut truths: Vec<Truth> = records.iter().map(first).collect();
         if self.relations.is_empty() {

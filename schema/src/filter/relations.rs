@@ -3,8 +3,10 @@
 use super::Filter;
 use super::predicate::{Condition, Quantifier, Relation, RelationKind, Resolution, Scope, Truth};
 use crate::Abort;
+use crate::catalog::AccessOperation;
 use crate::view::{IndexRef, Record, View};
 use std::collections::BTreeMap;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
 
 /// The value of each relation of a filter for each record of a batch.
@@ -35,9 +37,10 @@ impl Resolution for Resolved {
 
 /// Follows every relation of the filter for all records.
 pub(super) async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, Abort> {
-    let mut reader = RelationReader { view: view.reborrow() };
     let mut relations = Vec::with_capacity(filter.relations.len());
     for (number, relation) in filter.relations.iter().enumerate() {
+        let leaks = if matches!(relation.condition, Condition::Count(_)) { mutant("acc-07") } else { mutant("acc-06") };
+        let mut reader = RelationReader { view: view.unless_mutant(leaks) };
         relations.push(match relation.kind {
             RelationKind::Reference { field, .. } => {
                 let mut ids = Vec::new();
@@ -69,7 +72,10 @@ impl RelationReader<'_> {
     ) -> Result<RelationTruth, Abort> {
         Ok(match &relation.condition {
             // Referential integrity guarantees that the target exists.
-            Condition::Exists(wanted) => RelationTruth::Targets { field, matching: ascending(ids), wanted: *wanted },
+            Condition::Exists(wanted) => {
+                let matching = self.view.permitted(relation.target, AccessOperation::Read, ids).await?;
+                RelationTruth::Targets { field, matching, wanted: *wanted }
+            }
             Condition::Matches(filter) => {
                 let matching = self.matching(relation.target, filter, ids).await?;
                 RelationTruth::Targets { field, matching, wanted: true }

@@ -16,10 +16,10 @@ use crate::query::planner::access_path::Access;
 use crate::query::read::merge::input_window;
 use crate::query::{Aggregate, Order, Planner, Select, SelectPlan, Window};
 use crate::record_key::RecordKey;
-use crate::view::Statistics;
 use crate::{Code, Failure, GlobalId, Input, PathItem};
 use std::borrow::Cow;
-use vivarium_storage::{CollectionId, DatabaseId, IndexId};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, IndexId};
 
 /// Records that one `nodes(ids:)` may ask for at most, or a plan's page limit if that is less.
 const IDS_MAX: usize = 1_000;
@@ -32,11 +32,11 @@ pub(crate) const AFFECTED_MAX: usize = 10_000;
 
 /// Binds the plan of one request.
 pub(crate) struct Binder<'a> {
+    /// The catalog of the caller's API. The planner has the whole one.
     pub(crate) catalog: &'a Catalog,
-    pub(crate) database: DatabaseId,
+    pub(crate) planner: Planner<'a>,
     pub(crate) limits: &'a Limits,
     pub(crate) variables: &'a Variables,
-    pub(crate) statistics: &'a Statistics<'a>,
 }
 
 impl Binder<'_> {
@@ -51,6 +51,7 @@ impl Binder<'_> {
             cost: 0,
             warnings: self.variables.warnings.clone(),
             analysis: None,
+            signature: None,
             keeps_version: matches!(level.as_deref(), Some(Input::Enum(level)) if matches!(level.as_str(), "SNAPSHOT" | "STALE")),
         };
         let mut failures = Vec::new();
@@ -91,6 +92,7 @@ impl Binder<'_> {
             }
             Slot::Key { by: given, .. } | Slot::Ids(given) if self.is_null(given) => BoundSlot::Null,
             Slot::Key { collection, by, index } => {
+                self.warn_of_hidden(*collection, warnings);
                 BoundSlot::Key(self.key(self.collection(*collection), by, *index)?)
             }
             Slot::Ids(template) => BoundSlot::Ids(self.ids(template)?),
@@ -133,8 +135,8 @@ impl Binder<'_> {
 
     /// Plans the select of the field `name`.
     fn plan(&self, select: Select, name: &str, warnings: &mut Vec<String>) -> Result<SelectPlan, Failure> {
-        let Binder { catalog, database, statistics, limits, .. } = *self;
-        let plan = Planner { catalog, database, statistics, gather_max: limits.gather_max }.plan(select);
+        self.warn_of_hidden(select.collection, warnings);
+        let plan = self.planner.plan(select);
         if plan.reads_window() {
             self.warn_of_scans(&plan.access_path, Some(&plan.order), name, warnings)?;
         }
@@ -211,7 +213,7 @@ impl Binder<'_> {
             return Err(at_most(format!("One operation changes at most {AFFECTED_MAX} records: write in steps.")));
         }
         let mut select = Select::new(collection, Window { count, ..Window::first(0) });
-        select.predicate = Some(filter);
+        select.predicate = Some(Filter { requires: Some(slot.operation).filter(|_| !mutant("acc-13")), ..filter });
         select.outputs.next = true;
         self.plan(select, &slot.name, warnings)
     }
@@ -256,7 +258,7 @@ impl Binder<'_> {
             let (root, by) = (InputPath::Root(&[]), "by");
             let place = root.name(by);
             let place = place.name(key_name);
-            return RecordKey::of(self.catalog, self.database, (collection, index), (key_name, &value), &place);
+            return RecordKey::of(self.catalog, self.planner.database, (collection, index), (key_name, &value), &place);
         }
         let input = by.bind(self.variables).unwrap_or(Cow::Owned(Input::Null));
         self.record_key(collection, &input, &[name("by")])
@@ -297,7 +299,7 @@ impl Binder<'_> {
         input: &Input,
         path: &[PathItem],
     ) -> Result<RecordKey, Failure> {
-        RecordKey::read(self.catalog, self.database, collection, input, &InputPath::Root(path))
+        RecordKey::read(self.catalog, self.planner.database, collection, input, &InputPath::Root(path))
     }
 
     pub(super) fn collection(&self, id: CollectionId) -> &Collection {

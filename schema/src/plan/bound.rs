@@ -5,7 +5,7 @@ use super::cardinality::Sizes;
 use super::tree::Plan;
 use crate::query::planner::aggregate::AggregatePlan;
 use crate::query::read::analysis::Analysis;
-use crate::query::{Order, SelectPlan, Window};
+use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
 use crate::record_key::RecordKey;
 use crate::{Code, Failure, GlobalId};
 use vivarium_storage::Version;
@@ -23,6 +23,8 @@ pub(crate) struct Bound {
     /// Cursors carry their page's version, at which the next page is read. Otherwise they hold only a position, so
     /// their text is stable while the record does not move; clients cache pages by it.
     pub(crate) keeps_version: bool,
+    /// Signs that version for a caller to which rules apply.
+    pub(crate) signature: Option<Signature>,
 }
 
 /// A slot, filled in.
@@ -73,9 +75,14 @@ impl Bound {
 
     /// The snapshot versions in the operation's cursors.
     pub(crate) fn cursors(&self) -> impl Iterator<Item = Version> {
+        self.versioned_cursors().map(|cursor| cursor.version)
+    }
+
+    /// The cursors that carry a version.
+    pub(crate) fn versioned_cursors(&self) -> impl Iterator<Item = &Cursor> {
         let lists = self.slots.iter().flat_map(BoundSlot::selects);
         let cursors = lists.flat_map(|list| [&list.window.after, &list.window.before]).flatten();
-        cursors.map(|cursor| cursor.version).filter(|version| version.0 != 0)
+        cursors.filter(|cursor| cursor.version.0 != 0)
     }
 
     /// True where null was given for an argument that is never null.

@@ -25,9 +25,6 @@ const ERRORS_MAX: usize = 20;
 /// Introspection types are recursive. Their depth limit is not configurable.
 const INTROSPECTION_TOO_DEEP: &str = "Introspection selects fields, interfaces, possibleTypes or inputFields three levels \
     within each other: select at most two, and ask for the types that they name by themselves.";
-/// The hint for a schema without collections.
-const NOTHING_DECLARED: &str =
-    " No collection is declared yet: write a schema and apply it with `vivarium schema apply FILE`.";
 
 /// One operation of a valid document.
 pub(crate) struct PreparedDocument {
@@ -72,12 +69,7 @@ impl PreparedDocument {
         })?;
         let invalid = |failed: &WithErrors<ExecutableDocument>| {
             let hints = Hints { schema, text: query, ast: &ast, typed: &failed.partial };
-            let mut failures = validation_errors(&failed.errors, &hints, &lines);
-            // An error about the root type does not help a user who has not declared a schema yet.
-            if let (None, Some(first)) = (&schema.schema_definition.mutation, failures.first_mut()) {
-                first.message.push_str(NOTHING_DECLARED);
-            }
-            failures
+            validation_errors(&failed.errors, &hints, &lines)
         };
         if let Some(stricter) = rules::without_null_defaults(&ast) {
             stricter.to_executable_validate(schema).map_err(|failed| invalid(&failed))?;

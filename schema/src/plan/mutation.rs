@@ -5,7 +5,7 @@ use super::collect::CollectedField;
 use super::selection::{json_string, location, selected};
 use super::tree::*;
 use crate::Failure;
-use crate::catalog::{Catalog, Collection};
+use crate::catalog::{AccessOperation, Catalog, Collection};
 
 /// What a root field of `Mutation` does, and to which collection.
 pub(super) fn action_named<'a>(catalog: &'a Catalog, name: &str) -> Option<(&'a Collection, Action)> {
@@ -52,6 +52,7 @@ impl<'d> Builder<'d> {
         };
         let conflict = argument("onConflict");
         let bulk_targets = argument("where").map(|filter| BulkWriteSlot {
+            operation: if action == Action::DeleteMany { AccessOperation::Delete } else { AccessOperation::Update },
             collection: collection.id,
             name: field.name().into(),
             location: location(self.lines, field),

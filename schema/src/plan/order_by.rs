@@ -70,18 +70,20 @@ impl<'a> Compiler<'a> {
             return Err(failure(&self.path, format!("There is no field \"{name}\" to sort by.")));
         };
         match field.kind {
-            FieldKind::Scalar(_) | FieldKind::Enum(_) => self.leaf(OrderLeaf::Field(field.id), field.required, value),
+            FieldKind::Scalar(_) | FieldKind::Enum(_) => {
+                self.leaf(OrderLeaf::Field(field.id), field.is_non_null(), value)
+            }
             FieldKind::Embedded(type_id) => {
                 let embedded = self.catalog.embedded(type_id).expect("a catalog resolves its own types");
-                self.step(Step::Embedded(field.id), field.required, Owner::Fields(&embedded.fields), value)
+                self.step(Step::Embedded(field.id), field.is_non_null(), Owner::Fields(&embedded.fields), value)
             }
             FieldKind::ToOne { target, .. } => {
                 let step = Step::Reference { field: field.id, target };
-                self.step(step, field.required, Owner::Collection(self.target(target)), value)
+                self.step(step, field.is_non_null(), Owner::Collection(self.target(target)), value)
             }
             FieldKind::OneToOne { target, index, .. } => {
                 let step = Step::OneToOne { index, target };
-                self.step(step, field.required, Owner::Collection(self.target(target)), value)
+                self.step(step, field.is_non_null(), Owner::Collection(self.target(target)), value)
             }
             FieldKind::OneToMany { index, target, .. } | FieldKind::ManyToMany { links: index, target, .. } => {
                 let Some(direction) = value.field("count") else {

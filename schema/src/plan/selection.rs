@@ -57,7 +57,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         children: &mut Vec<ChildPlan>,
     ) -> Result<RecordField, Failure> {
-        let (id, required) = (known.id, known.required);
+        let (id, required) = (known.id, known.is_non_null());
         let path = || [place.path, &[id]].concat();
         let catalog = self.catalog;
         let of = |id| catalog.collection(id).expect("a catalog resolves its own relations");

@@ -98,6 +98,8 @@ pub(crate) struct ListSlot {
 /// The targets of a bulk write.
 #[derive(Debug)]
 pub(crate) struct BulkWriteSlot {
+    /// `Update` or `Delete`.
+    pub(crate) operation: crate::catalog::AccessOperation,
     pub(crate) collection: CollectionId,
     pub(crate) name: Box<str>,
     pub(crate) location: (u32, u32),

@@ -229,10 +229,10 @@ impl Coercion<'_> {
         let input = match (name.as_str(), &*value) {
             // GraphQL takes a whole number however it is written: 1.0 is an Int.
             ("Int", Value::Number(number)) if number.as_i64().is_none() => {
-                whole(number).map_or_else(|| plain(value), Input::Int)
+                whole(number).map_or_else(|| Input::from_json(value), Input::Int)
             }
             ("ID", Value::Number(number)) if is_whole(&number.to_string()) => Input::String(number.to_string()),
-            _ => plain(value),
+            _ => Input::from_json(value),
         };
         // What the API does not know is checked where it is used.
         let Some(kind) = Scalar::named(name.as_str()) else { return Ok(input) };
@@ -312,20 +312,6 @@ impl Coercion<'_> {
             PathItem::Index(_) => None,
         });
         if let Some(field) = field { failure.of_field(field) } else { failure }
-    }
-}
-
-/// JSON as an untyped input. Its strings are moved out.
-fn plain(value: &mut Value) -> Input {
-    match value {
-        Value::Null => Input::Null,
-        Value::Bool(value) => Input::Bool(*value),
-        Value::Number(number) => number.as_i64().map_or_else(|| Input::Number(number.to_string()), Input::Int),
-        Value::String(text) => Input::String(std::mem::take(text)),
-        Value::Array(elements) => Input::List(elements.iter_mut().map(plain).collect()),
-        Value::Object(fields) => {
-            Input::Object(fields.iter_mut().map(|(name, value)| (name.clone(), plain(value))).collect())
-        }
     }
 }
 

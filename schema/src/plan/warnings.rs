@@ -1,12 +1,26 @@
-//! Warnings about full scans, which become errors with `limits.refuse_scans`.
+//! Warnings about rules that cannot apply, and about full scans, which become errors with `limits.refuse_scans`.
 
 use super::bind::Binder;
 use crate::query::Order;
 use crate::query::planner::access_path::AccessPath;
 use crate::query::planner::index_advice::suggestion;
 use crate::{Code, Failure};
+use vivarium_storage::CollectionId;
 
 impl Binder<'_> {
+    /// Explains to a developer why a collection of the caller's API looks empty.
+    pub(super) fn warn_of_hidden(&self, collection: CollectionId, warnings: &mut Vec<String>) {
+        if self.planner.policy.is_some_and(|policy| policy.diagnostics && policy.hides_all(collection)) {
+            let name = &self.collection(collection).name;
+            let message = format!(
+                "No rule lets this caller read {name}: a $user or $jwt value is missing. Is the user signed in?"
+            );
+            if !warnings.contains(&message) {
+                warnings.push(message);
+            }
+        }
+    }
+
     /// Warns of, or refuses, a full scan that is due to a missing index.
     pub(super) fn warn_of_scans(
         &self,
@@ -48,9 +62,14 @@ impl Binder<'_> {
         order: Option<&Order>,
         warnings: &mut Vec<String>,
     ) -> Result<(), Failure> {
-        let collection = self.collection(access_path.collection);
+        if self.limits.refuse_scans && self.planner.policy.is_some_and(|policy| !policy.diagnostics) {
+            // The advice could name what the caller may not see.
+            return Err(Failure::new(Code::QueryTooComplex, format!("{what} is not served by an index.")));
+        }
+        let catalog = self.planner.catalog;
+        let collection = catalog.collection(access_path.collection).expect("a plan is used with its own catalog");
         let mut message = format!("{what} reads all {}.", collection.plural);
-        let suggested = suggestion(self.catalog, collection, access_path, order);
+        let suggested = suggestion(catalog, collection, access_path, order);
         if let Some(index) = &suggested {
             message.push_str(&format!(" An index avoids that: {index}."));
         }

@@ -64,7 +64,7 @@ impl FieldAggregate {
             field: Some(field.id),
             aggregation: field.aggregation()?,
             scale: field.precision.map(|precision| precision.scale),
-            required: field.required,
+            required: field.is_non_null(),
             wants: RequiredStatistics::default(),
         })
     }

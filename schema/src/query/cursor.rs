@@ -8,26 +8,39 @@ use vivarium_storage::Version;
 
 /// The first byte of a cursor. Never reused.
 const FORMAT: u8 = 1;
+/// The first byte of a cursor whose header is followed by a signature.
+const SIGNED_FORMAT: u8 = 2;
 const HEADER_BYTES: usize = 17;
 /// Characters of a cursor: sort keys are values of fields, which may be long.
 const CURSOR_CHARS_MAX: usize = 128 << 10;
+
+/// Proves that the server gave a cursor's version to this caller.
+pub(crate) type Signature = [u8; 16];
 
 /// A position in an order.
 #[derive(Clone, Debug)]
 pub struct Cursor {
     /// The snapshot that the next page must read, or 0.
     pub(crate) version: Version,
+    pub(crate) signature: Option<Signature>,
     /// The sort key of its record.
     pub(crate) position: Vec<u8>,
 }
 
 impl Cursor {
     /// Appends the text of a cursor.
-    pub(crate) fn write(order: &Order, version: Version, position: &[u8], out: &mut Vec<u8>) {
+    pub(crate) fn write(
+        order: &Order,
+        version: Version,
+        signature: Option<Signature>,
+        position: &[u8],
+        out: &mut Vec<u8>,
+    ) {
         let mut bytes = Vec::with_capacity(HEADER_BYTES + position.len());
-        bytes.push(FORMAT);
+        bytes.push(if signature.is_some() { SIGNED_FORMAT } else { FORMAT });
         bytes.extend_from_slice(&order.hash.to_be_bytes());
         bytes.extend_from_slice(&version.0.to_be_bytes());
+        bytes.extend(signature.iter().flatten());
         bytes.extend_from_slice(position);
         let start = out.len();
         out.resize(start + bytes.len().div_ceil(3) * 4, 0);
@@ -46,17 +59,21 @@ impl Cursor {
             return Err(invalid("This is not a cursor of this server: use one that a page gave."));
         }
         let bytes = URL_SAFE_NO_PAD.decode(text).unwrap_or_default();
-        let (Some(&FORMAT), Some(header)) = (bytes.first(), bytes.first_chunk::<HEADER_BYTES>()) else {
+        let (Some(&(FORMAT | SIGNED_FORMAT)), Some(header)) = (bytes.first(), bytes.first_chunk::<HEADER_BYTES>())
+        else {
             return Err(invalid("This is not a cursor of this server: use one that a page gave."));
         };
         let number = |at: usize| u64::from_be_bytes(*header[at..].first_chunk().expect("a header has 17 bytes"));
         if number(1) != order.hash {
             return Err(invalid("The cursor belongs to another orderBy: start again from the first page."));
         }
-        let position = bytes[HEADER_BYTES..].to_vec();
+        let (signature, position) = match bytes[HEADER_BYTES..].split_first_chunk() {
+            Some((signature, position)) if header[0] == SIGNED_FORMAT => (Some(*signature), position.to_vec()),
+            _ => (None, bytes[HEADER_BYTES..].to_vec()),
+        };
         if order.split(&position).is_none() {
             return Err(invalid("The cursor is damaged: start again from the first page."));
         }
-        Ok(Cursor { version: Version(number(9)), position })
+        Ok(Cursor { version: Version(number(9)), signature, position })
     }
 }

@@ -14,6 +14,7 @@ mod window;
 
 pub use aggregate::{Aggregate, RequiredStatistics};
 pub use cursor::Cursor;
+pub(crate) use cursor::Signature;
 pub use order::Order;
 pub use planner::{Planner, SelectPlan};
 pub use read::{AggregateRow, AggregationResult, Page, Reader, Selection};

@@ -2,17 +2,17 @@
 
 use super::abstract_type::AbstractTypeShape;
 use super::carry_over::RelationCarryOver;
-use super::default;
 use super::directive::DirectiveUse;
 use super::ids::Ids;
 use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
+use super::{access, account, default};
 use crate::Input;
 use crate::catalog::{
     AbstractType, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind, Index,
-    IndexElement, OnDelete,
+    IndexElement, OnDelete, Restrictions,
 };
 use crate::filter::CompiledCheck;
 use apollo_compiler::Node;
@@ -65,7 +65,6 @@ pub(super) fn catalog(
     }
     builder.number_links();
     let mut catalog = Catalog {
-        account: None,
         version: previous.map_or(0, |previous| previous.version) + 1,
         sdl: sdl.to_owned(),
         collections: Vec::new(),
@@ -77,6 +76,8 @@ pub(super) fn catalog(
         next_index: builder.next_index,
         conversions: builder.conversions(),
         pending: None,
+        account: None,
+        is_restricted: false,
     };
     for (at, shape) in shapes.objects.iter().enumerate() {
         let description = shape.object.definition.description.as_ref().map(|text| text.to_string());
@@ -86,7 +87,6 @@ pub(super) fn catalog(
         let next_field = numbers.objects[at].next_field;
         match &shape.collection {
             Some(collection) => catalog.collections.push(Collection {
-                rules: Vec::new(),
                 id: numbers.collection(at),
                 name,
                 singular: collection.singular.clone(),
@@ -96,6 +96,7 @@ pub(super) fn catalog(
                 fields,
                 indexes: indexes.remove(&at).expect("every collection's indexes were made above"),
                 checks,
+                rules: access::type_rules(&shape.object.uses),
                 next_field,
             }),
             None => {
@@ -109,6 +110,9 @@ pub(super) fn catalog(
     catalog.enums.sort_by_key(|each| each.id);
     check_api_names(&catalog, shapes, report);
     check_predicates(&catalog, shapes, numbers, report);
+    catalog.account = account::resolve(&catalog, shapes, numbers, report);
+    access::check(&catalog, shapes, numbers, report);
+    account::check_escalation(&catalog, shapes, report);
     catalog
 }
 
@@ -281,7 +285,6 @@ impl Builder<'_, '_> {
         let uses = field.uses;
         let start = |each: DirectiveUse<'_>| each.number("start").unwrap_or(AUTO_INCREMENT_START);
         Field {
-            rules: Vec::new(),
             id: self.numbers.field(at),
             name: field.name.to_string(),
             description: field.definition.description.as_ref().map(|text| text.to_string()),
@@ -295,6 +298,8 @@ impl Builder<'_, '_> {
             hidden: uses.one("hidden").is_some(),
             precision: default::precision(field),
             computed: self.numbers.computed.get(&at).cloned(),
+            rules: access::field_rules(uses),
+            restrictions: Restrictions::default(),
         }
     }
 

@@ -5,6 +5,7 @@ use super::directive::DirectiveUse;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, Shape, Shapes};
 use crate::Input;
+use crate::access::Parameter;
 use crate::catalog::{Default, Precision, Scalar};
 use crate::scalar;
 use apollo_compiler::Node;
@@ -21,7 +22,9 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
     let single = field.list.is_none();
     if matches!(field.kind, Shape::Record(_)) {
         let fillers = ["default", "updatedAt", "autoIncrement", "computed", "precision", "check"];
-        for (filler, each) in fillers.iter().flat_map(|filler| uses.all(filler).map(move |each| (filler, each))) {
+        let defaults_to_caller = caller_default(shapes, at).is_some();
+        let fillers = fillers.iter().filter(|filler| !(defaults_to_caller && **filler == "default"));
+        for (filler, each) in fillers.flat_map(|filler| uses.all(filler).map(move |each| (filler, each))) {
             report.add(
                 each.place(""),
                 "behaviour-type",
@@ -31,6 +34,7 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
         if let Some(each) = uses.one("readOnly")
             && field.required
             && single
+            && !defaults_to_caller
         {
             report.add(
                 each.place(""),
@@ -167,7 +171,16 @@ pub(super) fn default(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>)
         return Some(Default::Now);
     }
     let written = each.value("value")?;
-    check_value(shapes, at, written, report).map(Default::Value)
+    caller_default(shapes, at).or_else(|| check_value(shapes, at, written, report).map(Default::Value))
+}
+
+/// The default of a field, if it is a parameter. In a schema without access control such a
+/// default is plain text, as it is in releases without it.
+pub(super) fn caller_default(shapes: &Shapes<'_>, at: FieldAt) -> Option<Default> {
+    let text = shapes.field(at).uses.one("default")?.text("value")?;
+    Parameter::parse(text)?;
+    let uses = |name| shapes.objects.iter().any(|shape| shape.object.uses.one(name).is_some());
+    (uses("access") || uses("account")).then(|| Default::Caller(text.to_owned()))
 }
 
 /// Checks a default value against a field; `None` when it was reported.

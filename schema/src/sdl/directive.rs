@@ -55,6 +55,7 @@ struct Rule {
 }
 
 const OPERATIONS: &[&str] = &["GET", "LIST", "AGGREGATE", "CREATE", "UPDATE", "UPSERT", "DELETE", "SUBSCRIBE"];
+const ACCESS_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE", "LINK", "SUBSCRIBE", "HISTORY"];
 const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const INDEX_KINDS: &[&str] = &["BTREE", "HASH", "GEO"];
 
@@ -144,11 +145,30 @@ const RULES: &[Rule] = &[
         &[Location::Object, Location::Field, Location::Enum, Location::EnumValue],
         &[("from", ArgumentType::Text, true)],
     ),
+    repeatable(
+        "access",
+        &[Location::Object, Location::Field],
+        &[
+            ("to", ArgumentType::Names(ACCESS_OPERATIONS), true),
+            ("role", ArgumentType::Texts, false),
+            ("where", ArgumentType::Predicate, false),
+            ("check", ArgumentType::Predicate, false),
+        ],
+    ),
+    now(
+        "account",
+        &[Location::Object],
+        &[
+            ("login", ArgumentType::Text, false),
+            ("role", ArgumentType::Text, false),
+            ("subject", ArgumentType::Text, false),
+            ("verified", ArgumentType::Text, false),
+        ],
+    ),
     later("search"),
     later("vector"),
     later("ttl"),
     later("history"),
-    later("access"),
     later("deprecated"),
 ];
 

@@ -4,6 +4,8 @@
 //! field is) -> `relation` -> `ids` -> `build` (the catalog), each stage adding what is wrong.
 
 mod abstract_type;
+mod access;
+mod account;
 mod build;
 mod carry_over;
 mod computed;

@@ -5,7 +5,7 @@
 use super::View;
 use super::scan::ScanSource;
 use crate::Abort;
-use crate::catalog::{Catalog, Field, FieldKind};
+use crate::catalog::{AccessOperation, Catalog, Field, FieldKind};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::key::Direction;
 use vivarium_storage::{
@@ -68,7 +68,7 @@ impl View<'_> {
         cells.into_iter().map(|cell| Ok(cell.map(|cell| key::document_id(&cell.value)).transpose()?)).collect()
     }
 
-    /// The record that refers to each parent in a one-to-one relation.
+    /// The visible record that refers to each parent in a one-to-one relation.
     pub(crate) async fn referrers(
         &mut self,
         index: IndexRef,
@@ -76,10 +76,16 @@ impl View<'_> {
     ) -> Result<Vec<Option<DocumentId>>, Abort> {
         let key = |parent: &DocumentId| relation_prefix(self.database, index.id, *parent).into_boxed_slice();
         let keys: Vec<Key> = parents.iter().map(key).collect();
-        self.unique(index, &keys).await
+        let mut found = self.unique(index, &keys).await?;
+        if self.hides(index.target) {
+            let ids = found.iter().flatten().copied().collect();
+            let visible = self.permitted(index.target, AccessOperation::Read, ids).await?;
+            found.iter_mut().for_each(|id| *id = id.filter(|id| visible.binary_search(id).is_ok()));
+        }
+        Ok(found)
     }
 
-    /// The first `limit` records that are related to each parent, in index order.
+    /// The first `limit` visible records that are related to each parent, in index order.
     pub(crate) async fn relatives(
         &mut self,
         index: IndexRef,
@@ -87,7 +93,16 @@ impl View<'_> {
         limit: usize,
     ) -> Result<Vec<Vec<DocumentId>>, Abort> {
         let ranges = parents.iter().map(|parent| self.relation_range(index, *parent)).collect();
-        self.ids_in_ranges(index, ranges, limit).await
+        if !self.hides(index.target) {
+            return self.ids_in_ranges(index, ranges, limit).await;
+        }
+        let mut found = self.ids_in_ranges(index, ranges, usize::MAX).await?;
+        let visible = self.permitted(index.target, AccessOperation::Read, found.concat()).await?;
+        for ids in &mut found {
+            ids.retain(|id| visible.binary_search(id).is_ok());
+            ids.truncate(limit);
+        }
+        Ok(found)
     }
 
     /// Whether a parent has gained or lost related records after a version; `None` if it has more than `limit`.

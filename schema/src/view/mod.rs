@@ -1,9 +1,12 @@
 //! The one gate to records: every document and index entry that an operation reads or writes passes a [`View`].
 //!
 //! The transaction and the node are private to this module, and every read names the collection whose records it reveals.
-//! One call is one batch, however many keys it has.
+//! One call is one batch, however many keys it has. Records and relatives obey the caller's policy. Index entries and counts do not: the
+//! planner uses those alone only where the index proves the rule.
 
+mod gate;
 mod index;
+mod policy;
 mod record;
 mod scan;
 mod statistics;
@@ -12,12 +15,14 @@ mod write;
 use crate::catalog::{Catalog, Collection, Index};
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
-use crate::{Abort, Input, PathItem, compute};
+use crate::{Abort, Input, PathItem};
 use std::borrow::Cow;
 use vivarium_consensus::{Node, Transaction};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
 
 pub(crate) use index::{IndexRef, relation_prefix};
+pub use policy::Policy;
+pub(crate) use policy::{BoundCondition, BoundRule};
 pub use record::Record;
 pub(crate) use scan::{RangeScan, ScanSource};
 pub(crate) use statistics::EntryCount;
@@ -33,17 +38,19 @@ pub struct View<'a> {
     database: DatabaseId,
     catalog: &'a Catalog,
     transaction: &'a mut Transaction,
+    /// `None` if no rules apply.
+    policy: Option<&'a Policy>,
 }
 
 impl<'a> View<'a> {
-    /// A view through `transaction`, which began on `node`. `catalog` is that of the transaction's snapshot.
+    /// An unrestricted view through `transaction`, which began on `node`. `catalog` is that of the transaction's snapshot.
     pub fn new(
         node: &'a Node,
         database: DatabaseId,
         catalog: &'a Catalog,
         transaction: &'a mut Transaction,
     ) -> View<'a> {
-        View { node, database, catalog, transaction }
+        View { node, database, catalog, transaction, policy: None }
     }
 
     /// The same view, lent to a reader or a writer.
@@ -79,7 +86,7 @@ impl<'a> View<'a> {
         !self.transaction.is_read_only()
     }
 
-    /// The record of each id, or `None` if it does not exist. `ids` may repeat.
+    /// The record of each id, or `None` if it does not exist or is hidden. `ids` may repeat.
     pub(crate) async fn records(
         &mut self,
         collection: CollectionId,
@@ -95,19 +102,15 @@ impl<'a> View<'a> {
         }
         let keys: Vec<Key> = sorted.iter().map(|id| key::document(self.database, collection, *id)).collect();
         let cells = self.transaction.get_many(Space::Document, &keys).await?;
-        let collection = self.collection(collection);
-        let found: Vec<_> =
-            sorted.iter().zip(cells).map(|(id, cell)| Some(self.admit(collection, *id, cell?))).collect();
+        let mut stored = Vec::with_capacity(cells.len());
+        stored.extend(sorted.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
+        let mut admitted = self.admit(self.collection(collection), stored).await?.into_iter().peekable();
+        let found: Vec<_> = sorted.iter().map(|id| admitted.next_if(|record| record.id == *id)).collect();
         let Cow::Owned(sorted) = sorted else { return Ok(found) };
         Ok(ids.iter().map(|id| found[sorted.binary_search(id).expect("every id was sorted in")].clone()).collect())
     }
 
-    /// Turns a stored document into a record, with its virtual fields. Every [`Record`] is made here.
-    pub(crate) fn admit(&self, collection: &Collection, id: DocumentId, stored: Cell) -> Record {
-        Record { id, cell: compute::with_computed(collection, stored) }
-    }
-
-    /// The id that a key stands for. A key that is an id is returned without checking that its record exists.
+    /// The id that a key stands for. Its record may be hidden, or, if the key is an id, absent.
     pub(crate) async fn resolve(
         &mut self,
         collection: CollectionId,
@@ -133,13 +136,16 @@ impl<'a> View<'a> {
         key: &Input,
         path: &[PathItem],
     ) -> Result<Option<DocumentId>, Abort> {
-        match RecordKey::read(self.catalog, self.database, collection, key, &InputPath::Root(path))? {
-            RecordKey::Id(id) => Ok(self.records(collection.id, &[id]).await?.pop().flatten().map(|record| record.id)),
-            key => self.resolve(collection.id, &key).await,
+        let key = RecordKey::read(self.catalog, self.database, collection, key, &InputPath::Root(path))?;
+        match self.resolve(collection.id, &key).await? {
+            Some(id) if key == RecordKey::Id(id) || self.hides(collection.id) => {
+                Ok(self.records(collection.id, &[id]).await?.pop().flatten().map(|record| record.id))
+            }
+            found => Ok(found),
         }
     }
 
-    /// How many records a collection has.
+    /// How many records a collection has, hidden ones included.
     pub(crate) async fn count(&mut self, collection: CollectionId) -> Result<u64, Abort> {
         if let Some(known) = self.transaction.known_count(self.database, collection) {
             return Ok(known);

@@ -1,7 +1,7 @@
 //! A record: a stored document with its virtual fields. Only the view can make one.
 
 use vivarium_storage::engine::Bytes;
-use vivarium_storage::{Cell, Document, DocumentId, Version};
+use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value, Version};
 
 /// One record of a collection.
 #[derive(Clone, Debug)]
@@ -30,6 +30,17 @@ impl Record {
     /// Frees the document and keeps the id, by which it can be fetched again.
     pub(crate) fn discard_document(&mut self) {
         self.cell.value = Bytes::default();
+    }
+
+    /// Makes fields null.
+    pub(super) fn clear_fields(&mut self, fields: impl Iterator<Item = FieldId>) -> vivarium_storage::Result<()> {
+        let (document, mut fields) = (self.document(), fields.peekable());
+        if fields.peek().is_some() {
+            let mut builder = DocumentBuilder::from_document(document);
+            fields.for_each(|field| builder.set(field, Value::Null));
+            self.cell.value = Bytes::from(builder.finish(document.schema(), document.created())?.as_slice());
+        }
+        Ok(())
     }
 
     pub(crate) fn into_cell(self) -> Cell {

@@ -5,6 +5,7 @@ use super::index::{IndexEntry, IndexRef, entry_id};
 use super::record::Record;
 use crate::Abort;
 use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, KeyRange, Space, key};
 
 /// Rows that one batch skips or counts.
@@ -162,17 +163,24 @@ impl RowBatch {
     pub(crate) async fn records(self, view: &mut View<'_>) -> Result<Vec<Record>, Abort> {
         match self.source {
             ScanSource::Collection(collection) => {
-                let collection = view.collection(collection);
-                let record = |(key, cell): (Bytes, Cell)| {
+                let mut stored = Vec::with_capacity(self.rows.len());
+                for (key, cell) in self.rows {
                     // The store validates documents that are read by key, but not those of a scan.
                     Document::open(&cell.value)?;
-                    Ok(view.admit(collection, key::document_id(&key)?, cell))
-                };
-                self.rows.into_iter().map(record).collect()
+                    stored.push((key::document_id(&key)?, cell));
+                }
+                let collection = view.collection(collection);
+                view.unless_mutant(mutant("acc-03")).admit(collection, stored).await
             }
             ScanSource::Index(index) => {
                 let ids = self.ids().collect::<Result<Vec<_>, Abort>>()?;
-                Ok(view.records(index.target, &ids).await?.into_iter().flatten().collect())
+                Ok(view
+                    .unless_mutant(mutant("acc-03"))
+                    .records(index.target, &ids)
+                    .await?
+                    .into_iter()
+                    .flatten()
+                    .collect())
             }
         }
     }

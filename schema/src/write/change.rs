@@ -59,6 +59,10 @@ pub(super) async fn apply(
     for change in changes {
         let field = collection.field(change.field).expect("a change is of one of the collection's fields");
         let place = InputPath::Whole(&change.path);
+        if working_set.is_restricted() {
+            // The writes so far may have changed which targets are visible.
+            working_set.load_targets(change.action.targets()).await?;
+        }
         match (&change.action, field.kind) {
             (Action::One(one), FieldKind::OneToOne { index, .. }) => {
                 let (target, reference) = holder(working_set, &field.kind).expect("the other side is in the catalog");
@@ -235,7 +239,7 @@ async fn change_one(
         working_set.spend(1, place)?;
         match one {
             One::Update(changes) => update_one(working_set, target, other, changes).await?,
-            _ => delete::delete(working_set, target, &[other], place).await?,
+            _ => delete::delete_checked(working_set, target, &[other], place).await?,
         }
         return ensure_not_deleted(working_set, collection, id, place).await;
     }
@@ -336,11 +340,12 @@ async fn change_related(
     let to_delete: Vec<DocumentId> = to_delete.into_iter().collect();
     working_set.spend(to_delete.len(), place)?;
     sometimes("records are deleted through a relation");
+    let deletable = working_set.permit_delete(target.id, &to_delete, place).await?;
     // Unlink first: links may restrict the deletion of their ends.
     if let Side::Links(indexes) = side {
         links::update(working_set, *indexes, id, &to_delete, &[]).await?;
     }
-    delete::delete(working_set, target, &to_delete, place).await
+    delete::delete(working_set, target, deletable, place).await
 }
 
 impl Side<'_> {
@@ -415,10 +420,13 @@ async fn change_links(
     indexes: LinkIndexes,
     id: DocumentId,
     wanted: &ResolvedTargets<'_>,
-    (.., place): At<'_, '_>,
+    at @ (.., place): At<'_, '_>,
 ) -> Result<(), Abort> {
     let mut linked = Vec::new();
-    if wanted.set.is_some() {
+    if wanted.set.is_some() && working_set.is_restricted() {
+        // Each link needs a permit, and hidden ones stay, so a tombstone is of no use.
+        linked = relatives(working_set, indexes.forward, id, at).await?;
+    } else if wanted.set.is_some() {
         let first = working_set.view.relatives(indexes.forward, &[id], LINKS_EACH_MAX + 1).await?.concat();
         match RemovalPlanner::default().plan(&mut working_set.view, indexes, id, first, place).await? {
             Removal::OneByOne(all) => linked = all,
@@ -427,17 +435,17 @@ async fn change_links(
         }
     }
     let connect: Vec<DocumentId> = wanted.connect.iter().copied().collect();
-    links::update(working_set, indexes, id, &wanted.to_disconnect(&linked), &connect).await
+    links::update_checked(working_set, (indexes, id), &wanted.to_disconnect(&linked), &connect, place).await
 }
 
-/// All that a record is related to.
+/// All visible records that a record is related to.
 async fn relatives(
     working_set: &mut WorkingSet<'_>,
     index: IndexRef,
     id: DocumentId,
     (collection, field, place): At<'_, '_>,
 ) -> Result<Vec<DocumentId>, Abort> {
-    let there = working_set.view.relatives(index, &[id], SET_MAX + 1).await?.concat();
+    let there = working_set.view.unless_mutant(mutant("acc-18")).relatives(index, &[id], SET_MAX + 1).await?.concat();
     if there.len() > SET_MAX {
         let message = format!(
             "{} {} has more than {SET_MAX} {}: name those that are to change instead of setting all.",

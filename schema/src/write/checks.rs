@@ -5,9 +5,11 @@ use crate::catalog::{Catalog, Check, Collection, Field, FieldKind, TypeId};
 use crate::error::FailureCollector;
 use crate::filter::CompiledCheck;
 use crate::input_path::InputPath;
+use crate::view::Policy;
 use crate::{Code, Failure};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, Document, ValueRef};
 
 /// The compiled checks of the types that a call has written.
@@ -21,7 +23,7 @@ impl Checks {
     /// Gathers the checks that a document breaks, of its collection and of the values in it.
     pub(super) fn evaluate(
         &mut self,
-        catalog: &Catalog,
+        (catalog, policy): (&Catalog, Option<&Policy>),
         collection: &Collection,
         document: Document<'_>,
         place: &InputPath<'_>,
@@ -34,6 +36,16 @@ impl Checks {
             }
             let compiled = &self.collections[&collection.id];
             for (check, _) in collection.checks.iter().zip(compiled).filter(|(_, compiled)| !compiled.holds(document)) {
+                let is_closed =
+                    |field: &Field| policy.is_some_and(|policy| !policy.names(collection, field)) && !mutant("acc-20");
+                if collection
+                    .fields
+                    .iter()
+                    .any(|field| is_closed(field) && violation::mentions(&check.predicate, &field.name))
+                {
+                    broken.take::<()>(Err(place.blame(violation::check_over_hidden(check))));
+                    continue;
+                }
                 let held = |field: &Field| !document.field(field.id).is_null();
                 broken.take::<()>(Err(blamed((&collection.name, &collection.fields), check, held, place)));
             }

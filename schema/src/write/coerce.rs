@@ -4,6 +4,7 @@
 
 use super::relation::{self, Action, One, Related};
 use super::{Origin, violation};
+use crate::access::Arguments;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
 use crate::enum_value::enum_value;
 use crate::error::FailureCollector;
@@ -22,6 +23,8 @@ pub const NESTED_DEPTH_MAX: usize = 16;
 pub(super) struct Draft {
     /// The id that the client chose, and where.
     pub(super) id: Option<(DocumentId, Vec<PathItem>)>,
+    /// The fields that a restricted caller gave, as opposed to defaults.
+    pub(super) given: Vec<FieldId>,
     /// Values as they are stored. Null clears.
     pub(super) values: Vec<(FieldId, Value)>,
     /// References of this record to records that a key names.
@@ -43,6 +46,8 @@ pub(super) struct Draft {
 pub(super) struct Target {
     pub(super) collection: CollectionId,
     pub(super) record: RecordKey,
+    /// It is the schema's default, so the caller need not be able to read it.
+    pub(super) is_default: bool,
     /// The key as it was given, for the failure.
     pub(super) key: serde_json::Value,
     pub(super) path: Vec<PathItem>,
@@ -65,6 +70,8 @@ pub(super) struct Coercer<'a> {
     pub(super) database: DatabaseId,
     pub(super) now_micros: i64,
     pub(super) origin: Origin,
+    /// The values of a restricted caller.
+    pub(super) caller: Option<&'a Arguments>,
     /// Places whose values came in variables.
     pub(super) supplied: &'a [Vec<PathItem>],
     /// The current depth of nested writes.
@@ -159,6 +166,7 @@ impl<'a> Coercer<'a> {
             let message = format!("{}.{} is set by the server: leave it out.", collection.name, field.name);
             return Err(place.fail(Code::BadUserInput, message));
         }
+        draft.given.extend(self.caller.map(|_| field.id));
         match field.kind {
             FieldKind::ToOne { .. } => {
                 let change = |one| relation::Change { field: field.id, path: place.path(), action: Action::One(one) };
@@ -193,11 +201,22 @@ impl<'a> Coercer<'a> {
             draft.numbered.push(field.id);
             return Ok(());
         }
+        if let (FieldKind::ToOne { target, .. }, Some(id)) = (field.kind, self.caller_default(field)) {
+            let target = self.target(target, &Input::Object(vec![("id".to_owned(), id.clone())]), place)?;
+            draft.connects.push((field.id, Target { is_default: true, ..target }));
+            return Ok(());
+        }
         match self.default_value(owner, field, place, &mut draft.references)? {
             Value::Null => {}
             value => draft.values.push((field.id, value)),
         }
         Ok(())
+    }
+
+    /// The caller's value that a field defaults to, if it has one.
+    fn caller_default(&self, field: &Field) -> Option<&'a Input> {
+        let Some(Default::Caller(parameter)) = &field.default else { return None };
+        self.caller?.get(parameter)
     }
 
     /// The default of an omitted field, or null.
@@ -212,6 +231,17 @@ impl<'a> Coercer<'a> {
             _ if field.updated_at => Ok(now(field, self.now_micros)),
             Some(Default::Now) => Ok(now(field, self.now_micros)),
             Some(Default::Value(default)) => self.value(owner, field, default, place, references),
+            Some(Default::Caller(parameter)) => match self.caller_default(field) {
+                Some(value) => self.value(owner, field, value, place, references),
+                None if field.required => {
+                    let message = format!(
+                        "{owner}.{} is required, and this caller has no {parameter} to fill it with.",
+                        field.name
+                    );
+                    Err(place.fail(Code::BadUserInput, message))
+                }
+                None => Ok(Value::Null),
+            },
             None if field.required && field.is_stored() => {
                 Err(place.fail(Code::BadUserInput, format!("{owner}.{} is required: say what it is.", field.name)))
             }
@@ -329,7 +359,13 @@ impl<'a> Coercer<'a> {
     pub(super) fn target(&self, target: CollectionId, key: &Input, place: &InputPath<'_>) -> Result<Target, Failure> {
         let collection = self.catalog.collection(target).expect("a relation leads to a collection");
         let record = RecordKey::read(self.catalog, self.database, collection, key, place)?;
-        Ok(Target { collection: target, record, key: violation::input_json(key), path: place.path() })
+        Ok(Target {
+            collection: target,
+            record,
+            is_default: false,
+            key: violation::input_json(key),
+            path: place.path(),
+        })
     }
 }
 

@@ -8,7 +8,7 @@ use super::edit::Changes;
 use super::entries;
 use super::update::update_one;
 use super::working_set::WorkingSet;
-use crate::catalog::Collection;
+use crate::catalog::{AccessOperation, Collection};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::view::EntryKey;
@@ -56,20 +56,22 @@ impl Conflict {
         working_set.load_entries(keys).await
     }
 
-    /// The record that has the key of one that is to be created.
+    /// The visible record that has the key of one that is to be created.
     pub(super) async fn existing_record(
         &self,
         working_set: &mut WorkingSet<'_>,
         pending: &PendingRecord<'_, '_>,
     ) -> Result<Option<DocumentId>, Abort> {
-        if self.key.is_none() {
-            let is_there = pending.draft.id.is_some() && working_set.exists(pending.collection.id, pending.id);
-            return Ok(is_there.then_some(pending.id));
-        }
-        working_set.load_targets(pending.draft.connects.iter().map(|(_, target)| target)).await?;
-        let keys = self.keys(working_set, pending)?;
-        working_set.load_entries(keys.clone()).await?;
-        Ok(keys.iter().find_map(|entry| working_set.entry(&entry.key)))
+        let found = if self.key.is_none() {
+            (pending.draft.id.is_some() && working_set.exists(pending.collection.id, pending.id)).then_some(pending.id)
+        } else {
+            working_set.load_targets(pending.draft.connects.iter().map(|(_, target)| target)).await?;
+            let keys = self.keys(working_set, pending)?;
+            working_set.load_entries(keys.clone()).await?;
+            keys.iter().find_map(|entry| working_set.entry(&entry.key))
+        };
+        let Some(id) = found else { return Ok(None) };
+        Ok((working_set.may(AccessOperation::Read, pending.collection.id, id).await? || mutant("acc-19")).then_some(id))
     }
 
     /// The entries that a new record would have in the index. References to records that do not exist yet count as
@@ -126,8 +128,9 @@ impl Overwrite {
             collection.field(id).is_some_and(|field| input.field(&field.name).is_some())
                 && self.fields.as_ref().is_none_or(|fields| fields.contains(&id) || mutant("conflict-01"))
         };
-        let Draft { values, connects, references, creates, changes, .. } = draft;
+        let Draft { given, values, connects, references, creates, changes, .. } = draft;
         Draft {
+            given: given.into_iter().filter(|field| is_given(*field)).collect(),
             values: values.into_iter().filter(|(field, _)| is_given(*field)).collect(),
             connects: connects.into_iter().filter(|(field, _)| is_given(*field)).collect(),
             creates: creates.into_iter().filter(|(field, _)| is_given(*field)).collect(),

@@ -2,13 +2,14 @@
 //!
 //! Nested creates are flattened into the same list: referenced records before their parent, all others after it.
 
+use super::authorize::Permit;
 use super::coerce::Draft;
 use super::conflict::{Conflict, ConflictOutcome};
 use super::relation::{self, Nested};
 use super::revision::Revision;
 use super::working_set::{WorkingSet, check_references};
 use super::{change, links, violation};
-use crate::catalog::{Collection, FieldKind, Scalar};
+use crate::catalog::{AccessOperation, Collection, FieldKind, Scalar};
 use crate::error::FailureCollector;
 use crate::input_path::InputPath;
 use crate::view::LinkIndexes;
@@ -160,6 +161,7 @@ fn add<'c, 'p>(
     let id = draft.id.as_ref().map_or_else(|| working_set.runtime.document_id(), |(id, _)| *id);
     if let Some(Link::Reference(field, to)) = link {
         draft.values.push((field, Value::Uuid(to)));
+        draft.given.extend(working_set.is_restricted().then_some(field));
     }
     for (field, nested) in std::mem::take(&mut draft.creates) {
         let target = collection.field(field).and_then(|field| field.relation()).expect("a reference leads on").0;
@@ -204,20 +206,23 @@ async fn write(
     pending: PendingRecord<'_, '_>,
     moved: bool,
 ) -> Result<change::ChangeEffect, Abort> {
-    let PendingRecord { collection, draft, id, at, link, revision } = pending;
+    let PendingRecord { collection, mut draft, id, at, link, revision } = pending;
     let place = at.place();
     if matches!(at, InputLocation::Nested(_)) {
         sometimes("a record is created through a relation");
     }
+    let permit = working_set.permit(AccessOperation::Create, (collection.id, id), &draft.given, &place).await?;
     if let Some((_, path)) = &draft.id {
         working_set.load_documents(collection.id, [id]).await?;
         if working_set.exists(collection.id, id) {
             return Err(InputPath::Root(path).blame(violation::id_taken(collection, id)).into());
         }
     }
-    check_references(working_set, &draft.references);
+    check_references(working_set, &draft.references).await?;
+    let first_links = take_first_links(working_set, collection, &mut draft).await?;
     let revision = match revision {
-        Some(revision) if !moved => revision,
+        // Any earlier write may have changed what a restricted caller can refer to.
+        Some(revision) if !moved && !working_set.is_restricted() => revision,
         _ => {
             working_set.load_targets(draft.connects.iter().map(|(_, target)| target)).await?;
             let revision = revise(working_set, collection, id, &draft, &place)?;
@@ -231,9 +236,49 @@ async fn write(
     {
         links::update(working_set, indexes, from, &[], &[id]).await?;
     }
+    for (indexes, other, _) in &first_links {
+        links::update(working_set, *indexes, id, &[], &[*other]).await?;
+    }
+    if !(matches!(at, InputLocation::Nested(_)) && mutant("acc-15")) {
+        working_set.confirm_and_keep(permit, &place).await?;
+    }
+    for (.., permit) in &first_links {
+        working_set.confirm(permit, &place).await?;
+    }
+    if let Some(Link::Pair(indexes, from)) = link {
+        working_set.reconfirm((indexes.inverse.target, from), &place).await?;
+    }
     let changed = draft.changes.iter().flat_map(|change| change.action.targets());
     working_set.load_targets(changed).await?;
     change::apply(working_set, collection, id, &draft.changes).await
+}
+
+/// Takes the many-to-many links out of a restricted caller's draft. They are permitted before the record exists, and written
+/// with it, so that its `check` can read them.
+async fn take_first_links<'a>(
+    working_set: &mut WorkingSet<'a>,
+    collection: &Collection,
+    draft: &mut Draft,
+) -> Result<Vec<(LinkIndexes, DocumentId, Permit<'a>)>, Abort> {
+    let mut links = Vec::new();
+    if !working_set.is_restricted() || mutant("acc-17") {
+        return Ok(links);
+    }
+    for change in &mut draft.changes {
+        let field = collection.field(change.field).expect("a change is of one of the collection's fields");
+        let (FieldKind::ManyToMany { .. }, relation::Action::Many(many)) = (field.kind, &mut change.action) else {
+            continue;
+        };
+        let targets = std::mem::take(&mut many.connect);
+        working_set.load_targets(targets.iter()).await?;
+        for target in &targets {
+            let Some(other) = working_set.find_or_defer(target)? else { continue };
+            let place = InputPath::Root(&target.path);
+            let permit = working_set.permit(AccessOperation::Link, (target.collection, other), &[], &place).await?;
+            links.push((LinkIndexes::of(collection.id, field), other, permit));
+        }
+    }
+    Ok(links)
 }
 
 /// Gives all records their numbers, and moves sequences past the numbers that clients chose.

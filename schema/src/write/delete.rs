@@ -2,14 +2,15 @@
 //!
 //! A record does not restrict a cascade that deletes it too. Each record is visited once, so cycles terminate.
 
+use super::authorize::Deletable;
 use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
 use super::violation;
 use super::violation::NAMED_MAX;
 use super::working_set::WorkingSet;
-use crate::Abort;
-use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, OnDelete};
+use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, Index, OnDelete};
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, LinkIndexes};
+use crate::{Abort, Code};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Value};
@@ -20,13 +21,25 @@ pub const CASCADE_MAX: usize = 10_000;
 /// Records by collection.
 type Records = BTreeMap<CollectionId, BTreeSet<DocumentId>>;
 
-/// Deletes records and does to others what their `onDelete` says.
-pub(super) async fn delete(
+/// Deletes visible records, if the caller may.
+pub(super) async fn delete_checked(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
     place: &InputPath<'_>,
 ) -> Result<(), Abort> {
+    let deletable = working_set.permit_delete(collection.id, ids, place).await?;
+    delete(working_set, collection, deletable, place).await
+}
+
+/// Deletes records and does to others what their `onDelete` says, whatever the caller may do to those.
+pub(super) async fn delete(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    deletable: Deletable<'_>,
+    place: &InputPath<'_>,
+) -> Result<(), Abort> {
+    let ids = deletable.ids();
     let Some(first) = ids.first() else { return Ok(()) };
     working_set.load_documents(collection.id, ids.iter().copied()).await?;
     if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
@@ -35,9 +48,20 @@ pub(super) async fn delete(
     }
     let mut budget = Budget { left: CASCADE_MAX, collection, id: *first };
     let to_delete = cascade(working_set, collection, ids, &mut budget).await?;
-    restrict(working_set, &to_delete, place).await?;
+    let is_redacted = working_set.is_restricted() && !mutant("acc-21");
+    if is_redacted {
+        Box::pin(restrict_visible(working_set, &to_delete, place)).await?;
+    }
+    let redact = |abort| match abort {
+        Abort::Failed(failure) if is_redacted && failure.code == Code::ReferenceViolation => {
+            place.blame(violation::restricted_by_hidden(collection)).into()
+        }
+        Abort::Failed(_) if is_redacted => place.blame(violation::too_many_links(collection, *first)).into(),
+        other => other,
+    };
+    restrict(working_set, &to_delete, place).await.map_err(redact)?;
     let set_null = set_null(working_set, &to_delete, &mut budget).await?;
-    let (links, unlinked) = links(working_set, &to_delete, place).await?;
+    let (links, unlinked) = links(working_set, &to_delete, place).await.map_err(redact)?;
     for (holder, ids) in &set_null {
         working_set.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
     }
@@ -159,7 +183,9 @@ async fn cascade(
         for holder in &cascading {
             let Some(targets) = level.get(&holder.target) else { continue };
             let targets: Vec<DocumentId> = targets.iter().copied().collect();
-            for id in working_set.view.relatives(holder.index_ref(), &targets, budget.rows()).await?.concat() {
+            for id in
+                working_set.view.unrestricted().relatives(holder.index_ref(), &targets, budget.rows()).await?.concat()
+            {
                 if to_delete.entry(holder.collection.id).or_default().insert(id) {
                     budget.spend(1)?;
                     next.entry(holder.collection.id).or_default().insert(id);
@@ -189,7 +215,7 @@ async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: 
         let going = to_delete.get(&holder.collection.id);
         // Read enough rows to get past all records that are being deleted.
         let rows = going.map_or(0, BTreeSet::len) + NAMED_MAX + 1;
-        let found = working_set.view.relatives(holder.index_ref(), &targets, rows).await?;
+        let found = working_set.view.unrestricted().relatives(holder.index_ref(), &targets, rows).await?;
         for (target, by) in targets.into_iter().zip(found) {
             let stays = by.into_iter().filter(|id| going.is_none_or(|going| !going.contains(id)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).collect();
@@ -202,6 +228,41 @@ async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: 
                     (holder.collection, &stays),
                 );
                 return Err(place.blame(failure).into());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Fails if a visible record restricts the deletion of a visible one, through a relation that the caller can read.
+async fn restrict_visible(
+    working_set: &mut WorkingSet<'_>,
+    to_delete: &Records,
+    place: &InputPath<'_>,
+) -> Result<(), Abort> {
+    let (catalog, policy) = (working_set.catalog, working_set.view.policy().expect("only a policy hides records"));
+    let references = foreign_keys(catalog)
+        .into_iter()
+        .filter(|key| key.on_delete == OnDelete::Restrict)
+        .map(|key| (key.target, key.index_ref(), key.collection, key.collection.path_names(catalog, &key.path)));
+    let links = link_sides(catalog)
+        .into_iter()
+        .filter(|side| side.on_delete == OnDelete::Restrict)
+        .map(|side| (side.collection, IndexRef::new(side.links, side.other), side.declared, vec![side.name]));
+    let relations: Vec<_> = references.chain(links).collect();
+    for (target, index, owner, path) in relations {
+        let is_readable = owner.field_named(path[0]).is_some_and(|field| !field.hidden && policy.shows(owner, field));
+        let Some(ids) = to_delete.get(&target).filter(|_| is_readable) else { continue };
+        let ids = working_set.view.permitted(target, AccessOperation::Read, ids.iter().copied().collect()).await?;
+        let going = to_delete.get(&index.target);
+        let found = working_set.view.relatives(index, &ids, going.map_or(0, BTreeSet::len) + NAMED_MAX + 1).await?;
+        for (id, mut stays) in ids.into_iter().zip(found) {
+            stays.retain(|other| going.is_none_or(|going| !going.contains(other)));
+            if !stays.is_empty() {
+                let (target, others) = (working_set.collection(target), working_set.collection(index.target));
+                return Err(place
+                    .blame(violation::restricted((target, id), (owner, &path.join(".")), (others, &stays)))
+                    .into());
             }
         }
     }
@@ -223,7 +284,7 @@ async fn set_null(
         let going = to_delete.get(&holder.collection.id);
         // Deleted records were already charged to the budget.
         let rows = budget.rows() + going.map_or(0, BTreeSet::len);
-        for id in working_set.view.relatives(holder.index_ref(), &targets, rows).await?.concat() {
+        for id in working_set.view.unrestricted().relatives(holder.index_ref(), &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
                 let paths = set_null.entry(holder.collection.id).or_default().entry(id).or_default();
                 if paths.is_empty() {
@@ -254,7 +315,7 @@ async fn links(
         let going = to_delete.get(&side.other);
         // Read enough rows to get past all records that are being deleted.
         let rows = LINKS_EACH_MAX.max(going.map_or(0, BTreeSet::len) + NAMED_MAX) + 1;
-        let found = working_set.view.relatives(indexes.forward, &ids, rows).await?;
+        let found = working_set.view.unrestricted().relatives(indexes.forward, &ids, rows).await?;
         for (id, others) in ids.into_iter().zip(found) {
             let stays = others.iter().filter(|other| going.is_none_or(|going| !going.contains(*other)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).copied().collect();
@@ -266,7 +327,7 @@ async fn links(
                 );
                 return Err(place.blame(failure).into());
             }
-            match planner.plan(&mut working_set.view, indexes, id, others, place).await? {
+            match planner.plan(&mut working_set.view.unrestricted(), indexes, id, others, place).await? {
                 Removal::Tombstone => unlinked.push((indexes, id)),
                 Removal::OneByOne(others) => {
                     let entries = others.into_iter().flat_map(|other| indexes.entries(working_set.database, id, other));

@@ -191,6 +191,7 @@ impl Changes {
         place: &InputPath<'_>,
     ) -> Result<(), Failure> {
         self.claim(collection, field, part, place)?;
+        self.draft.given.extend(coercer.caller.map(|_| field.id));
         match part {
             "increment" => self.increments.push((field.id, operand(collection, field, input, place)?)),
             "merge" => {

@@ -5,6 +5,7 @@
 use super::violation;
 use super::working_set::WorkingSet;
 use crate::Abort;
+use crate::catalog::AccessOperation;
 use crate::input_path::InputPath;
 use crate::view::{LinkIndexes, TombstoneObstacle, View};
 use vivarium_storage::DocumentId;
@@ -39,6 +40,34 @@ pub(super) async fn update(
         }
     }
     Ok(())
+}
+
+/// As [`update`], under the caller's rules at both ends.
+pub(super) async fn update_checked(
+    working_set: &mut WorkingSet<'_>,
+    (indexes, id): (LinkIndexes, DocumentId),
+    remove: &[DocumentId],
+    add: &[DocumentId],
+    place: &InputPath<'_>,
+) -> Result<(), Abort> {
+    let mut permits = Vec::new();
+    if working_set.is_restricted() && !mutant("acc-17") {
+        for (others, linked) in [(remove, false), (add, true)] {
+            for other in others {
+                let [forward, _] = indexes.entries(working_set.database, id, *other);
+                working_set.load_entries(vec![forward.clone()]).await?;
+                if working_set.entry(&forward.key).is_some() != linked {
+                    permits
+                        .push(working_set.permit(AccessOperation::Link, (forward.target, *other), &[], place).await?);
+                }
+            }
+        }
+    }
+    update(working_set, indexes, id, remove, add).await?;
+    for permit in &permits {
+        working_set.confirm(permit, place).await?;
+    }
+    working_set.reconfirm((indexes.inverse.target, id), place).await
 }
 
 /// How all links of a record in one relation are removed.

@@ -3,6 +3,7 @@
 //! Invariant: after each call every index entry has its document, and the transaction's own writes satisfy all constraints but those
 //! that are [`Deferred`].
 
+mod authorize;
 mod change;
 mod checks;
 mod coerce;
@@ -142,7 +143,7 @@ impl Writer<'_> {
         ids: &[DocumentId],
         path: &[PathItem],
     ) -> Result<(), Abort> {
-        delete::delete(&mut self.working_set(), collection, ids, &InputPath::Whole(path)).await
+        delete::delete_checked(&mut self.working_set(), collection, ids, &InputPath::Whole(path)).await
     }
     /// As [`Writer::delete`], of records that this transaction has read.
     pub(crate) async fn delete_read(
@@ -154,7 +155,7 @@ impl Writer<'_> {
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
         let mut working_set = self.working_set();
         working_set.preload(collection.id, records);
-        delete::delete(&mut working_set, collection, &ids, &InputPath::Whole(path)).await
+        delete::delete_checked(&mut working_set, collection, &ids, &InputPath::Whole(path)).await
     }
 
     /// Checks the deferred constraints. This must succeed before the transaction commits.

@@ -4,7 +4,7 @@
 
 use super::coerce::{Coercer, Draft, Target, fields_of, refuse_unknown};
 use super::edit::Changes;
-use crate::catalog::{Collection, Field, FieldKind};
+use crate::catalog::{AccessOperation, Collection, Field, FieldKind};
 use crate::error::FailureCollector;
 use crate::filter::Filter;
 use crate::input_path::InputPath;
@@ -221,7 +221,7 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, place: &Input
             "update" => many.update = each(input, &place, |update, place| updated(coercer, related, update, place))?,
             _ => {
                 let filter = Filter::compile(coercer.catalog, related.target, input, &place.path(), coercer.supplied)?;
-                many.delete_many = Some(Box::new(filter));
+                many.delete_many = Some(Box::new(Filter { requires: Some(AccessOperation::Delete), ..filter }));
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::deferred::{KeyRelease, suffixed_key};
 use super::working_set::WorkingSet;
 use super::{Origin, entries, violation};
-use crate::catalog::{Collection, Field, FieldKind, Index};
+use crate::catalog::{AccessOperation, Collection, Field, FieldKind, Index};
 use crate::error::FailureCollector;
 use crate::input_path::InputPath;
 use crate::view::{EntryKey, UNCOMMITTED};
@@ -58,7 +58,15 @@ impl<'a> WorkingSet<'a> {
         let computed = match computed {
             // The cause may be an invalid input, which is already reported.
             Err(_) if self.deferred.is_broken() => Vec::new(),
-            computed => computed.map_err(|(field, fragment)| uncomputed(collection, field, &fragment, place))?,
+            computed => computed.map_err(|(field, fragment)| match self.view.policy() {
+                // The reason may quote hidden values.
+                Some(policy)
+                    if !collection.sources(field).iter().chain([&field]).all(|each| policy.shows(collection, each)) =>
+                {
+                    place.fail(Code::CheckViolation, "A computed field cannot be computed from these values.").into()
+                }
+                _ => uncomputed(collection, field, &fragment, place),
+            })?,
         };
         if computed.is_empty() {
             return Ok(document);
@@ -87,7 +95,7 @@ impl<'a> WorkingSet<'a> {
         let seen = compute::read(collection, after);
         let mut broken = FailureCollector::default();
         let shown = seen.as_deref().map_or(after, Document::trusted);
-        self.checks.evaluate(self.catalog, collection, shown, place, &mut broken)?;
+        self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, place, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
         let mut revision = Revision { collection, id, document: Vec::new(), added, removed, broken };
         for index in collection.indexes.iter().filter(|index| index.ready || !mutant("idx-06")) {
@@ -113,7 +121,8 @@ impl<'a> WorkingSet<'a> {
 
     /// Writes a revision whose unique keys are loaded.
     pub(super) async fn write(&mut self, revision: Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
-        for (holder, field) in self.displaced(&revision) {
+        let taken = if self.is_restricted() { Box::pin(self.taken_key(&revision)).await? } else { None };
+        for (holder, field) in self.displaced(&revision).into_iter().filter(|_| taken.is_none()) {
             sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
             self.set_reference(collection, holder, field, None, place).await?;
@@ -129,6 +138,9 @@ impl<'a> WorkingSet<'a> {
                 && !mutant("idx-05")
             {
                 let failure = self.unique_violation(collection, index, &document, place);
+                if taken.as_ref() == Some(&key) {
+                    self.deferred.make_next_immediate();
+                }
                 self.deferred.share(&key, there, id, failure);
                 self.put_entry(suffixed_key(&key, there), there.0.to_vec(), there);
             }
@@ -136,6 +148,21 @@ impl<'a> WorkingSet<'a> {
         }
         self.put_document(collection.id, id, document);
         Ok(())
+    }
+
+    /// A unique key whose holder the caller could not make give it up. Its violation is not deferred: a mutation could share
+    /// the key, use the access that it gives, and release it before the commit.
+    async fn taken_key(&mut self, revision: &Revision<'_>) -> Result<Option<Key>, Abort> {
+        let collection = revision.collection;
+        for (key, _, index) in &revision.added {
+            let Some(holder) = index.unique.then(|| self.entry(key)).flatten() else { continue };
+            let may_change = self.may(AccessOperation::Update, collection.id, holder).await?
+                || self.may(AccessOperation::Delete, collection.id, holder).await?;
+            if !(may_change && self.may(AccessOperation::Read, collection.id, holder).await?) {
+                return Ok(Some(key.clone()));
+            }
+        }
+        Ok(None)
     }
 
     /// The records that lose their one-to-one reference because this revision takes their target.
@@ -169,8 +196,15 @@ impl<'a> WorkingSet<'a> {
         let document = Document::trusted(document);
         let seen = compute::read(collection, document);
         let document = seen.as_deref().map_or(document, Document::trusted);
-        let failure = violation::unique(self.catalog, collection, index, document);
-        match violation::inputs(collection, index).as_slice() {
+        let mut inputs = violation::inputs(collection, index);
+        let failure = match self.view.policy().filter(|_| !mutant("acc-20")) {
+            Some(policy) => {
+                inputs.retain(|field| policy.names(collection, field));
+                violation::unique_without_values(collection, index, &inputs)
+            }
+            None => violation::unique(self.catalog, collection, index, document),
+        };
+        match inputs.as_slice() {
             [field] => place.name(&field.name).blame(failure),
             _ => place.blame(failure),
         }
@@ -214,13 +248,15 @@ impl<'a> WorkingSet<'a> {
             let collection = self.collection(collection);
 
             let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
+            let permit = self.permit(AccessOperation::Update, (collection.id, id), &[field.id], place).await?;
             if to.is_none() && field.required {
                 self.deferred.refuse(place.blame(violation::orphaned(collection, field, id)));
                 return Ok(());
             }
             let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
             fields.set(field.id, to.map_or(Value::Null, Value::Uuid));
-            self.rewrite(collection, id, &cell, fields, place).await
+            self.rewrite(collection, id, &cell, fields, place).await?;
+            if mutant("acc-15") { Ok(()) } else { self.confirm(&permit, place).await }
         })
     }
 

@@ -5,7 +5,7 @@ use super::relation::{Action, Change, One};
 use super::working_set::{WorkingSet, check_references};
 use super::{change, create, delete, violation};
 use crate::Abort;
-use crate::catalog::{Collection, FieldKind};
+use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::input_path::InputPath;
 use std::future::Future;
 use std::pin::Pin;
@@ -22,7 +22,13 @@ pub(super) async fn update(
     ids: &[DocumentId],
     edit: &Edit<'_>,
 ) -> Result<(), Abort> {
-    let Some(changes) = Changes::read(working_set.coercer(), collection, edit)? else { return Ok(()) };
+    let Some(changes) = Changes::read(working_set.coercer(), collection, edit)? else {
+        for id in ids {
+            // Nothing is written, so nothing is left to check.
+            drop(working_set.permit(AccessOperation::Update, (collection.id, *id), &[], &InputPath::Root(&[])).await?);
+        }
+        return Ok(());
+    };
     working_set.load_documents(collection.id, ids.iter().copied()).await?;
     for id in ids {
         update_one(working_set, collection, *id, &changes).await?;
@@ -38,14 +44,15 @@ pub(super) fn update_one<'f>(
     changes: &'f Changes,
 ) -> Updating<'f> {
     Box::pin(async move {
-        let draft = &changes.draft;
+        let (draft, base) = (&changes.draft, InputPath::Root(changes.base()));
+        let permit = working_set.permit(AccessOperation::Update, (collection.id, id), &draft.given, &base).await?;
         draft.errors.iter().for_each(|errors| working_set.deferred.refuse(errors.as_ref().clone()));
         for reference in &draft.references {
             working_set.load_documents(reference.target, [reference.id]).await?;
         }
         let changed = draft.changes.iter().flat_map(|change| change.action.targets());
         working_set.load_targets(draft.connects.iter().map(|(_, target)| target).chain(changed)).await?;
-        check_references(working_set, &draft.references);
+        check_references(working_set, &draft.references).await?;
         let mut made = Vec::with_capacity(draft.creates.len());
         for (field, nested) in &draft.creates {
             let (target, _) =
@@ -55,11 +62,27 @@ pub(super) fn update_one<'f>(
 
         let Some(cell) = working_set.document(collection.id, id).await? else {
             let key = violation::id_key(collection, id);
-            return Err(InputPath::Root(changes.base()).blame(violation::not_found(collection, key)).into());
+            return Err(base.blame(violation::not_found(collection, key)).into());
         };
         let before = Document::trusted(&cell.value);
-        let led_to = own_references(working_set, collection, before, &draft.changes);
+        if working_set.is_restricted() && !made.is_empty() {
+            working_set.load_targets(draft.connects.iter().map(|(_, target)| target)).await?;
+        }
+        let led_to = own_references(working_set, collection, before, &draft.changes).await?;
+        // A rule may allow the delete because of the very reference that is about to be cleared.
+        let mut deletable = Vec::new();
+        for (change, target, other) in &led_to {
+            let ids = if matches!(change.action, Action::One(One::Delete)) { std::slice::from_ref(other) } else { &[] };
+            deletable.push(working_set.permit_delete(target.id, ids, &InputPath::Whole(&change.path)).await?);
+        }
         let mut fields = DocumentBuilder::from_document(before);
+        if let Some(account) = working_set.catalog.account.filter(|account| account.collection == collection.id)
+            && let Some((login, verified)) = account.login.zip(account.verified)
+            && draft.values.iter().any(|(field, value)| *field == login && *value != before.field(login).to_value())
+        {
+            // A new address is unverified, unless this write says otherwise.
+            fields.set(verified, Value::Null);
+        }
         for (field, value) in &draft.values {
             fields.set(*field, value.clone());
         }
@@ -82,7 +105,8 @@ pub(super) fn update_one<'f>(
             }
             other => other,
         })?;
-        for (change, target, other) in led_to {
+        working_set.confirm_and_keep(permit, &base).await?;
+        for (&(change, target, other), deletable) in led_to.iter().zip(deletable) {
             let place = InputPath::Whole(&change.path);
             working_set.spend(1, &place)?;
             match &change.action {
@@ -90,7 +114,7 @@ pub(super) fn update_one<'f>(
                     sometimes("a record is updated through a relation");
                     update_one(working_set, target, other, changes).await?;
                 }
-                _ => delete::delete(working_set, target, &[other], &place).await?,
+                _ => delete::delete(working_set, target, deletable, &place).await?,
             }
             change::ensure_not_deleted(working_set, collection, id, &place).await?;
         }
@@ -100,23 +124,25 @@ pub(super) fn update_one<'f>(
 }
 
 /// The records that own references lead to and that are changed or deleted through them.
-fn own_references<'c, 'd>(
+async fn own_references<'c, 'd>(
     working_set: &mut WorkingSet<'d>,
     collection: &Collection,
     before: Document<'_>,
     changes: &'c [Change],
-) -> Vec<(&'c Change, &'d Collection, DocumentId)> {
+) -> Result<Vec<(&'c Change, &'d Collection, DocumentId)>, Abort> {
     let mut led_to = Vec::new();
     for change in changes {
         let field = collection.field(change.field).expect("a change is of one of the collection's fields");
         let FieldKind::ToOne { target, .. } = field.kind else { continue };
         let target = working_set.collection(target);
-        let ValueRef::Uuid(other) = before.field(field.id) else {
+        if let ValueRef::Uuid(other) = before.field(field.id)
+            && working_set.may(AccessOperation::Read, target.id, other).await?
+        {
+            led_to.push((change, target, other));
+        } else {
             let failure = violation::unrelated(collection, field, target, None);
             working_set.deferred.refuse(InputPath::Root(&change.path).blame(failure));
-            continue;
-        };
-        led_to.push((change, target, other));
+        }
     }
-    led_to
+    Ok(led_to)
 }

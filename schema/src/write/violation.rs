@@ -66,6 +66,17 @@ pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, 
         .with("fields", fields)
 }
 
+/// As [`unique`], for a restricted caller: without values, which may be hidden ones. `named` are the key's fields in its API.
+pub(super) fn unique_without_values(collection: &Collection, index: &Index, named: &[&Field]) -> Failure {
+    let fields: Vec<String> = named.iter().map(|field| field.name.clone()).collect();
+    let key = if fields.is_empty() { "key".to_owned() } else { fields.join(" and ") };
+    let message = format!("There is {} with this {key} already.", a(&collection.name));
+    let mut roots = index.elements.iter().filter_map(|element| element.path.first());
+    let is_named = roots.all(|id| named.iter().any(|field| field.id == *id));
+    let constraint = if is_named { format!("{}.{}", collection.name, index.name) } else { collection.name.clone() };
+    Failure::new(Code::UniqueViolation, message).with("constraint", constraint).with("fields", fields)
+}
+
 /// The fields of an input that the entries of an index come from: what is computed comes from others.
 pub(super) fn inputs<'c>(collection: &'c Collection, index: &Index) -> Vec<&'c Field> {
     let mut found: Vec<FieldId> = Vec::new();
@@ -134,6 +145,14 @@ pub(super) fn restricted(
     if has_more { failure.with("hasMoreRecords", true) } else { failure }
 }
 
+/// As [`restricted`], if the caller may not see what restricts the delete.
+pub(super) fn restricted_by_hidden(collection: &Collection) -> Failure {
+    Failure::new(
+        Code::ReferenceViolation,
+        format!("This {} cannot be deleted while other records need it.", collection.name),
+    )
+}
+
 /// True where a filter has a condition for a field.
 pub(super) fn mentions(filter: &Input, name: &str) -> bool {
     match filter {
@@ -157,6 +176,11 @@ pub(super) fn check(owner: &str, fields: &[&Field], check: &Check) -> Failure {
     };
     let fields: Vec<String> = fields.iter().map(|field| field.name.clone()).collect();
     Failure::new(Code::CheckViolation, message).with("constraint", coordinate).with("fields", fields)
+}
+
+/// As [`check`], if it reads fields that the caller may not.
+pub(super) fn check_over_hidden(check: &Check) -> Failure {
+    Failure::new(Code::CheckViolation, check.message.as_deref().unwrap_or("The write breaks a check of the schema."))
 }
 
 /// More records would change than one delete may.

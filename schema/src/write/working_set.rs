@@ -2,19 +2,20 @@
 //!
 //! Invariant: it agrees with the view, so each record sees the writes of those before it.
 
+use super::authorize::Permit;
 use super::checks::Checks;
 use super::coerce::{Coercer, Target};
 use super::deferred::Deferred;
 use super::{Origin, Sequences, Writer, violation};
-use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::view::relation_prefix;
-use crate::view::{EntryKey, LinkIndexes, Record, View};
+use crate::view::{EntryKey, LinkIndexes, Policy, Record, View};
 use crate::{Abort, Failure, PathItem, compute};
-use std::collections::BTreeMap;
-use vivarium_storage::runtime::{Runtime, sometimes};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::{Runtime, mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, key};
 
 /// Records that one call may write through relations of its input: they are all in memory, and in one log entry.
@@ -33,6 +34,10 @@ pub(super) struct WorkingSet<'a> {
     /// Records that may still be written through relations.
     nested_left: usize,
     pub(super) checks: Checks,
+    /// The permit under which each record was last written.
+    pub(super) permits: BTreeMap<(CollectionId, DocumentId), Permit<'a>>,
+    /// The targets that a restricted caller could read when they were last loaded.
+    visible: BTreeSet<(CollectionId, DocumentId)>,
     documents: BTreeMap<(CollectionId, DocumentId), CachedDocument>,
     /// The record that each loaded entry points to.
     entries: BTreeMap<Key, Option<DocumentId>>,
@@ -59,6 +64,8 @@ impl<'a> WorkingSet<'a> {
             origin: writer.origin,
             nested_left: NESTED_MAX,
             checks: Checks::default(),
+            permits: BTreeMap::new(),
+            visible: BTreeSet::new(),
             documents: BTreeMap::new(),
             entries: BTreeMap::new(),
         }
@@ -66,7 +73,15 @@ impl<'a> WorkingSet<'a> {
 
     pub(super) fn coercer(&self) -> Coercer<'a> {
         let WorkingSet { catalog, database, now_micros, origin, .. } = *self;
-        Coercer { catalog, database, now_micros, origin, supplied: &[], depth: 0 }
+        Coercer {
+            catalog,
+            database,
+            now_micros,
+            origin,
+            caller: self.view.policy().map(Policy::arguments),
+            supplied: &[],
+            depth: 0,
+        }
     }
 
     /// Counts records that are written through a relation.
@@ -80,10 +95,10 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Caches records that this transaction has already read, unless virtual fields make them differ from what is
+    /// Caches records that this transaction has already read, unless virtual or masked fields make them differ from what is
     /// stored.
     pub(super) fn preload(&mut self, collection: CollectionId, records: Vec<Record>) {
-        if self.collection(collection).fields.iter().any(compute::is_virtual) {
+        if self.is_restricted() || self.collection(collection).fields.iter().any(compute::is_virtual) {
             return;
         }
         let cached = |record: Record| ((collection, record.id), CachedDocument::Loaded(record.into_cell()));
@@ -124,7 +139,9 @@ impl<'a> WorkingSet<'a> {
     pub(super) async fn load_targets<'t>(&mut self, targets: impl Iterator<Item = &'t Target>) -> Result<(), Abort> {
         let mut documents = Vec::new();
         let mut entries = Vec::new();
+        let mut guarded = Vec::new();
         for target in targets {
+            guarded.extend(self.view.hides(target.collection).then_some(target));
             match &target.record {
                 RecordKey::Id(id) => documents.push((target.collection, *id)),
                 RecordKey::Unique(key) => entries.push(EntryKey { key: key.clone(), target: target.collection }),
@@ -132,7 +149,16 @@ impl<'a> WorkingSet<'a> {
             }
         }
         self.load(documents).await?;
-        self.load_entries(entries).await
+        self.load_entries(entries).await?;
+        for target in guarded {
+            let Some(id) = self.resolve(target) else { continue };
+            if self.may(AccessOperation::Read, target.collection, id).await? {
+                self.visible.insert((target.collection, id));
+            } else {
+                self.visible.remove(&(target.collection, id));
+            }
+        }
+        Ok(())
     }
 
     /// Loads documents of one collection.
@@ -145,8 +171,13 @@ impl<'a> WorkingSet<'a> {
         self.load(ids).await
     }
 
-    /// The record that a loaded target names.
+    /// The visible record that a loaded target names.
     pub(super) fn find(&self, target: &Target) -> Option<DocumentId> {
+        let is_exempt = target.is_default || !self.view.hides(target.collection) || mutant("acc-16");
+        self.resolve(target).filter(|id| is_exempt || self.visible.contains(&(target.collection, *id)))
+    }
+
+    fn resolve(&self, target: &Target) -> Option<DocumentId> {
         match &target.record {
             RecordKey::Id(id) => self.exists(target.collection, *id).then_some(*id),
             RecordKey::Unique(key) => self.entry(key),
@@ -209,12 +240,11 @@ impl<'a> WorkingSet<'a> {
         ids: &[DocumentId],
         filter: &Filter,
     ) -> Result<Vec<DocumentId>, Abort> {
-        let declared = self.collection(collection);
-        let mut records = Vec::with_capacity(ids.len());
+        let mut stored = Vec::with_capacity(ids.len());
         for id in ids {
-            let stored = self.document(collection, *id).await?;
-            records.extend(stored.map(|cell| self.view.admit(declared, *id, cell)));
+            stored.extend(self.document(collection, *id).await?.map(|cell| (*id, cell)));
         }
+        let records = self.view.admit(self.collection(collection), stored).await?;
         let matches = filter.matches(&mut self.view, &records).await?;
         let chosen = records.iter().zip(matches).filter(|(_, matches)| *matches);
         Ok(chosen.map(|(record, _)| record.id).collect())
@@ -265,10 +295,15 @@ impl<'a> WorkingSet<'a> {
     }
 }
 
-/// Refuses references inside embedded values that lead nowhere.
-pub(super) fn check_references(working_set: &mut WorkingSet<'_>, references: &[super::coerce::Reference]) {
+/// Refuses references inside embedded values that lead to no visible record.
+pub(super) async fn check_references(
+    working_set: &mut WorkingSet<'_>,
+    references: &[super::coerce::Reference],
+) -> Result<(), Abort> {
     for reference in references {
-        if !working_set.exists(reference.target, reference.id) {
+        if !working_set.exists(reference.target, reference.id)
+            || !working_set.may(AccessOperation::Read, reference.target, reference.id).await?
+        {
             let embedded = working_set.catalog.embedded(reference.embedded).expect("a field's type is in the catalog");
             let field = embedded.field(reference.field).expect("a reference is one of its fields");
             let target = working_set.collection(reference.target);
@@ -276,6 +311,7 @@ pub(super) fn check_references(working_set: &mut WorkingSet<'_>, references: &[s
             working_set.deferred.refuse(InputPath::Root(&reference.path).blame(failure));
         }
     }
+    Ok(())
 }
 
 /// The `ToOne` field that a relation's far side is kept in.

@@ -31,7 +31,7 @@ impl Mutation {
         #[graphql(desc = "Refuse when the schema is at another version.")] expected_version: Option<u32>,
     ) -> async_graphql::Result<ApplySchemaResult> {
         let database = database_of(context)?;
-        let options = ApplyOptions { dry_run, force, accept, expected_version, only_newer: false };
+        let options = ApplyOptions { dry_run, force, accept, expected_version, ..ApplyOptions::default() };
         match database.apply_schema(&sdl, options).await {
             Ok(applied) => Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied))),
             Err(database::Error::Schema(errors)) => Ok(ApplySchemaResult::Invalid(InvalidSchema::from(errors))),

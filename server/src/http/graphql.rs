@@ -85,6 +85,7 @@ async fn decode(service: &HttpService, request: &mut Request) -> Result<vivarium
         variables: operation.variables,
         read_only: is_get(request),
         timeout: None,
+        cost_max: None,
         at_least: prefer_version(request.headers())?,
         idempotency_key: idempotency_key(request.headers())?,
         request_id: String::new(),

@@ -10,7 +10,7 @@ use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, resume};
 use super::transition;
 use super::validate::Validator;
-use super::{Applied, ApplyOptions, Change, Error, Safety, compatibility, diff};
+use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff};
 use crate::{Catalog, sdl};
 use vivarium_consensus::{CommitOptions, Consistency, Node};
 use vivarium_storage::DatabaseId;
@@ -84,6 +84,7 @@ async fn try_apply(
     }
     let changes = diff::describe(node, database, &previous, &differences, None).await?;
     refuse_breaking(&changes, options)?;
+    access::require_support(node, &mut transaction, &target).await?;
     let to_migrate = transition::tightened(&previous, &target);
     let unready = target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready);
     let builds = !to_migrate.is_empty() || unready || !target.conversions.is_empty();
@@ -107,6 +108,7 @@ async fn try_apply(
     let drop_collections = transition::dropped_collections(&previous, &target);
     let drop_indexes = transition::dropped_indexes(&previous, &target);
     let build = builds.then(|| Build {
+        actor: options.actor.clone(),
         target: target.clone(),
         previous: previous.clone(),
         to_migrate,
@@ -123,6 +125,7 @@ async fn try_apply(
         );
     } else {
         catalog_store::put_catalog(&mut transaction, database, &target);
+        access::audit_changes((node, database), &mut transaction, (&previous, &target), &options.actor)?;
         catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros());
     }
     catalog_store::put_pending(&mut transaction, database, &pending);

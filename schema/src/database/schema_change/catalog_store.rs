@@ -35,6 +35,9 @@ pub(super) struct PendingChange {
 /// The backfill phase of a change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Build {
+    /// The caller that applied it, for the audit log.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) actor: String,
     /// The catalog that is applied when all documents fit it.
     pub(super) target: Catalog,
     /// The catalog to roll back to if a document does not fit.

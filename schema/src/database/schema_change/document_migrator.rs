@@ -324,6 +324,10 @@ impl<'a> DocumentMigrator<'a> {
                 Ok(Value::Date(i32::try_from(days).unwrap_or(i32::MAX)))
             }
             Some(Default::Now) => Ok(Value::DateTime(self.now_micros)),
+            Some(Default::Caller(parameter)) => Err(format!(
+                "has no {}, and {parameter} fills new records only: declare the field as optional, and fill it first.",
+                field.name
+            )),
             None if field.auto_increment.is_some() => Err(format!(
                 "has no {}, and @autoIncrement numbers new records only: declare the field as optional without directives, give \
                  each record a number, then apply this schema again.",

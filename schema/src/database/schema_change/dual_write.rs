@@ -60,7 +60,7 @@ async fn migrate_writes(
                 let touched = pairs::touched(transaction, from, &entries).await?;
                 let linked = pairs::related(transaction, database, from, &touched).await?;
                 let apart: BTreeSet<_> = touched.difference(&linked).copied().collect();
-                pairs::link(transaction, database, conversion, &apart, LinkState::TombstoneId);
+                pairs::link(transaction, database, conversion, &apart, LinkState::Unlinked);
                 pairs::link(transaction, database, conversion, &linked, LinkState::Linked);
             }
         }

@@ -2,6 +2,7 @@
 //! writes.
 //! This folder implements part of [`Database`], so it and its parent module import each other.
 
+mod access;
 mod apply;
 mod backfill;
 mod catalog_store;
@@ -78,6 +79,8 @@ pub struct ApplyOptions {
     pub expected_version: Option<u32>,
     /// Refuse an SDL text that was applied earlier and has been superseded, since it would undo later changes.
     pub only_newer: bool,
+    /// The caller's name, for the audit log.
+    pub actor: String,
 }
 
 /// The result of applying a schema.

@@ -87,7 +87,7 @@ pub(super) fn link(
         for key in entries::of_link(database, (*links, *near), (*inverse_links, *far)) {
             match state {
                 LinkState::Linked => transaction.put(Space::Index, key, Vec::new()),
-                LinkState::TombstoneId => transaction.delete(Space::Index, key),
+                LinkState::Unlinked => transaction.delete(Space::Index, key),
             }
         }
     }
@@ -97,7 +97,7 @@ pub(super) fn link(
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum LinkState {
     Linked,
-    TombstoneId,
+    Unlinked,
 }
 
 /// The references that records get from converted relations.

@@ -2,6 +2,7 @@
 //!
 //! Every step is an idempotent transaction, so any node can take over at any point.
 
+use super::access;
 use super::backfill::{Backfill, BackfillError, Task, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::document_migrator::Migration;
@@ -149,6 +150,7 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
     let to_migrate = catalog.collections.iter().map(|collection| collection.id).collect();
     let migration = Migration { previous: &served, target: &catalog, lossy: false };
     let build = Build {
+        actor: build.actor.clone(),
         target: catalog.clone(),
         previous: served.clone(),
         to_migrate,
@@ -176,9 +178,12 @@ async fn switch_catalog(
     for _ in 0..TRIES_MAX {
         let deadline = deadline();
         let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-        match catalog_store::pending(&mut transaction, database).await? {
-            Some((_, found)) if found == version => {}
+        let build = match catalog_store::pending(&mut transaction, database).await? {
+            Some((pending, found)) if found == version => pending.build,
             _ => return Ok(()),
+        };
+        if let Some(build) = build.filter(|_| history_version > 0) {
+            access::audit_changes((node, database), &mut transaction, (&build.previous, &build.target), &build.actor)?;
         }
         catalog_store::carry_sequences(&mut transaction, database, &switch.catalog).await?;
         let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };

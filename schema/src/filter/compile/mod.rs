@@ -24,10 +24,21 @@ pub(super) enum EmptyConditions {
     Ignored,
 }
 
+/// Where a predicate comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    Client,
+    /// An access rule. An id of another collection is an error, because under `ne` it would match every record.
+    Rule,
+    /// An access rule that is being validated: a claim fits every operand.
+    RuleTemplate,
+}
+
 /// Compiles one predicate, and remembers where in the input it is.
 pub(super) struct Compiler<'a> {
     catalog: &'a Catalog,
     empty: EmptyConditions,
+    source: Source,
     path: Vec<PathItem>,
     /// Places of the input whose values came in variables.
     supplied: &'a [Vec<PathItem>],
@@ -46,7 +57,21 @@ type Fields = [(String, Input)];
 impl<'a> Compiler<'a> {
     pub(super) fn new(catalog: &'a Catalog, empty: EmptyConditions, path: &[PathItem]) -> Compiler<'a> {
         let (relations, path) = (Vec::new(), path.to_vec());
-        Compiler { catalog, empty, path, supplied: &[], negated: false, relations, depth: 0, regexes: 0 }
+        Compiler {
+            catalog,
+            empty,
+            source: Source::Client,
+            path,
+            supplied: &[],
+            negated: false,
+            relations,
+            depth: 0,
+            regexes: 0,
+        }
+    }
+
+    pub(super) fn of(self, source: Source) -> Compiler<'a> {
+        Compiler { source, ..self }
     }
 
     /// Sets the paths whose values came from variables.
@@ -59,7 +84,7 @@ impl<'a> Compiler<'a> {
         let outer = std::mem::take(&mut self.relations);
         let root = self.predicate(&Owner::Collection(collection), input);
         let relations = std::mem::replace(&mut self.relations, outer);
-        Ok(root?.map(|root| Filter { collection: collection.id, root, relations }))
+        Ok(root?.map(|root| Filter { collection: collection.id, root, relations, requires: None }))
     }
 
     pub(super) fn embedded(&mut self, embedded: &Embedded, input: &Input) -> Part {

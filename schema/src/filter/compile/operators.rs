@@ -1,10 +1,11 @@
 //! Compiles the operators on ids, scalars, lists and JSON, and coerces their operands.
 
-use super::{Compiled, Compiler, EmptyConditions, Part, all, kind};
+use super::{Compiled, Compiler, EmptyConditions, Part, Source, all, kind};
 use crate::catalog::{Catalog, Field, FieldKind, Scalar};
 use crate::filter::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
 use crate::filter::json::JsonTest;
 use crate::filter::predicate::{ListTest, Predicate};
+use crate::filter::rule::ANY_CLAIM;
 use crate::{Failure, GlobalId, Input, PathItem, scalar};
 use regex::RegexBuilder;
 use vivarium_storage::{CollectionId, FieldId, Value};
@@ -46,6 +47,11 @@ impl Compiler<'_> {
                     Input::Int(_) => None,
                     other => return Err(compiler.failure(format!("Expected an ID, found {}.", kind(other)))),
                 };
+                if text.is_none() && compiler.source != Source::Client && !compiler.is_any_claim(value) {
+                    let name = &compiler.target(collection).name;
+                    return Err(compiler
+                        .failure(format!("The id of {name} is compared with a value that is not an id of {name}.")));
+                }
                 ids.extend(text);
             }
             ids.sort_unstable();
@@ -215,7 +221,14 @@ impl Compiler<'_> {
     }
 
     fn operand(&self, operand: &Operand<'_>, input: &Input) -> Compiled<Value> {
+        if self.is_any_claim(input) {
+            return Ok(Value::Null);
+        }
         operand.coerce(self.catalog, input).map_err(|message| self.failure(message))
+    }
+
+    fn is_any_claim(&self, input: &Input) -> bool {
+        self.source == Source::RuleTemplate && matches!(input, Input::String(text) if text == ANY_CLAIM)
     }
 
     fn values(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Vec<Value>> {

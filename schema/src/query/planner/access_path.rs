@@ -19,7 +19,8 @@ pub(super) const MERGED_MAX: usize = 20_000;
 pub(crate) struct AccessPath {
     pub(crate) collection: CollectionId,
     pub(crate) access: Access,
-    /// The part of the filter that the access does not guarantee.
+    /// The part of the filter that the access does not guarantee. If only a rule is left, this is the filter that is always true:
+    /// the records must be fetched, and the view applies the rule.
     pub(crate) residual: Option<Filter>,
     /// The whole filter, which replaces `residual` if the reader abandons part of an intersection.
     pub(crate) full_filter: Option<Filter>,
@@ -27,6 +28,8 @@ pub(crate) struct AccessPath {
     pub(crate) ordered: bool,
     /// Every record of the collection is read, because no index serves the filter or the order.
     pub(crate) scans: bool,
+    /// It is a subquery of a rule, which sees all records.
+    pub(crate) is_of_rule: bool,
     pub(crate) rows: f64,
     pub(crate) cost: f64,
     /// An ordered path that is used instead if this one yields more than that many entries. With fewer, its index may

@@ -3,10 +3,11 @@
 use super::Planner;
 use super::access_path::{Access, AccessPath, Element};
 use super::optimizer::Requirements;
-use crate::catalog::Collection;
+use crate::catalog::{Collection, Field};
 use crate::query::aggregate::{Aggregate, FieldAggregate, GroupKey, Grouping};
 use vivarium_storage::FieldId;
 use vivarium_storage::key::Direction;
+use vivarium_storage::runtime::mutant;
 
 /// An aggregate with its access path.
 #[derive(Debug)]
@@ -38,7 +39,14 @@ impl AggregatePlan {
         aggregate: Aggregate,
     ) -> AggregatePlan {
         let Aggregate { aggregations, keys, groups } = aggregate;
-        let covering = AccessPath::covering(planner, collection, requirements, &fields_to_read(&keys, &aggregations));
+        let planner = &Planner { policy: planner.policy.filter(|_| !mutant("acc-05")), ..*planner };
+        let fields = fields_to_read(&keys, &aggregations);
+        // An index entry does not show whether the record that it refers to is hidden.
+        let is_masked = |id: &FieldId| {
+            collection.field(*id).and_then(Field::relation).is_some_and(|(target, _)| planner.hides(target))
+        };
+        let covering =
+            AccessPath::covering(planner, collection, requirements, &fields).filter(|_| !fields.iter().any(is_masked));
         let fetching = AccessPath::of(planner, collection, requirements);
         let covering = covering.filter(|covering| covering.cost <= fetching.cost);
         let columns = covering.as_ref().map(|covering| columns(collection, covering, &keys, &aggregations));
@@ -47,7 +55,7 @@ impl AggregatePlan {
 }
 
 /// The fields that a covering index must contain.
-fn fields_to_read(keys: &[GroupKey], aggregations: &[FieldAggregate]) -> Vec<FieldId> {
+pub(crate) fn fields_to_read(keys: &[GroupKey], aggregations: &[FieldAggregate]) -> Vec<FieldId> {
     keys.iter().map(|key| key.field).chain(aggregations.iter().filter_map(FieldAggregate::field_to_read)).collect()
 }
 

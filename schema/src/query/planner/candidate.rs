@@ -7,7 +7,7 @@ use super::access_path::{
 use super::cost::{self, DEFAULT_SELECTIVITY, FIRST_EQUALITY_SELECTIVITY, ResidualWork, selectivity};
 use super::filter_to_index_range::{IndexablePredicate, conjuncts, extract_indexable};
 use super::key_ranges::key_ranges;
-use super::optimizer::{Requirements, plan_subquery};
+use super::optimizer::{Requirements, SubqueryPlanner};
 use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
 use crate::filter::{Condition, Filter, Predicate, Quantifier, RelationKind};
 use crate::query::select::RelationPath;
@@ -71,6 +71,8 @@ pub(super) struct PathEnumerator<'a> {
     pub(super) requirements: &'a Requirements<'a>,
     /// The filter, split at its top-level `and`.
     pub(super) conjuncts: Vec<&'a Predicate>,
+    /// Which of the conjuncts come from rules.
+    pub(super) of_rules: Vec<usize>,
     /// Only this many leading conjuncts may become subqueries. The rest belong to the enclosing union.
     pub(super) own: usize,
     pub(super) indexable: Vec<IndexablePredicate>,
@@ -81,19 +83,23 @@ pub(super) struct PathEnumerator<'a> {
 }
 
 impl<'a> PathEnumerator<'a> {
-    /// An enumerator for the whole filter.
+    /// An enumerator for the whole filter, which is `given` followed by rules.
     pub(super) fn of(
         planner: &'a Planner<'a>,
         collection: &'a Collection,
         requirements: &'a Requirements<'a>,
+        given: Option<&Filter>,
     ) -> PathEnumerator<'a> {
+        let first_rule = planner.policy.map(|_| given.map_or(0, |given| conjuncts(&given.root).len()));
         let conjuncts = requirements.filter.map(|filter| conjuncts(&filter.root)).unwrap_or_default();
+        let of_rules = (first_rule.unwrap_or(conjuncts.len())..conjuncts.len()).collect();
         let (own, records) = (conjuncts.len(), planner.statistics.estimated_records(planner.database, collection.id));
         let mut enumerator = PathEnumerator {
             planner,
             collection,
             requirements,
             conjuncts,
+            of_rules,
             own,
             indexable: Vec::new(),
             records,
@@ -107,7 +113,7 @@ impl<'a> PathEnumerator<'a> {
     pub(super) fn extract_predicates(&mut self) {
         let Some(filter) = self.requirements.filter else { return };
         for (at, conjunct) in self.conjuncts.iter().enumerate().take(self.own) {
-            extract_indexable(self.planner, filter, conjunct, at, &[], &mut self.indexable);
+            extract_indexable(self.subqueries(at), filter, conjunct, at, &[], &mut self.indexable);
         }
     }
 
@@ -187,7 +193,22 @@ impl<'a> PathEnumerator<'a> {
             _ => None,
         };
         let collection = self.collection.id;
-        AccessPath { collection, access, residual, full_filter, ordered, scans, rows, cost, fallback: None }
+        AccessPath {
+            collection,
+            access,
+            residual,
+            full_filter,
+            ordered,
+            scans,
+            is_of_rule: false,
+            rows,
+            cost,
+            fallback: None,
+        }
+    }
+
+    fn subqueries(&self, conjunct: usize) -> SubqueryPlanner<'a> {
+        SubqueryPlanner { planner: self.planner, is_of_rule: self.of_rules.contains(&conjunct) }
     }
 
     fn by_ids(&self) -> Option<Candidate> {
@@ -217,7 +238,7 @@ impl<'a> PathEnumerator<'a> {
             else {
                 return None;
             };
-            let from = plan_subquery(self.planner, relation.target, inner);
+            let from = self.subqueries(at).plan(relation.target, inner);
             if from.scans {
                 return None;
             }
@@ -417,14 +438,13 @@ impl<'a> PathEnumerator<'a> {
 
     fn residual(&self, covered: &[usize]) -> Option<Filter> {
         let filter = self.requirements.filter?;
-        let left = |(at, conjunct): (usize, &&Predicate)| (!covered.contains(&at)).then(|| (*conjunct).clone());
-        let left: Vec<Predicate> = self.conjuncts.iter().enumerate().filter_map(left).collect();
-        if left.is_empty() {
-            return None;
-        }
+        let mut uncovered = (0..self.conjuncts.len()).filter(|at| !covered.contains(at)).peekable();
+        uncovered.peek()?;
+        let left: Vec<Predicate> =
+            uncovered.filter(|at| !self.of_rules.contains(at)).map(|at| self.conjuncts[at].clone()).collect();
         let relations =
             if left.iter().any(Predicate::follows_relations) { filter.relations.clone() } else { Vec::new() };
-        Some(Filter { collection: filter.collection, root: Predicate::All(left), relations })
+        Some(Filter { root: Predicate::All(left), relations, ..*filter })
     }
 }
 

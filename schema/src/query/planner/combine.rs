@@ -111,11 +111,23 @@ impl<'a> Branch<'a> {
         let mut all = conjuncts(branch);
         let own = all.len();
         let beside = whole.conjuncts.iter().enumerate().filter(|(other, _)| *other != at);
+        let origins = std::iter::repeat_n(at, own).chain(beside.clone().map(|(other, _)| other));
+        let of_rules =
+            origins.enumerate().filter(|(_, origin)| whole.of_rules.contains(origin)).map(|(at, _)| at).collect();
         all.extend(beside.map(|(_, conjunct)| *conjunct));
         let (planner, collection, requirements) = (whole.planner, whole.collection, whole.requirements);
         let (indexable, records, sizes) = (Vec::new(), whole.records, Vec::new());
-        let mut enumerator =
-            PathEnumerator { planner, collection, requirements, conjuncts: all, own, indexable, records, sizes };
+        let mut enumerator = PathEnumerator {
+            planner,
+            collection,
+            requirements,
+            conjuncts: all,
+            of_rules,
+            own,
+            indexable,
+            records,
+            sizes,
+        };
         enumerator.extract_predicates();
         // Subqueries of the other conjuncts are not repeated for each branch.
         let plain = whole

@@ -1,9 +1,8 @@
 //! Turns a filter into index ranges: for each field, the values, interval or prefix that its conjuncts allow.
 //! `candidate` matches these bounds to indexes, and `key_ranges` encodes them as keys.
 
-use super::Planner;
 use super::access_path::ElementBound;
-use super::optimizer::plan_subquery;
+use super::optimizer::SubqueryPlanner;
 use crate::filter::{
     Condition, Filter, JSON_CONTAINER, JsonTest, ListTest, Operator, Predicate, Quantifier, RelationKind, Test,
     TextOperator,
@@ -33,7 +32,7 @@ pub(super) fn conjuncts(root: &Predicate) -> Vec<&Predicate> {
 }
 
 pub(super) fn extract_indexable(
-    planner: &Planner<'_>,
+    planner: SubqueryPlanner<'_>,
     filter: &Filter,
     predicate: &Predicate,
     conjunct: usize,
@@ -108,13 +107,14 @@ pub(super) fn extract_indexable(
         Predicate::Related(number) => {
             let relation = &filter.relations[*number];
             let RelationKind::Reference { field, .. } = relation.kind else { return };
+            let is_visible = !planner.hides(relation.target);
             let bound = match &relation.condition {
-                Condition::Exists(false) => ElementBound::Values(vec![Value::Null]),
+                Condition::Exists(false) if is_visible => ElementBound::Values(vec![Value::Null]),
                 Condition::Matches(inner) => match &inner.root {
-                    Predicate::Id { ids, among: true } => {
+                    Predicate::Id { ids, among: true } if is_visible => {
                         ElementBound::Values(ids.iter().map(|id| Value::Uuid(*id)).collect())
                     }
-                    _ => ElementBound::Selected(Box::new(plan_subquery(planner, relation.target, inner))),
+                    _ => ElementBound::Selected(Box::new(planner.plan(relation.target, inner))),
                 },
                 _ => return,
             };

@@ -17,13 +17,15 @@ use super::order::Order;
 use super::select::{Outputs, RelationPath, Select};
 use super::window::Window;
 use crate::catalog::Catalog;
-use crate::view::Statistics;
+use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
 use optimizer::Requirements;
-use vivarium_storage::{DatabaseId, IndexId};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, DatabaseId, IndexId};
 
 /// Plans selects of one database.
+#[derive(Clone, Copy)]
 pub struct Planner<'a> {
     /// The catalog that the selects were built for, and that their plans must be read with.
     pub catalog: &'a Catalog,
@@ -33,6 +35,8 @@ pub struct Planner<'a> {
     pub statistics: &'a Statistics<'a>,
     /// Index entries that an unordered access path may collect before the reader falls back to an ordered one.
     pub gather_max: usize,
+    /// The policy of the view that the plans will be read through. Its rules join each filter.
+    pub policy: Option<&'a Policy>,
 }
 
 /// A select with its access paths chosen.
@@ -59,11 +63,17 @@ impl Planner<'_> {
         // One extra record shows whether there is a next page.
         let limit = Some(window.offset + window.count + 1);
         let page = Requirements { filter, order: &order, limit, passed: window.offset, counted: outputs.total, via };
-        let access_path = AccessPath::of(self, collection, &page);
+        let planner = Planner { policy: self.policy.filter(|_| !mutant("acc-04")), ..*self };
+        let access_path = AccessPath::of(&planner, collection, &page);
         let all = Requirements::unordered(filter, via);
         let aggregates =
             aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();
         SelectPlan { access_path, via, order, window, outputs, aggregates }
+    }
+
+    /// Whether some records of the collection may be hidden.
+    fn hides(&self, collection: CollectionId) -> bool {
+        self.policy.is_some_and(|policy| policy.hides(collection))
     }
 }
 

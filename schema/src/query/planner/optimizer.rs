@@ -3,12 +3,14 @@
 use super::Planner;
 use super::access_path::{Access, AccessPath};
 use super::candidate::{Candidate, PathEnumerator};
-use crate::catalog::Collection;
+use crate::catalog::{AccessOperation, Collection};
 use crate::filter::Filter;
 use crate::query::order::Order;
 use crate::query::select::RelationPath;
 use crate::view::EntryCount;
+use std::borrow::Cow;
 use vivarium_storage::key::Direction;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, FieldId};
 
 /// What an access path has to deliver.
@@ -36,7 +38,10 @@ impl<'a> Requirements<'a> {
 impl AccessPath {
     /// The cheapest access path.
     pub(crate) fn of(planner: &Planner<'_>, collection: &Collection, requirements: &Requirements<'_>) -> AccessPath {
-        let mut enumerator = PathEnumerator::of(planner, collection, requirements);
+        let joined = with_rules(planner, collection.id, requirements.filter);
+        let given = requirements.filter;
+        let requirements = &Requirements { filter: joined.as_deref(), ..*requirements };
+        let mut enumerator = PathEnumerator::of(planner, collection, requirements, given);
         let mut candidates = enumerator.single_accesses();
         let filters = |at: usize| candidates[at].covered.len() < enumerator.conjuncts.len();
         if requirements.via.is_none() && cheapest(&candidates, |_| true).is_some_and(filters) {
@@ -93,7 +98,10 @@ impl AccessPath {
         requirements: &Requirements<'_>,
         fields: &[FieldId],
     ) -> Option<AccessPath> {
-        let mut enumerator = PathEnumerator::of(planner, collection, requirements);
+        let joined = with_rules(planner, collection.id, requirements.filter);
+        let given = requirements.filter;
+        let requirements = &Requirements { filter: joined.as_deref(), ..*requirements };
+        let mut enumerator = PathEnumerator::of(planner, collection, requirements, given);
         let mut candidates = match requirements.via {
             Some(RelationPath::Links { .. }) if fields.is_empty() && requirements.filter.is_none() => {
                 enumerator.single_accesses()
@@ -109,14 +117,49 @@ impl AccessPath {
     }
 }
 
+/// The caller's filter, followed by the rules that its records must satisfy.
+fn with_rules<'a>(
+    planner: &Planner<'a>,
+    collection: CollectionId,
+    given: Option<&'a Filter>,
+) -> Option<Cow<'a, Filter>> {
+    let operations = std::iter::once(AccessOperation::Read).chain(given.and_then(|filter| filter.requires));
+    let rules = operations.filter_map(|operation| planner.policy?.filter(collection, operation));
+    given
+        .into_iter()
+        .chain(rules)
+        .map(Cow::Borrowed)
+        .reduce(|all, rule| Cow::Owned(all.into_owned().and(rule.into_owned())))
+}
+
 /// The position of the cheapest candidate that satisfies a condition.
 pub(super) fn cheapest(candidates: &[Candidate], is_eligible: impl Fn(&Candidate) -> bool) -> Option<usize> {
     let places = (0..candidates.len()).filter(|at| is_eligible(&candidates[*at]));
     places.min_by(|one, other| candidates[*one].cost.total_cmp(&candidates[*other].cost))
 }
 
-/// The cheapest way to all records that match a filter, in any order.
-pub(crate) fn plan_subquery(planner: &Planner<'_>, collection: CollectionId, filter: &Filter) -> AccessPath {
-    let collection = planner.catalog.collection(collection).expect("a catalog resolves its own relations");
-    AccessPath::of(planner, collection, &Requirements::unordered(Some(filter), None))
+/// Plans the subqueries of one conjunct.
+#[derive(Clone, Copy)]
+pub(super) struct SubqueryPlanner<'a> {
+    pub(super) planner: &'a Planner<'a>,
+    /// The conjunct is part of a rule, which sees all records.
+    pub(super) is_of_rule: bool,
+}
+
+impl SubqueryPlanner<'_> {
+    /// The cheapest way to all records that match a filter, in any order.
+    pub(super) fn plan(self, collection: CollectionId, filter: &Filter) -> AccessPath {
+        let (planner, is_of_rule) = (self.effective(), self.is_of_rule);
+        let collection = planner.catalog.collection(collection).expect("a catalog resolves its own relations");
+        AccessPath { is_of_rule, ..AccessPath::of(&planner, collection, &Requirements::unordered(Some(filter), None)) }
+    }
+
+    /// Whether a reference to the collection may count as null although it is stored.
+    pub(super) fn hides(self, collection: CollectionId) -> bool {
+        self.effective().hides(collection)
+    }
+
+    fn effective(&self) -> Planner<'_> {
+        Planner { policy: self.planner.policy.filter(|_| !self.is_of_rule && !mutant("acc-08")), ..*self.planner }
+    }
 }

@@ -7,14 +7,15 @@ use super::ordered_range::OrderedRange;
 use super::selection::AggregateRows;
 use super::{BATCH, Reader};
 use crate::Abort;
+use crate::filter::Filter;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
-use crate::query::planner::aggregate::AggregatePlan;
+use crate::query::planner::aggregate::{AggregatePlan, fields_to_read};
 use crate::query::planner::key_ranges::key_ranges;
-use crate::view::ScanSource;
+use crate::view::{Record, ScanSource};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::sometimes;
-use vivarium_storage::{Document, DocumentId, KeyRange};
+use vivarium_storage::{Document, DocumentId, FieldId, KeyRange};
 
 /// Entries that are aggregated between deadline checks: about two milliseconds of work.
 const ENTRIES: usize = 5_000;
@@ -52,7 +53,10 @@ impl Reader<'_> {
         if let Some(first) = plans.iter().find(|plan| plan.columns.is_none()) {
             sometimes("records are read to be added up");
             let began = self.start_step();
-            self.aggregate_records(&first.access_path, distinct.as_deref(), &mut aggregators, &mut budget).await?;
+            let fields: Vec<FieldId> =
+                plans.iter().flat_map(|plan| fields_to_read(&plan.keys, &plan.aggregations)).collect();
+            self.aggregate_records((&first.access_path, &fields), distinct.as_deref(), &mut aggregators, &mut budget)
+                .await?;
             self.record_step(&first.access_path, 0, began);
         }
         let of: Vec<usize> = match parents.zip(distinct) {
@@ -149,10 +153,23 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// The records that match a filter, with null in those of `fields` that refer to hidden records.
+    async fn aggregate_inputs(
+        &mut self,
+        access_path: &AccessPath,
+        fields: &[FieldId],
+        filter: Option<&Filter>,
+        found: Vec<Record>,
+    ) -> Result<Vec<Record>, Abort> {
+        let mut records = self.matching(filter, found).await?;
+        self.view.mask_references(access_path.collection, fields, &mut records).await?;
+        Ok(records)
+    }
+
     /// Feeds the matching records to all aggregators without a covering index.
     async fn aggregate_records(
         &mut self,
-        access_path: &AccessPath,
+        (access_path, fields): (&AccessPath, &[FieldId]),
         parents: Option<&[DocumentId]>,
         aggregates: &mut [Vec<Aggregator<'_>>],
         budget: &mut AggregateBudget,
@@ -178,7 +195,7 @@ impl Reader<'_> {
                 let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
                 ids.dedup();
                 let found = self.records(access_path.collection, &ids).await?;
-                let matched = self.matching(access_path.residual.as_ref(), found).await?;
+                let matched = self.aggregate_inputs(access_path, fields, access_path.residual.as_ref(), found).await?;
                 for (id, parent) in pairs {
                     if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
                         add(aggregates, *parent, matched[at].document(), budget)?;
@@ -196,7 +213,7 @@ impl Reader<'_> {
                     return Ok(());
                 }
                 let found = rows.records(&mut self.view).await?;
-                for record in self.matching(access_path.residual.as_ref(), found).await? {
+                for record in self.aggregate_inputs(access_path, fields, access_path.residual.as_ref(), found).await? {
                     add(aggregates, 0, record.document(), budget)?;
                 }
             }
@@ -205,7 +222,9 @@ impl Reader<'_> {
         for ids in ids.chunks(BATCH) {
             self.check_deadline()?;
             let found = self.records(access_path.collection, ids).await?;
-            for record in self.matching(access_path.remaining_filter(complete), found).await? {
+            for record in
+                self.aggregate_inputs(access_path, fields, access_path.remaining_filter(complete), found).await?
+            {
                 add(aggregates, 0, record.document(), budget)?;
             }
         }

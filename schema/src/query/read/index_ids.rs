@@ -33,7 +33,7 @@ impl Reader<'_> {
         for element in elements {
             let bound = match &element.bound {
                 ElementBound::Selected(access_path) => {
-                    let ids = Box::pin(self.matching_ids(access_path)).await?;
+                    let ids = Box::pin(self.subquery_reader(access_path).matching_ids(access_path)).await?;
                     ElementBound::Values(ids.into_iter().map(Value::Uuid).collect())
                 }
                 other => other.clone(),
@@ -41,6 +41,12 @@ impl Reader<'_> {
             resolved.push(Element { direction: element.direction, bound });
         }
         Ok(resolved)
+    }
+
+    /// The reader for a subquery. Its ids are transient, so nothing is charged to this reader's budget.
+    fn subquery_reader(&mut self, subquery: &AccessPath) -> Reader<'_> {
+        let view = if subquery.is_of_rule { self.view.unrestricted() } else { self.view.reborrow() };
+        Reader { view, analysis: self.analysis, deadline: self.deadline, memory: self.memory.clone() }
     }
 
     /// The sorted ids of all records that match an access path and its filter.
@@ -105,8 +111,9 @@ impl Reader<'_> {
                 ids
             }
             Access::SemiJoin { relation, from } => {
-                let selected = Box::pin(self.matching_ids(from)).await?;
-                self.semi_join(*relation, from.collection, &selected, access_path.collection).await?
+                let mut reader = self.subquery_reader(from);
+                let selected = Box::pin(reader.matching_ids(from)).await?;
+                reader.semi_join(*relation, from.collection, &selected, access_path.collection).await?
             }
             Access::Intersection(parts) => {
                 let Some(candidates) = Box::pin(self.intersect(parts, most)).await? else { return Ok(None) };

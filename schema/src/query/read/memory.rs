@@ -7,7 +7,7 @@ use crate::{Code, Failure};
 const SHARED_MIN: usize = 1 << 20;
 
 /// Bytes in use, and their limit.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct MemoryBudget {
     kept: usize,
     bytes_max: usize,

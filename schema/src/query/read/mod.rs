@@ -90,9 +90,19 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The existing records among `ids`, in that order.
+    /// The visible records among `ids`, in that order.
     pub(crate) async fn records(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
-        let found = self.view.records(collection, ids).await?;
+        self.records_unless_mutant(false, collection, ids).await
+    }
+
+    /// As [`Reader::records`], with hidden records too if the planted bug is active.
+    pub(crate) async fn records_unless_mutant(
+        &mut self,
+        is_active: bool,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<Record>, Abort> {
+        let found = self.view.unless_mutant(is_active).records(collection, ids).await?;
         Ok(found.into_iter().flatten().collect())
     }
 

@@ -50,7 +50,11 @@ impl Selection {
     /// The cursor of each of those records.
     pub fn cursors(&self, parent: usize) -> impl Iterator<Item = Cursor> {
         let Page { start, count, .. } = self.page(parent);
-        self.pages.keys.iter().skip(start).take(count).map(|key| Cursor { version: Version(0), position: key.clone() })
+        self.pages.keys.iter().skip(start).take(count).map(|key| Cursor {
+            version: Version(0),
+            signature: None,
+            position: key.clone(),
+        })
     }
 
     /// The rows of each of the select's aggregates, for one parent.

@@ -5,6 +5,7 @@ use crate::Abort;
 use crate::query::order::{Order, OrderKey, OrderLeaf, Step};
 use crate::view::{IndexRef, Record};
 use std::collections::BTreeMap;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
@@ -87,7 +88,7 @@ impl Reader<'_> {
         ids: &[Option<DocumentId>],
     ) -> Result<Vec<Option<Record>>, Abort> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let found = self.view.records(target, &distinct).await?;
+        let found = self.view.unless_mutant(mutant("acc-09")).records(target, &distinct).await?;
         let record = |id: &Option<DocumentId>| found[distinct.binary_search(&(*id)?).ok()?].clone();
         Ok(ids.iter().map(record).collect())
     }
@@ -104,7 +105,7 @@ impl Reader<'_> {
 
     async fn counts(&mut self, index: IndexRef, ids: &[Option<DocumentId>]) -> Result<Vec<Option<i64>>, Abort> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let relatives = self.view.relatives(index, &distinct, usize::MAX).await?;
+        let relatives = self.view.unless_mutant(mutant("acc-07")).relatives(index, &distinct, usize::MAX).await?;
         let counts = relatives.iter().map(|ids| i64::try_from(ids.len()).unwrap_or(i64::MAX));
         let by_id: BTreeMap<DocumentId, i64> = distinct.into_iter().zip(counts).collect();
         Ok(ids.iter().map(|id| by_id.get(&(*id)?).copied()).collect())

@@ -35,7 +35,8 @@ async fn music() -> (TestNode, Vec<DocumentId>) {
 
 async fn read(fixture: &TestNode, select: Select, parents: &[DocumentId]) -> (SelectPlan, Selection) {
     let (node, catalog, database) = (&fixture.node, &fixture.catalog, fixture.database);
-    let plan = Planner { catalog, database, statistics: &Statistics::of(node), gather_max: 100 }.plan(select);
+    let plan =
+        Planner { catalog, database, statistics: &Statistics::of(node), gather_max: 100, policy: None }.plan(select);
     let mut transaction = node.begin(Consistency::Strong, deadline()).await.unwrap();
     let mut reader = Reader::new(View::new(node, database, catalog, &mut transaction), deadline(), 1 << 20);
     let selection =

@@ -336,7 +336,7 @@ pub(super) fn reads(owner: Owner<'_>) -> Effect {
 
 /// Whether the backfill can fill the field in existing records.
 fn fills(field: &Field) -> bool {
-    field.default.is_some() || field.updated_at
+    field.default.is_some() && !field.defaults_to_caller() || field.updated_at
 }
 
 fn rule_name(rule: OnDelete) -> &'static str {

@@ -1,5 +1,6 @@
 //! Diffs two catalogs. Each difference has a description, a safety class and an effect on the data.
 
+pub(super) mod access;
 mod effect;
 mod fields;
 mod relations;
@@ -24,6 +25,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     differ.embedded();
     differ.enums();
     differ.abstract_types();
+    differ.access();
     if differ.differences.is_empty() {
         let same = previous.collections == next.collections
             && previous.embedded == next.embedded

@@ -1,0 +1,94 @@
+//! The writes that sign-up and verification make to a user's record. The caller commits them with the credentials.
+
+use super::authorize::Authorization;
+use super::{Database, schema_change};
+use crate::access::{Principal, USER, field_input};
+use crate::catalog::{Collection, Field};
+use crate::error::bad_input;
+use crate::plan::variables::Variables;
+use crate::view::View;
+use crate::write::{Deferred, Edit, Origin, Writer};
+use crate::{Abort, Code, Failure, GlobalId, Input, PathItem};
+use serde_json::{Map, Value, json};
+use std::sync::Arc;
+use vivarium_consensus::Transaction;
+use vivarium_storage::{DocumentId, ValueRef};
+
+impl Database {
+    /// Creates a user's record as that user, under the rules. `data_json` has its other fields.
+    pub(super) async fn create_account(
+        &self,
+        transaction: &mut Transaction,
+        login: &str,
+        data_json: Option<&str>,
+    ) -> Result<DocumentId, Abort> {
+        let id = self.node().runtime().document_id();
+        let principal = Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() };
+        let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, Arc::new(principal));
+        let closed = || Failure::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
+        let users = caller.api.catalog.users().filter(|users| users.operations.create).ok_or_else(closed)?;
+        let field = caller.api.catalog.account.and_then(|account| users.field(account.login?)).ok_or_else(closed)?;
+        let mut data = self.sign_up_data(&caller, users, (field, login), data_json)?;
+        data.push(("id".to_owned(), Input::String(GlobalId { collection: users.id, document: id }.to_string())));
+        let mut deferred = Deferred::default();
+        let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Application);
+        writer.create_one(users, &Input::Object(data), &[PathItem::Name("data".to_owned())]).await?;
+        writer.check_deferred().await?;
+        caller.dual_write(self, transaction).await?;
+        Ok(id)
+    }
+
+    /// Sets a user's `verified` field to now, if the schema has one.
+    pub(super) async fn mark_verified(&self, transaction: &mut Transaction, user: DocumentId) -> Result<(), Abort> {
+        let catalog = self.compiled_schema(transaction).await?.catalog.clone();
+        let Some((account, users)) = catalog.account.zip(catalog.users()) else { return Ok(()) };
+        let Some(field) = account.verified.and_then(|verified| users.field(verified)) else { return Ok(()) };
+        let mut deferred = Deferred::default();
+        // As in an import, the field may be read-only.
+        let mut writer =
+            self.writer(View::new(self.node(), self.id(), &catalog, transaction), &mut deferred, Origin::Copy);
+        let now = field_input(&catalog, field, ValueRef::DateTime(writer.now_micros));
+        writer.update(users, &[user], &Edit::of(Input::Object(vec![(field.name.clone(), now)]))).await?;
+        writer.check_deferred().await?;
+        schema_change::dual_write(self, transaction, &catalog).await
+    }
+
+    /// Validates the data against the Create input of the user's API, and adds the login.
+    fn sign_up_data(
+        &self,
+        caller: &Authorization,
+        users: &Collection,
+        (field, login): (&Field, &str),
+        data_json: Option<&str>,
+    ) -> Result<Vec<(String, Input)>, Failure> {
+        let refuse = |message: &str| bad_input(message, &[PathItem::Name("data".to_owned())]);
+        let data = serde_json::from_str::<Option<Map<String, Value>>>(data_json.unwrap_or("null"));
+        let mut data = data.map_err(|_| refuse("data must be a JSON object."))?.unwrap_or_default();
+        if let Some(name) = ["id", &field.name].into_iter().find(|name| data.contains_key(*name)) {
+            return Err(refuse(&format!("Sign-up sets {name} itself: leave it out of data.")));
+        }
+        data.extend(field.is_created().then(|| (field.name.clone(), login.into())));
+        let chained =
+            |failures: Vec<Failure>| failures.into_iter().reduce(Failure::and).expect("a refusal has a reason");
+        let query = format!(
+            "mutation($data: {}!) {{ {}(data: $data) {{ __typename }} }}",
+            users.create_type(),
+            users.create_field()
+        );
+        let (prepared, _) = caller.api.prepare(&self.inner.limits, &query, None).map_err(chained)?;
+        let variables = json!({ "data": data }).to_string();
+        let variables =
+            Variables::coerce(&caller.api.schema, &prepared.operation, Some(&variables)).map_err(chained)?;
+        let Some(Input::Object(mut data)) = variables.get(0).cloned() else {
+            unreachable!("the variable is an object")
+        };
+        data.extend((!field.is_created()).then(|| (field.name.clone(), Input::String(login.to_owned()))));
+        Ok(data)
+    }
+
+    fn writer<'a>(&'a self, view: View<'a>, deferred: &'a mut Deferred, origin: Origin) -> Writer<'a> {
+        let runtime = self.node().runtime();
+        let now_micros = i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX);
+        Writer { view, runtime, sequences: &self.inner.sequences, now_micros, deferred, origin }
+    }
+}

@@ -1,0 +1,212 @@
+//! From an authenticated caller to its API and its policy, as of an operation's snapshot.
+
+use super::compiled_api::CompiledApi;
+use super::compiled_schema::CompiledSchema;
+use super::fingerprint::{Fingerprint, hash};
+use super::{Database, schema_change};
+use crate::access::{Arguments, Principal, Roles, all_roles};
+use crate::query::Signature;
+use crate::view::{Policy, Record, View};
+use crate::{Abort, Catalog, Failure, Session, auth};
+use hmac::{Hmac, Mac};
+use sha2::Sha256;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+
+use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::Instant;
+
+/// Retries of one request after a catalog change or a reopened node.
+pub(super) const CHANGES_MAX: usize = 5;
+
+/// What a caller may name and do under one catalog.
+pub(super) struct Authorization {
+    pub(super) schema: Arc<CompiledSchema>,
+    pub(super) api: Arc<CompiledApi>,
+    pub(super) principal: Arc<Principal>,
+    /// `None` for an admin.
+    restriction: Option<Arc<Restriction>>,
+}
+
+/// The policy of a caller other than an admin, with what it was derived from.
+pub(super) struct Restriction {
+    principal: Arc<Principal>,
+    user_version: Option<Version>,
+    /// Weak, so that cached callers do not keep evicted APIs in memory.
+    api: Weak<CompiledApi>,
+    policy: Policy,
+    /// Of the caller's identity, roles and values.
+    fingerprint: Fingerprint,
+}
+
+/// Signs the versions in one caller's cursors, so that it can read only snapshots that it has read before, with the same rights.
+pub(super) struct CursorSigner(Hmac<Sha256>);
+
+impl Database {
+    /// The SDL of the caller's API, and the schema's version.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED`; those of the node.
+    pub async fn api_for(&self, session: &Session) -> Result<(Arc<str>, u32), Abort> {
+        let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
+        Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
+    }
+
+    /// All roles of the caller, including `public` and those in its record.
+    ///
+    /// # Errors
+    /// As [`Database::api_for`].
+    pub async fn roles_of(&self, session: &Session) -> Result<BTreeSet<String>, Abort> {
+        let (caller, mut transaction) = self.authorize_newest(session, self.default_deadline()).await?;
+        let user = self.user_record(&caller.schema.catalog, &caller.principal, &mut transaction).await?;
+        Ok(all_roles(&caller.schema.catalog, &caller.principal, user.as_ref().map(Record::document)))
+    }
+
+    /// Authorizes a session at the newest snapshot.
+    pub(super) async fn authorize_newest(
+        &self,
+        session: &Session,
+        deadline: Instant,
+    ) -> Result<(Authorization, Transaction), Abort> {
+        let mut changes = 0;
+        loop {
+            let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
+            match self.authorize(session, &mut transaction).await {
+                Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
+                authorized => return Ok((authorized?, transaction)),
+            }
+        }
+    }
+
+    /// Authenticates and authorizes a session. The catalog, the credential and the user's record join the read set, so that no
+    /// commit crosses a change of any of them.
+    pub(super) async fn authorize(
+        &self,
+        session: &Session,
+        transaction: &mut Transaction,
+    ) -> Result<Authorization, Abort> {
+        let schema = self.compiled_schema(transaction).await?;
+        let principal = self.authenticate(session, &schema.catalog, transaction).await?;
+        if principal.is_admin() {
+            return Ok(Authorization { api: schema.admin_api.clone(), schema, principal, restriction: None });
+        }
+        let user = self.user_record(&schema.catalog, &principal, transaction).await?;
+        let is_current = |cached: &Arc<Restriction>| {
+            (Arc::ptr_eq(&cached.principal, &principal) || cached.principal == principal)
+                && cached.user_version == user.as_ref().map(Record::version)
+                && cached.policy.diagnostics == session.diagnostics
+        };
+        let cached = schema.callers.get(&principal.name).filter(is_current);
+        let (api, restriction) = cached.and_then(|cached| Some((cached.api.upgrade()?, cached))).unwrap_or_else(|| {
+            let (api, mut restriction) = self.restrict(&schema, principal.clone(), user.as_ref());
+            restriction.policy.diagnostics = session.diagnostics;
+            let restriction = Arc::new(restriction);
+            schema.callers.insert(principal.name.clone(), restriction.clone());
+            (api, restriction)
+        });
+        Ok(Authorization { schema, api, principal, restriction: Some(restriction) })
+    }
+
+    /// Authorizes a user whose record is about to be created.
+    pub(super) fn authorize_sign_up(&self, schema: Arc<CompiledSchema>, principal: Arc<Principal>) -> Authorization {
+        let (api, mut restriction) = self.restrict(&schema, principal.clone(), None);
+        restriction.policy.signs_up = true;
+        Authorization { schema, api, principal, restriction: Some(Arc::new(restriction)) }
+    }
+
+    fn restrict(
+        &self,
+        schema: &CompiledSchema,
+        principal: Arc<Principal>,
+        user: Option<&Record>,
+    ) -> (Arc<CompiledApi>, Restriction) {
+        let (catalog, document) = (&schema.catalog, user.map(Record::document));
+        let roles = Roles::new(catalog, all_roles(catalog, &principal, document));
+        let arguments = Arguments::of(catalog, &roles.parameters(catalog), &principal, document);
+        let rights =
+            postcard::to_stdvec(&(&principal.name, &roles, &arguments)).expect("plain inputs can be serialized");
+        let api = schema.role_api(&roles, &self.inner.limits);
+        let restriction = Restriction {
+            principal,
+            user_version: user.map(Record::version),
+            api: Arc::downgrade(&api),
+            policy: Policy::new(catalog.clone(), roles, arguments),
+            fingerprint: hash([rights.as_slice()].into_iter()),
+        };
+        (api, restriction)
+    }
+
+    async fn user_record(
+        &self,
+        catalog: &Catalog,
+        principal: &Principal,
+        transaction: &mut Transaction,
+    ) -> Result<Option<Record>, Abort> {
+        let Some(id) = principal.user else { return Ok(None) };
+        let account = catalog.account.ok_or_else(auth::invalid_token)?;
+        let mut view = View::new(self.node(), self.id(), catalog, transaction);
+        Ok(Some(view.records(account.collection, &[id]).await?.pop().flatten().ok_or_else(auth::invalid_token)?))
+    }
+}
+
+impl Authorization {
+    pub(super) fn policy(&self) -> Option<&Policy> {
+        self.restriction.as_ref().map(|restriction| &restriction.policy)
+    }
+
+    /// Whether the caller gets plans, warnings and timings.
+    pub(super) fn has_diagnostics(&self) -> bool {
+        self.policy().is_none_or(|policy| policy.diagnostics)
+    }
+
+    /// Whether an operation that was prepared for `other` is right for this authorization too.
+    pub(super) fn is_equivalent(&self, other: &Authorization) -> bool {
+        let rights = |each: &Authorization| each.restriction.as_ref().map(|restriction| restriction.fingerprint);
+        self.schema.version == other.schema.version && rights(self) == rights(other)
+    }
+
+    /// The database as this caller sees it.
+    pub(super) fn view<'a>(&'a self, database: &'a Database, transaction: &'a mut Transaction) -> View<'a> {
+        View::new(database.node(), database.id(), &self.schema.catalog, transaction).restricted(self.policy())
+    }
+
+    /// Migrates the caller's writes to a pending schema. The reason of a refusal may quote hidden records.
+    pub(super) async fn dual_write(&self, database: &Database, transaction: &mut Transaction) -> Result<(), Abort> {
+        match schema_change::dual_write(database, transaction, &self.schema.catalog).await {
+            Err(Abort::Failed(failure)) if !self.has_diagnostics() => Err(Failure::new(
+                failure.code,
+                "The schema is being changed, and this write does not fit the next one.",
+            )
+            .into()),
+            written => written,
+        }
+    }
+
+    /// `None` for an admin, which may read any version.
+    pub(super) async fn cursor_signer(
+        &self,
+        database: &Database,
+        transaction: &mut Transaction,
+    ) -> Result<Option<CursorSigner>, Abort> {
+        let Some(restriction) = &self.restriction else { return Ok(None) };
+        // There is no secret before the first API key, when every local caller can be an admin anyway.
+        let key = auth::cursor_key(transaction, database.id()).await?.unwrap_or_default();
+        let mac = Hmac::<Sha256>::new_from_slice(&key).expect("HMAC takes keys of any length");
+        Ok(Some(CursorSigner(mac.chain_update(restriction.fingerprint))))
+    }
+}
+
+impl CursorSigner {
+    pub(super) fn sign(&self, version: Version) -> Signature {
+        *self.mac(version).finalize().into_bytes().first_chunk().expect("a digest has 32 bytes")
+    }
+
+    pub(super) fn verify(&self, version: Version, signature: Option<Signature>) -> bool {
+        signature.is_some_and(|signature| self.mac(version).verify_truncated_left(&signature).is_ok())
+    }
+
+    fn mac(&self, version: Version) -> Hmac<Sha256> {
+        self.0.clone().chain_update(version.0.to_be_bytes())
+    }
+}

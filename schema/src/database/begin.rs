@@ -1,0 +1,180 @@
+//! Begins an operation. Its plan decides which snapshot it needs, and that snapshot decides the catalog and the caller's rights.
+//! So it is drafted at the node's local snapshot, and prepared again in the rare case that either differs.
+//!
+//! Invariant: a request is refused only as of the newest snapshot, or of one that its `@consistency` accepts.
+
+use super::Database;
+use super::authorize::CHANGES_MAX;
+use super::freshness::Freshness;
+use super::prepared_operation::PreparedOperation;
+use super::request::{Request, Response};
+use super::response;
+use crate::{Abort, Code, Failure, Session};
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{self, Instant, mutant};
+
+/// How long after its revocation a credential can still make stale reads.
+const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
+/// How long a node waits for a version that a client names, before it asks the leader whether that version exists.
+const VERSION_WAIT: Duration = Duration::from_millis(100);
+
+type Prepared = Result<PreparedOperation, Vec<Failure>>;
+type Begun = Result<(PreparedOperation, Transaction), Vec<Failure>>;
+
+/// Prepares the operation for the catalog and the caller of the snapshot that it will read.
+pub(super) async fn begin(
+    database: &Database,
+    request: &Request,
+    session: &Session,
+    deadline: Instant,
+) -> Result<(PreparedOperation, Transaction), Response> {
+    let (start, mut changes) = (Start { database, request, session, deadline }, 0);
+    loop {
+        match start.attempt().await {
+            Ok(Ok(begun)) => return Ok(begun),
+            Ok(Err(failures)) => return Err(response::refused(request, is_mutation(&request.query), failures)),
+            Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
+            Err(abort) => return Err(response::refused(request, false, vec![response::failure(abort)])),
+        }
+    }
+}
+
+/// A guess, for the metrics of requests that were never understood.
+pub(super) fn is_mutation(query: &str) -> bool {
+    query.trim_start().starts_with("mutation")
+}
+
+struct Start<'a> {
+    database: &'a Database,
+    request: &'a Request,
+    session: &'a Session,
+    deadline: Instant,
+}
+
+impl Start<'_> {
+    async fn attempt(&self) -> Result<Begun, Abort> {
+        let mut local = self.transaction(Consistency::Stale).await?;
+        let drafted = match self.database.authorize(self.session, &mut local).await {
+            Ok(caller) => PreparedOperation::new(self.database, caller, self.request).await,
+            Err(Abort::Failed(failure)) => Err(vec![*failure]),
+            Err(abort) => return Err(abort),
+        };
+        let consistency = match drafted {
+            // A mutation can start on a stale snapshot, because the leader validates its reads at commit.
+            Ok(ready) if ready.plan.mutation && !self.may_skip_commit(&ready) => return Ok(Ok((ready, local))),
+            Ok(ref ready) if !ready.plan.mutation => self.consistency(ready),
+            _ => Consistency::Strong,
+        };
+        let drafted_at = local.version();
+        drop(local);
+        let mut transaction = self.begin_at(consistency, &drafted).await?;
+        let prepared = match drafted {
+            Ok(ready) if ready.plan.mutation => Box::pin(self.confirm(Some(ready), &mut transaction)).await?,
+            drafted if transaction.version() == drafted_at => drafted,
+            drafted => Box::pin(self.confirm(drafted.ok(), &mut transaction)).await?,
+        };
+        Ok(match prepared {
+            Ok(ready) if ready.bound.keeps_version => Ok(Box::pin(self.pin_version(ready, transaction)).await?),
+            prepared => prepared.map(|ready| (ready, transaction)),
+        })
+    }
+
+    /// Whether a mutation may be answered without a commit that would validate its credential: by a replay, or with its plan.
+    fn may_skip_commit(&self, ready: &PreparedOperation) -> bool {
+        let Request { idempotency_key, explain, .. } = self.request;
+        self.session.is_revocable()
+            && (idempotency_key.is_some() || ready.plan.idempotency.is_some() || explain.is_some())
+    }
+
+    /// The consistency that a query asks for, raised to what its caller's rights need.
+    fn consistency(&self, ready: &PreparedOperation) -> Consistency {
+        let is_guarded = self.session.is_revocable() || ready.caller.policy().is_some();
+        match ready.freshness.consistency(self.request, &ready.bound) {
+            // The data is that of the cursor's snapshot, but the caller is judged as of now.
+            _ if is_guarded && matches!(ready.freshness, Freshness::Snapshot(_)) => Consistency::Strong,
+            Consistency::Stale if self.bounds_staleness() => Consistency::Within(REVOCATION_LAG_MAX),
+            Consistency::Within(age) if self.bounds_staleness() => Consistency::Within(age.min(REVOCATION_LAG_MAX)),
+            asked => asked,
+        }
+    }
+
+    fn bounds_staleness(&self) -> bool {
+        self.session.is_revocable() && !mutant("acc-27")
+    }
+
+    async fn transaction(&self, consistency: Consistency) -> Result<Transaction, Error> {
+        self.database.node().begin(consistency, self.deadline).await
+    }
+
+    async fn begin_at(&self, consistency: Consistency, drafted: &Prepared) -> Result<Transaction, Abort> {
+        let Consistency::AtLeast(version) = consistency else { return Ok(self.transaction(consistency).await?) };
+        let is_of_cursor = drafted.as_ref().is_ok_and(|ready| ready.bound.cursors().max() == Some(version));
+        if is_of_cursor && self.database.node().store().is_ok_and(|store| store.position().version < version) {
+            runtime::sometimes("a cursor leads a read to a newer state");
+        }
+        match self.database.node().begin(consistency, self.deadline.min(runtime::now() + VERSION_WAIT)).await {
+            Ok(_) if self.bounds_staleness() => Ok(self.transaction(Consistency::Within(REVOCATION_LAG_MAX)).await?),
+            Err(Error::DeadlineExceeded) => match self.transaction(Consistency::Strong).await? {
+                newest if newest.version() >= version => Ok(newest),
+                _ if is_of_cursor => Err(foreign_cursor().into()),
+                _ => Err(unknown_version(version).into()),
+            },
+            begun => Ok(begun?),
+        }
+    }
+
+    /// Authorizes the caller in the operation's own transaction, and prepares the operation again if the draft does not fit.
+    async fn confirm(
+        &self,
+        drafted: Option<PreparedOperation>,
+        transaction: &mut Transaction,
+    ) -> Result<Prepared, Abort> {
+        let caller = self.database.authorize(self.session, transaction).await?;
+        Ok(match drafted {
+            Some(ready) if ready.caller.is_equivalent(&caller) => Ok(ready),
+            _ => PreparedOperation::new(self.database, caller, self.request).await,
+        })
+    }
+
+    /// Moves to the snapshot in the operation's cursors, if it asks for that, and signs the version for its next cursors.
+    async fn pin_version(
+        &self,
+        mut ready: PreparedOperation,
+        mut transaction: Transaction,
+    ) -> Result<(PreparedOperation, Transaction), Abort> {
+        let signer = ready.caller.cursor_signer(self.database, &mut transaction).await?;
+        if let Freshness::Snapshot(version) = ready.freshness {
+            if version < ready.caller.schema.version {
+                let message = "The schema has changed since the cursor's page was read: start from the first page, or \
+                    leave out the level SNAPSHOT.";
+                return Err(Failure::new(Code::InvalidCursor, message).into());
+            }
+            let is_forged = signer.as_ref().is_some_and(|signer| {
+                !ready.bound.versioned_cursors().all(|cursor| signer.verify(version, cursor.signature))
+            });
+            // `Consistency::At` would make the leader settle a version that does not exist yet.
+            if is_forged && !mutant("acc-23") || version > transaction.version() {
+                return Err(foreign_cursor().into());
+            }
+            if transaction.version() != version {
+                transaction = self.transaction(Consistency::At(version)).await?;
+            }
+        }
+        ready.bound.signature = signer.map(|signer| signer.sign(transaction.version()));
+        Ok((ready, transaction))
+    }
+}
+
+fn foreign_cursor() -> Failure {
+    let message = "This server did not give the cursor to this caller, or the caller's rights have changed: start from the first page.";
+    Failure::new(Code::InvalidCursor, message)
+}
+
+fn unknown_version(version: Version) -> Failure {
+    Failure::new(
+        Code::BadUserInput,
+        format!("Prefer-Version is {version}, which no commit has: send the Vivarium-Version of an answer."),
+    )
+}

@@ -1,0 +1,110 @@
+//! One generated API, compiled, and the documents that were prepared against it.
+
+use crate::plan::Limits;
+use crate::plan::document::PreparedDocument;
+use crate::{Catalog, Failure, api};
+use apollo_compiler::collections::HashMap;
+use apollo_compiler::schema::Implementers;
+use apollo_compiler::validation::Valid;
+use apollo_compiler::{Name, Schema};
+use quick_cache::sync::{Cache, DefaultLifecycle};
+use quick_cache::{Equivalent, OptionsBuilder, Weighter};
+use std::hash::{BuildHasherDefault, DefaultHasher, Hash};
+use std::sync::Arc;
+
+/// Cache shards. Fixed, because the default depends on the number of cores and would not be deterministic.
+const SHARDS: usize = 8;
+/// Bytes of a document that count as one prepared plan.
+const DOCUMENT_BYTES: usize = 4 << 10;
+
+/// The API of admins, or of one set of roles.
+pub(super) struct CompiledApi {
+    /// What it is generated from.
+    pub(super) catalog: Arc<Catalog>,
+    /// The generated SDL.
+    pub(super) sdl: Arc<str>,
+    pub(super) schema: Valid<Schema>,
+    pub(super) implementers: HashMap<Name, Implementers>,
+    prepared: BoundedCache<DocumentKey, Arc<PreparedDocument>, PlanWeighter>,
+}
+
+/// Hashes alike in every process. A hit compares the whole text, so a collision costs time and nothing else.
+type Hashing = BuildHasherDefault<DefaultHasher>;
+
+/// A cache that evicts alike in every process.
+pub(super) type BoundedCache<K, V, W> = Cache<K, V, W, Hashing>;
+
+#[derive(PartialEq, Eq, Hash)]
+struct DocumentKey {
+    query: Box<str>,
+    operation: Option<Box<str>>,
+}
+
+/// A [`DocumentKey`] that is borrowed from a request.
+#[derive(Hash)]
+struct DocumentKeyRef<'a> {
+    query: &'a str,
+    operation: Option<&'a str>,
+}
+
+impl Equivalent<DocumentKey> for DocumentKeyRef<'_> {
+    fn equivalent(&self, key: &DocumentKey) -> bool {
+        *self.query == *key.query && self.operation == key.operation.as_deref()
+    }
+}
+
+#[derive(Clone)]
+struct PlanWeighter;
+
+impl Weighter<DocumentKey, Arc<PreparedDocument>> for PlanWeighter {
+    fn weight(&self, key: &DocumentKey, _: &Arc<PreparedDocument>) -> u64 {
+        1 + (key.query.len() / DOCUMENT_BYTES) as u64
+    }
+}
+
+impl CompiledApi {
+    pub(super) fn new(catalog: Arc<Catalog>, limits: &Limits) -> CompiledApi {
+        let sdl = api::generate(&catalog);
+        let schema = api::compile(&sdl);
+        let implementers = schema.implementers_map();
+        CompiledApi {
+            catalog,
+            sdl: sdl.into(),
+            schema,
+            implementers,
+            prepared: bounded_cache(limits.plans_max, PlanWeighter),
+        }
+    }
+
+    /// The parsed and validated document, and whether it came from the cache.
+    ///
+    /// # Errors
+    /// Those of [`PreparedDocument::new`]; they are not remembered.
+    pub(super) fn prepare(
+        &self,
+        limits: &Limits,
+        query: &str,
+        operation: Option<&str>,
+    ) -> Result<(Arc<PreparedDocument>, bool), Vec<Failure>> {
+        if let Some(prepared) = self.prepared.get(&DocumentKeyRef { query, operation }) {
+            return Ok((prepared, true));
+        }
+        let prepared = Arc::new(PreparedDocument::new(&self.schema, limits, query, operation)?);
+        let key = DocumentKey { query: query.into(), operation: operation.map(Into::into) };
+        self.prepared.insert(key, prepared.clone());
+        Ok((prepared, false))
+    }
+}
+
+pub(super) fn bounded_cache<K: Eq + Hash, V: Clone, W: Weighter<K, V> + Clone>(
+    capacity: usize,
+    weighter: W,
+) -> BoundedCache<K, V, W> {
+    let options = OptionsBuilder::new()
+        .shards(SHARDS)
+        .estimated_items_capacity(capacity)
+        .weight_capacity(capacity as u64)
+        .build()
+        .expect("the capacities are given");
+    Cache::with_options(options, weighter, Hashing::default(), DefaultLifecycle::default())
+}

@@ -1,0 +1,67 @@
+//! Which snapshot a query reads: from `@consistency`, its cursors and `Prefer-Version`.
+
+use super::request::Request;
+use crate::catalog::Scalar;
+use crate::plan::Plan;
+use crate::plan::bound::Bound;
+use crate::plan::variables::Variables;
+use crate::{Code, Failure, Input, scalar};
+use std::time::Duration;
+use vivarium_consensus::Consistency;
+use vivarium_storage::{Value, Version};
+
+/// What `@consistency` asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Freshness {
+    Newest,
+    /// The version in its cursors.
+    Snapshot(Version),
+    /// At most so old.
+    Stale(Option<Duration>),
+}
+
+impl Freshness {
+    pub(super) fn of(plan: &Plan, bound: &Bound, variables: &Variables) -> Result<Freshness, Failure> {
+        let Some(asked) = &plan.consistency else { return Ok(Freshness::Newest) };
+        let level = asked.level.bind(variables);
+        let level = if let Some(Input::Enum(level)) = level.as_deref() { level.as_str() } else { "" };
+        if level == "SNAPSHOT" {
+            let mut cursors = bound.cursors();
+            let first = cursors.next();
+            if cursors.any(|other| Some(other) != first) {
+                let message = "The cursors are of pages of two snapshots: ask for each list by itself.";
+                return Err(Failure::new(Code::InvalidCursor, message));
+            }
+            return Ok(first.map_or(Freshness::Newest, Freshness::Snapshot));
+        }
+        if level != "STALE" {
+            return Ok(Freshness::Newest);
+        }
+        let age_max = match asked.age_max.as_ref().and_then(|template| template.bind(variables)).as_deref() {
+            None | Some(Input::Null) => None,
+            Some(input) => match scalar::coerce(Scalar::Duration, None, input) {
+                Ok(Value::Duration(micros)) if micros >= 0 => Some(Duration::from_micros(micros.unsigned_abs())),
+                Ok(_) => return Err(Failure::new(Code::BadUserInput, "maxStaleness cannot be negative.")),
+                Err(reason) => return Err(Failure::new(Code::BadUserInput, reason)),
+            },
+        };
+        Ok(Freshness::Stale(age_max))
+    }
+
+    /// Where to begin.
+    pub(super) fn consistency(self, request: &Request, bound: &Bound) -> Consistency {
+        let age_max = match self {
+            Freshness::Newest => return Consistency::Strong,
+            Freshness::Snapshot(version) => return Consistency::AtLeast(version),
+            Freshness::Stale(age_max) => age_max,
+        };
+        // The next page must not be older than the cursor's.
+        match (request.at_least.max(bound.cursors().max()), age_max) {
+            // A minimum version and a maximum age together are met by a strong read.
+            (Some(version), None) => Consistency::AtLeast(version),
+            (Some(_), Some(_)) => Consistency::Strong,
+            (None, Some(age)) => Consistency::Within(age),
+            (None, None) => Consistency::Stale,
+        }
+    }
+}

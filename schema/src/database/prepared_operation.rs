@@ -1,0 +1,161 @@
+//! An operation that is parsed, validated, planned and bound for one caller.
+
+use super::authorize::Authorization;
+use super::freshness::Freshness;
+use super::request::{Explain, Request};
+use super::response::Extensions;
+use super::{Database, size};
+use crate::plan::Plan;
+use crate::plan::bind::Binder;
+use crate::plan::bound::Bound;
+use crate::plan::document::PreparedDocument;
+use crate::plan::explain::Explainer;
+use crate::plan::variables::Variables;
+use crate::query::Planner;
+use crate::query::read::analysis::Analysis;
+use crate::view::Statistics;
+use crate::{Code, Failure};
+use apollo_compiler::introspection;
+use apollo_compiler::validation::Valid;
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_storage::runtime::{self, mutant};
+
+/// An operation that is ready to run.
+pub(super) struct PreparedOperation {
+    pub(super) caller: Authorization,
+    pub(super) prepared: Arc<PreparedDocument>,
+    pub(super) plan: Arc<Plan>,
+    pub(super) variables: Variables,
+    pub(super) bound: Bound,
+    pub(super) freshness: Freshness,
+    pub(super) known: bool,
+    pub(super) prepare: Duration,
+}
+
+impl PreparedOperation {
+    /// Parses, validates, plans and binds a request.
+    pub(super) async fn new(
+        database: &Database,
+        caller: Authorization,
+        request: &Request,
+    ) -> Result<PreparedOperation, Vec<Failure>> {
+        let (limits, began) = (&database.inner.limits, runtime::now());
+        let cache = if mutant("acc-26") { &caller.schema.admin_api } else { &caller.api };
+        let (prepared, known) = cache
+            .prepare(limits, &request.query, request.operation_name.as_deref())
+            .map_err(|failures| with_hint(database, &caller, request, failures))?;
+        let (schema, operation) = (&caller.api.schema, &prepared.operation);
+        if request.read_only && !operation.is_query() {
+            let message = "Only queries can be sent with GET: send this with POST.";
+            return Err(vec![Failure::new(Code::OperationNotAllowed, message)]);
+        }
+        if request.explain == Some(Explain::Plan) && !caller.has_diagnostics() && !mutant("acc-24") {
+            return Err(vec![Failure::new(Code::Forbidden, "Only admins may see plans.")]);
+        }
+        let variables = Variables::coerce(schema, operation, request.variables.as_deref())?;
+        let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
+        let mut bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
+        let cost_max = limits.cost_max.min(request.cost_max.unwrap_or(u64::MAX));
+        if bound.cost > cost_max {
+            if let Ok(sizes) = Box::pin(size::of_plan(database, &plan, caller.policy())).await {
+                bound.count(&plan, &sizes);
+            }
+            bound.check_cost(cost_max).map_err(|failure| vec![failure])?;
+        }
+        bound.analysis = (request.explain == Some(Explain::Analyze)).then(Analysis::default);
+        let freshness = Freshness::of(&plan, &bound, &variables).map_err(|failure| vec![failure])?;
+        Ok(PreparedOperation {
+            caller,
+            prepared,
+            plan,
+            variables,
+            bound,
+            freshness,
+            known,
+            prepare: runtime::now() - began,
+        })
+    }
+
+    /// Whether the response may have a plan, warnings and timings, all of which depend on hidden data.
+    pub(super) fn has_diagnostics(&self) -> bool {
+        self.caller.has_diagnostics() || mutant("acc-24")
+    }
+
+    /// What goes beside the data, as far as it is known by now.
+    pub(super) fn extensions(&self, request: &Request) -> Extensions {
+        if !self.has_diagnostics() {
+            return Extensions { cost: Some(self.bound.cost), ..Extensions::default() };
+        }
+        let plan = request.explain.map(|_| self.explained().tree().json());
+        Extensions { cost: Some(self.bound.cost), warnings: self.bound.warnings.clone(), plan }
+    }
+
+    pub(super) fn explained(&self) -> Explainer<'_> {
+        Explainer { plan: &self.plan, bound: &self.bound, catalog: &self.caller.schema.catalog }
+    }
+
+    /// What `__schema` and `__type` answer, by response key.
+    pub(super) fn introspection(&self) -> Result<Vec<(String, Vec<u8>)>, Failure> {
+        if !self.plan.introspects {
+            return Ok(Vec::new());
+        }
+        let failed = |message: String| Failure::new(Code::BadUserInput, message);
+        let (schema, operation) = (&self.caller.api.schema, &self.prepared.operation);
+        // They were coerced by our own rules, which keep all digits.
+        let values = Valid::assume_valid(self.variables.plain(&operation.variables));
+        let (document, implementers) = (&self.prepared.document, &self.caller.api.implementers);
+        let answer = introspection::partial_execute(schema, implementers, document, operation, &values)
+            .map_err(|error| failed(error.message().to_string()))?;
+        let text = |value| serde_json::to_vec(value).expect("introspection answers JSON");
+        Ok(answer.data.iter().flatten().map(|(key, value)| (key.as_str().to_owned(), text(value))).collect())
+    }
+}
+
+/// A binder for the caller's API and rules.
+pub(super) fn binder<'a>(
+    database: &'a Database,
+    caller: &'a Authorization,
+    variables: &'a Variables,
+    statistics: &'a Statistics<'a>,
+) -> Binder<'a> {
+    let limits = &database.inner.limits;
+    let planner = Planner {
+        catalog: &caller.schema.catalog,
+        database: database.id(),
+        statistics,
+        gather_max: limits.gather_max,
+        policy: caller.policy(),
+    };
+    Binder { catalog: &caller.api.catalog, planner, limits, variables }
+}
+
+/// Adds the likely cause to validation errors that are not the document's fault.
+fn with_hint(
+    database: &Database,
+    caller: &Authorization,
+    request: &Request,
+    mut failures: Vec<Failure>,
+) -> Vec<Failure> {
+    let Some(first) = failures.first_mut().filter(|first| first.code == Code::GraphqlValidationFailed) else {
+        return failures;
+    };
+    let is_valid_for_admins = || {
+        caller
+            .schema
+            .admin_api
+            .prepare(&database.inner.limits, &request.query, request.operation_name.as_deref())
+            .is_ok()
+    };
+    first.message.push_str(match (caller.policy(), caller.api.catalog.collections.is_empty()) {
+        (None, true) => {
+            " No collection is declared yet: write a schema and apply it with `vivarium schema apply FILE`."
+        }
+        (Some(policy), _) if policy.diagnostics && is_valid_for_admins() => {
+            " It exists, but no @access rule opens it to this caller's roles: sign in, or see `vivarium access`."
+        }
+        (Some(_), true) => " No access rule opens anything to this caller: sign in, or send a key that has access.",
+        _ => "",
+    });
+    failures
+}

@@ -1,0 +1,33 @@
+//! What a change of access rules needs beyond other schema changes: members that enforce them, and rows in the audit log.
+
+use super::{Error, diff};
+use crate::auth::{self, audit};
+use crate::{Abort, Catalog};
+use vivarium_consensus::{Node, Transaction};
+use vivarium_storage::DatabaseId;
+
+/// Refuses rules and accounts while a member would ignore them.
+pub(super) async fn require_support(node: &Node, transaction: &mut Transaction, target: &Catalog) -> Result<(), Error> {
+    if !target.has_rules() && target.account.is_none() {
+        return Ok(());
+    }
+    auth::require_level(node, transaction).await.map_err(|abort| match abort {
+        Abort::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
+        Abort::Consensus(error) => error.into(),
+    })
+}
+
+/// Records what `target` opens and closes, in the commit that puts it into service.
+pub(super) fn audit_changes(
+    (node, database): (&Node, DatabaseId),
+    transaction: &mut Transaction,
+    (previous, target): (&Catalog, &Catalog),
+    actor: &str,
+) -> Result<(), Error> {
+    for (coordinate, sentence) in diff::access::changes(previous, target) {
+        let detail = format!("Version {}, {coordinate}: {sentence}", target.version);
+        let event = audit::Event { time: node.runtime().now_micros(), actor, action: "access.change", detail: &detail };
+        audit::append(transaction, database, event)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,65 @@
+//! What a schema change opens and closes. Neither counts as breaking: closing access must never need `--force`.
+
+use super::{Differ, Safety};
+use crate::access::Grant;
+use crate::catalog::{Catalog, Rule};
+
+impl Differ<'_> {
+    pub(super) fn access(&mut self) {
+        for (coordinate, sentence) in changes(self.previous, self.next) {
+            self.add(coordinate, Safety::Safe, sentence);
+        }
+    }
+}
+
+/// Each change of access: its schema coordinate, and a sentence.
+pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
+    let mut changes = Vec::new();
+    if previous.account != next.account {
+        let (users, sentence) = match (previous.users(), next.users()) {
+            (Some(users), None) => (users, "Removes @account: its users can no longer sign in."),
+            (None, Some(users)) => (users, "Adds @account: its records are the users."),
+            (_, users) => (users.expect("the two differ"), "Changes @account."),
+        };
+        changes.push((users.name.clone(), sentence.to_owned()));
+    }
+    for collection in &next.collections {
+        let known = previous.collection(collection.id);
+        let sentences = compare(known.map_or(&[], |known| &known.rules), &collection.rules);
+        changes.extend(sentences.map(|sentence| (collection.name.clone(), sentence)));
+        for field in &collection.fields {
+            // A field whose values are converted has a new ID.
+            let old = known.and_then(|known| known.field(field.id).or_else(|| known.field_named(&field.name)));
+            let before = old.map_or(&[][..], |old| &old.rules);
+            let mut sentences = Vec::new();
+            if !field.rules.is_empty() {
+                sentences.extend(before.is_empty().then(|| "Closes the field, except for its own rules.".to_owned()));
+                sentences.extend(compare(before, &field.rules));
+            } else if !before.is_empty() || old.is_none() && known.is_some() && !collection.rules.is_empty() {
+                sentences.push(format!("Opens the field to every caller that the rules of {} admit.", collection.name));
+            }
+            changes.extend(
+                sentences.into_iter().map(|sentence| (format!("{}.{}", collection.name, field.name), sentence)),
+            );
+        }
+    }
+    changes
+}
+
+fn compare(before: &[Rule], after: &[Rule]) -> impl Iterator<Item = String> + use<> {
+    let (before, after) = (Grant::of("", None, before), Grant::of("", None, after));
+    describe("Closes", &before, &after).into_iter().chain(describe("Opens", &after, &before))
+}
+
+/// The grants that `others` lacks, with one sentence for the operations of each role and condition.
+fn describe(verb: &str, grants: &[Grant], others: &[Grant]) -> Vec<String> {
+    let changed: Vec<&Grant> = grants.iter().filter(|grant| !others.contains(grant)).collect();
+    let sentence = |group: &[&Grant]| {
+        let operations: Vec<&str> = group.iter().map(|grant| grant.operation.name()).collect();
+        let Grant { role, filter, check, .. } = group[0];
+        let filter = filter.as_ref().map(|filter| format!(" where {filter}")).unwrap_or_default();
+        let check = check.as_ref().map(|check| format!(" with the check {check}")).unwrap_or_default();
+        format!("{verb} {} to {role}{filter}{check}.", operations.join(", "))
+    };
+    changed.chunk_by(|a, b| (&a.role, &a.filter, &a.check) == (&b.role, &b.filter, &b.check)).map(sentence).collect()
+}

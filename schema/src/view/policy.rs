@@ -1,0 +1,154 @@
+//! A policy: the rules that apply to one caller, compiled to filters with its values. Admins have none.
+//!
+//! Invariant: a rule that cannot be compiled with these values is left out, and so allows nothing.
+
+use crate::Input;
+use crate::access::{Arguments, Coverage, Roles, substitute};
+use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
+use crate::filter::Filter;
+use std::sync::{Arc, OnceLock};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, FieldId};
+
+/// What one caller may do under one catalog.
+#[derive(Debug)]
+pub struct Policy {
+    catalog: Arc<Catalog>,
+    roles: Roles,
+    arguments: Arguments,
+    /// Refusals name the rule that failed.
+    pub(crate) diagnostics: bool,
+    /// The caller is signing up, and may give its login whatever that field's rules say.
+    pub(crate) signs_up: bool,
+    /// In the order of the catalog's collections, each compiled on first use.
+    collections: Vec<OnceLock<Box<CollectionPolicy>>>,
+}
+
+/// The compiled rules of one collection.
+#[derive(Debug)]
+pub(crate) struct CollectionPolicy {
+    pub(crate) rules: Vec<BoundRule>,
+    /// The fields that have rules.
+    pub(crate) fields: Vec<(FieldId, Vec<BoundRule>)>,
+    /// The visible records; `None` for all.
+    pub(super) read: Option<Filter>,
+    update: Option<Filter>,
+    delete: Option<Filter>,
+    /// Fields that are null except on the records that match.
+    pub(super) masks: Vec<(FieldId, Filter)>,
+}
+
+/// A rule with the caller's values filled in.
+#[derive(Debug)]
+pub(crate) struct BoundRule {
+    /// Its position among the rules of its type or field, from 1.
+    pub(crate) number: usize,
+    pub(crate) operations: Vec<AccessOperation>,
+    pub(crate) filter: Option<BoundCondition>,
+    pub(crate) check: Option<BoundCondition>,
+}
+
+/// A `where` or a `check`.
+#[derive(Debug)]
+pub(crate) struct BoundCondition {
+    pub(crate) filter: Filter,
+    /// What it was compiled from, for diagnostics.
+    pub(crate) source: Input,
+}
+
+impl Policy {
+    pub(crate) fn new(catalog: Arc<Catalog>, roles: Roles, arguments: Arguments) -> Policy {
+        let collections = catalog.collections.iter().map(|_| OnceLock::new()).collect();
+        Policy { catalog, roles, arguments, diagnostics: false, signs_up: false, collections }
+    }
+
+    pub(crate) fn arguments(&self) -> &Arguments {
+        &self.arguments
+    }
+
+    pub(crate) fn of(&self, collection: CollectionId) -> &CollectionPolicy {
+        let declared = &self.catalog.collections;
+        let at =
+            declared.binary_search_by_key(&collection, |each| each.id).expect("a policy is used with its own catalog");
+        self.collections[at].get_or_init(|| Box::new(self.compile(&declared[at])))
+    }
+
+    /// The records that may be read, updated or deleted; `None` for all.
+    pub(crate) fn filter(&self, collection: CollectionId, operation: AccessOperation) -> Option<&Filter> {
+        let compiled = self.of(collection);
+        match operation {
+            AccessOperation::Read => compiled.read.as_ref(),
+            AccessOperation::Update => compiled.update.as_ref(),
+            AccessOperation::Delete => compiled.delete.as_ref(),
+            other => unreachable!("{other:?} selects no existing records"),
+        }
+    }
+
+    /// Whether some records of the collection may be hidden.
+    pub(crate) fn hides(&self, collection: CollectionId) -> bool {
+        self.of(collection).read.is_some()
+    }
+
+    /// Whether no rule at all lets the caller read the collection.
+    pub(crate) fn hides_all(&self, collection: CollectionId) -> bool {
+        !self.of(collection).rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Read))
+    }
+
+    /// Whether the field is readable on every visible record.
+    pub(crate) fn shows(&self, collection: &Collection, field: &Field) -> bool {
+        !self.hides_all(collection.id) && self.roles.reads(&self.catalog, field) == Coverage::All
+    }
+
+    /// Whether a create or an update may give the field, subject to the conditions of its rules.
+    pub(crate) fn writes(&self, field: &Field, operation: AccessOperation) -> bool {
+        self.roles.writes(&self.catalog, field, operation)
+    }
+
+    /// Whether the caller's API has the field, so that errors may name it.
+    pub(crate) fn names(&self, collection: &Collection, field: &Field) -> bool {
+        let allows = |operation| self.roles.coverage(&collection.rules, operation) != Coverage::None;
+        let writes = |operation| allows(operation) && self.writes(field, operation);
+        let reads = !field.hidden && self.roles.reads(&self.catalog, field) != Coverage::None;
+        allows(AccessOperation::Read) && (reads || writes(AccessOperation::Update)) || writes(AccessOperation::Create)
+    }
+
+    fn compile(&self, collection: &Collection) -> CollectionPolicy {
+        let rules = self.bind(collection, &collection.rules);
+        let (mut fields, mut masks) = (Vec::new(), Vec::new());
+        for field in collection.fields.iter().filter(|field| !field.rules.is_empty()) {
+            let rules = self.bind(collection, &field.rules);
+            // A field that is closed entirely is not in the API, and needs no mask.
+            if self.roles.reads(&self.catalog, field) == Coverage::Some {
+                masks.extend(union(collection, &rules, AccessOperation::Read).map(|filter| (field.id, filter)));
+            }
+            fields.push((field.id, rules));
+        }
+        let [read, update, delete] = [AccessOperation::Read, AccessOperation::Update, AccessOperation::Delete]
+            .map(|operation| union(collection, &rules, operation));
+        CollectionPolicy { rules, fields, read, update, delete, masks }
+    }
+
+    fn bind(&self, collection: &Collection, rules: &[Rule]) -> Vec<BoundRule> {
+        let condition = |written: &Option<Input>| {
+            let Some(written) = written else { return Some(None) };
+            let Ok(source) = substitute(written, &mut |parameter| self.arguments.get(parameter).cloned().ok_or(()))
+            else {
+                return mutant("acc-28").then_some(None);
+            };
+            Some(Some(BoundCondition { filter: Filter::of_rule(&self.catalog, collection, &source).ok()?, source }))
+        };
+        let bind = |(number, rule): (usize, &Rule)| {
+            let (filter, check) = (condition(&rule.filter)?, condition(&rule.check)?);
+            Some(BoundRule { number, operations: rule.operations.clone(), filter, check })
+        };
+        (1..).zip(rules).filter(|(_, rule)| self.roles.applies(rule)).filter_map(bind).collect()
+    }
+}
+
+/// The records that any of the rules allows an operation on; `None` for all.
+fn union(collection: &Collection, rules: &[BoundRule], operation: AccessOperation) -> Option<Filter> {
+    let applicable = rules.iter().filter(|rule| rule.operations.contains(&operation));
+    let filters: Vec<Filter> =
+        applicable.map(|rule| Some(rule.filter.as_ref()?.filter.clone())).collect::<Option<_>>()?;
+    Some(filters.into_iter().reduce(Filter::or).unwrap_or_else(|| Filter::ids(collection, Vec::new())))
+}

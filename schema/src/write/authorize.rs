@@ -1,0 +1,235 @@
+//! Checks writes against the caller's policy: `where` before a record is written, `check` after. Without a policy nothing is read.
+//!
+//! Invariant: a record is checked before the next is written, so that no rule reads a state that another would have refused.
+
+use super::working_set::WorkingSet;
+use crate::catalog::{AccessOperation, Collection, Field};
+use crate::filter::Filter;
+use crate::input_path::InputPath;
+use crate::view::{BoundCondition, BoundRule};
+use crate::{Abort, Code, Input};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// The permission to write one record, pending its checks: see [`WorkingSet::confirm`].
+#[derive(Clone)]
+#[must_use = "a write is allowed only once its permit is confirmed"]
+pub(super) struct Permit<'a> {
+    collection: CollectionId,
+    id: DocumentId,
+    operation: AccessOperation,
+    /// For the type, and for each written field with rules: the rules whose `where` held. The check of one must hold.
+    candidates: Vec<(Option<&'a Field>, Vec<&'a BoundRule>)>,
+}
+
+/// Records that the caller may delete.
+pub(super) struct Deletable<'i>(&'i [DocumentId]);
+
+impl<'i> Deletable<'i> {
+    pub(super) fn ids(&self) -> &'i [DocumentId] {
+        self.0
+    }
+}
+
+impl<'a> WorkingSet<'a> {
+    pub(super) fn is_restricted(&self) -> bool {
+        self.view.policy().is_some()
+    }
+
+    /// Whether the caller may read, update or delete an existing record.
+    pub(super) async fn may(
+        &mut self,
+        operation: AccessOperation,
+        collection: CollectionId,
+        id: DocumentId,
+    ) -> Result<bool, Abort> {
+        Ok(!self.is_restricted() || !self.view.permitted(collection, operation, vec![id]).await?.is_empty())
+    }
+
+    /// Finds the rules that allow a write of a record and of its `fields`. An existing record must be known to be visible.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`.
+    pub(super) async fn permit(
+        &mut self,
+        operation: AccessOperation,
+        (collection, id): (CollectionId, DocumentId),
+        fields: &[FieldId],
+        place: &InputPath<'_>,
+    ) -> Result<Permit<'a>, Abort> {
+        let mut permit = Permit { collection, id, operation, candidates: Vec::new() };
+        if self.is_restricted() {
+            Box::pin(self.find_candidates(&mut permit, fields, place)).await?;
+        }
+        Ok(permit)
+    }
+
+    /// Checks a record as it was written.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; or the violations so far, because later rules must not read invalid records.
+    pub(super) async fn confirm(&mut self, permit: &Permit<'a>, place: &InputPath<'_>) -> Result<(), Abort> {
+        if !self.is_restricted() {
+            return Ok(());
+        }
+        self.deferred.take_broken()?;
+        if permit.operation == AccessOperation::Update && mutant("acc-14") {
+            return Ok(());
+        }
+        for (field, rules) in &permit.candidates {
+            let mut holds = false;
+            for rule in rules {
+                holds = holds || self.holds(postcondition(rule, permit.operation), permit.id).await?;
+            }
+            if !holds {
+                let failed = rules.iter().map(|rule| (rule.number, "check", postcondition(rule, permit.operation)));
+                return Err(Box::pin(self.forbidden(permit, *field, failed.collect(), place)).await?);
+            }
+        }
+        // Only now, or a forbidden write could probe another tenant's keys.
+        Ok(self.deferred.check_immediate()?)
+    }
+
+    /// Confirms a permit, and keeps it for the changes of the record's links that follow.
+    pub(super) async fn confirm_and_keep(&mut self, permit: Permit<'a>, place: &InputPath<'_>) -> Result<(), Abort> {
+        self.confirm(&permit, place).await?;
+        if self.is_restricted() {
+            self.permits.insert((permit.collection, permit.id), permit);
+        }
+        Ok(())
+    }
+
+    /// Checks a record again after its links have changed.
+    pub(super) async fn reconfirm(
+        &mut self,
+        record: (CollectionId, DocumentId),
+        place: &InputPath<'_>,
+    ) -> Result<(), Abort> {
+        match self.permits.get(&record).cloned() {
+            Some(permit) => self.confirm(&permit, place).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that the caller may delete these visible records.
+    pub(super) async fn permit_delete<'i>(
+        &mut self,
+        collection: CollectionId,
+        ids: &'i [DocumentId],
+        place: &InputPath<'_>,
+    ) -> Result<Deletable<'i>, Abort> {
+        for id in ids {
+            // Nothing is left to check after a delete.
+            drop(self.permit(AccessOperation::Delete, (collection, *id), &[], place).await?);
+        }
+        Ok(Deletable(ids))
+    }
+
+    async fn find_candidates(
+        &mut self,
+        permit: &mut Permit<'a>,
+        fields: &[FieldId],
+        place: &InputPath<'_>,
+    ) -> Result<(), Abort> {
+        let policy = self.view.policy().expect("only a restricted caller has rules");
+        let (compiled, operation) = (policy.of(permit.collection), permit.operation);
+        let account = self.catalog.account.filter(|account| policy.signs_up && account.collection == permit.collection);
+        let login = account.filter(|_| operation == AccessOperation::Create).and_then(|account| account.login);
+        let mut guards: Vec<(Option<&Field>, &[BoundRule])> = vec![(None, &compiled.rules)];
+        let is_given = |field: &&Field| fields.contains(&field.id) && login != Some(field.id);
+        for field in self.collection(permit.collection).fields.iter().filter(is_given) {
+            if !policy.writes(field, operation) {
+                guards.push((Some(field), &[]));
+            } else if let Some((_, rules)) = compiled.fields.iter().find(|(id, _)| *id == field.id) {
+                guards.push((Some(field), rules));
+            }
+        }
+        for (field, rules) in guards {
+            let (mut candidates, mut failed) = (Vec::new(), Vec::new());
+            for rule in rules {
+                if !allows(rule, operation) {
+                    continue;
+                }
+                if operation == AccessOperation::Create || self.holds(rule.filter.as_ref(), permit.id).await? {
+                    candidates.push(rule);
+                } else {
+                    failed.push((rule.number, "where", rule.filter.as_ref()));
+                }
+            }
+            if candidates.is_empty() {
+                return Err(self.forbidden(permit, field, failed, place).await?);
+            }
+            permit.candidates.push((field, candidates));
+        }
+        Ok(())
+    }
+
+    async fn holds(&mut self, condition: Option<&BoundCondition>, id: DocumentId) -> Result<bool, Abort> {
+        let Some(condition) = condition else { return Ok(true) };
+        Ok(!self.view.satisfying(&condition.filter, &[id]).await?.is_empty())
+    }
+
+    /// The refusal. `failed` has the number of each rule that was tried, and the name and value of its condition.
+    async fn forbidden(
+        &mut self,
+        permit: &Permit<'_>,
+        field: Option<&Field>,
+        failed: Vec<(usize, &'static str, Option<&BoundCondition>)>,
+        place: &InputPath<'_>,
+    ) -> Result<Abort, Abort> {
+        let policy = self.view.policy().expect("only a restricted caller is refused");
+        let collection = self.collection(permit.collection);
+        let field = field.filter(|field| policy.diagnostics || policy.names(collection, field));
+        let action = match (field, permit.operation) {
+            (Some(field), _) => format!("set {} of", field.name),
+            (None, AccessOperation::Create) => "create".to_owned(),
+            (None, AccessOperation::Delete) => "delete".to_owned(),
+            (None, AccessOperation::Link) => "link or unlink".to_owned(),
+            (None, _) => "change".to_owned(),
+        };
+        let mut message = format!("You may not {action} this {}.", collection.name);
+        if policy.diagnostics {
+            let owner =
+                field.map_or_else(|| collection.name.clone(), |field| format!("{}.{}", collection.name, field.name));
+            if failed.is_empty() {
+                let operation = permit.operation.name();
+                message += &format!(" No {operation} rule of {owner} applies to this caller's roles and values.");
+            }
+            for (number, argument, condition) in failed {
+                let members = self.failing_members(collection, condition, permit.id).await?.join(", ");
+                message += &format!(" Rule {number} of {owner}: {argument} fails at {members}.");
+            }
+        }
+        Ok(place.fail(Code::Forbidden, message).with("type", collection.name.as_str()).into())
+    }
+
+    /// The top-level members of a condition that a record does not satisfy.
+    async fn failing_members(
+        &mut self,
+        collection: &Collection,
+        condition: Option<&BoundCondition>,
+        id: DocumentId,
+    ) -> Result<Vec<String>, Abort> {
+        let Some(BoundCondition { source: Input::Object(members), .. }) = condition else { return Ok(Vec::new()) };
+        let mut failing = Vec::new();
+        for member in members {
+            let filter = Filter::of_rule(self.catalog, collection, &Input::Object(vec![member.clone()]))?;
+            if self.view.satisfying(&filter, &[id]).await?.is_empty() {
+                failing.push(member.0.clone());
+            }
+        }
+        Ok(failing)
+    }
+}
+
+/// `UPDATE` includes `LINK`.
+fn allows(rule: &BoundRule, operation: AccessOperation) -> bool {
+    rule.operations.contains(&operation)
+        || operation == AccessOperation::Link && rule.operations.contains(&AccessOperation::Update)
+}
+
+/// A `LINK` rule's `where` is not checked again, so that a member can leave a team.
+fn postcondition(rule: &BoundRule, operation: AccessOperation) -> Option<&BoundCondition> {
+    let is_link_rule = operation == AccessOperation::Link && rule.operations.contains(&operation);
+    rule.check.as_ref().or(rule.filter.as_ref().filter(|_| !is_link_rule))
+}
