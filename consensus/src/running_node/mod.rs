@@ -196,7 +196,11 @@ impl RunningNode {
     pub async fn catch_up(&self, deadline: Instant) -> Result<()> {
         // A sole voter learns its true commit index, the end of its log, only once it leads. Other nodes learn it from
         // their leader, and strong reads wait for that.
-        self.progress.wait_for_index(self.committed_before, deadline).await?;
+        match self.progress.wait_for_index(self.committed_before, deadline).await {
+            // A leader can stop a member at any moment. The member reports that in one way, however early it happens.
+            Err(Error::Stopped(_)) if !self.alone => return Ok(()),
+            reached => reached?,
+        }
         // A rebuilt store starts with the initial configuration; replay may add more voters.
         let is_alone = || self.alone && self.raft_status.load().voters.len() < 2;
         if !is_alone() {
