@@ -5,8 +5,16 @@
 use super::group::Group;
 use raft::eraftpb::{Message, MessageType};
 use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::wal::Backlog;
 
 impl Group {
+    /// True if a leader can propose `bytes` now. Repeats the conditions of raft-rs, which consumes a proposal that it drops.
+    pub fn admits(&self, bytes: usize) -> bool {
+        let uncommitted =
+            Backlog { bytes: self.raw.raft.uncommitted_size(), bytes_max: self.options.uncommitted_bytes_max };
+        self.raw.raft.lead_transferee.is_none() && uncommitted.takes(bytes) && self.has_capacity(bytes)
+    }
+
     /// True if the log's queue can take `bytes` more, counting the unstable entries in raft-rs.
     pub(super) fn has_capacity(&self, bytes: usize) -> bool {
         let mut backlog = self.raw.store().backlog();

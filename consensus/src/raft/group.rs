@@ -208,10 +208,18 @@ impl Group {
     /// # Errors
     /// [`GroupFailed`].
     pub fn propose(&mut self, payload: Vec<u8>) -> Result<Option<EntryId>, GroupFailed> {
+        if self.admits(payload.len()) { self.propose_admitted(payload) } else { Ok(None) }
+    }
+
+    /// Proposes an entry that [`Group::admits`] has just accepted. `None` when this node does not lead.
+    ///
+    /// # Errors
+    /// [`GroupFailed`].
+    pub fn propose_admitted(&mut self, payload: Vec<u8>) -> Result<Option<EntryId>, GroupFailed> {
         self.catch_panic(|group| {
             // raft-rs would forward the proposal of a follower. The version in it is the leader's to choose,
             // so only a leader may propose (raft-rs #552 made this a setting).
-            if group.raw.raft.state != StateRole::Leader || !group.has_capacity(payload.len()) {
+            if group.raw.raft.state != StateRole::Leader {
                 return None;
             }
             group.raw.propose(Vec::new(), payload).ok()?;

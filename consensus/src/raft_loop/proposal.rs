@@ -1,6 +1,6 @@
 //! A commit proposal, and the handshake that decides whether the driver took it or its caller abandoned it.
 
-use crate::conflict_check::{AccessMode, Conflict, ReadSet};
+use crate::conflict_check::{AccessMode, Conflict, Contender, ReadSet};
 use crate::state_machine::{EncodedCommit, Outcome};
 use crate::{Error, Result};
 use std::sync::Arc;
@@ -8,18 +8,32 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use tokio::sync::oneshot;
 use vivarium_storage::{Key, Space, Version};
 
-/// A commit submitted to the leader.
-pub(crate) struct Proposal {
-    /// The version at which the transaction read.
+/// A transaction that is ready to commit.
+pub(crate) struct CommitRequest {
     pub snapshot: Version,
-    /// The normalized read set.
     pub read_set: ReadSet,
     /// The keys that it writes, each once.
     pub written: Vec<(Space, Key)>,
-    /// Its command.
     pub encoded: EncodedCommit,
-    /// Receives the result.
+    /// It carries an idempotency key, so that it may be sent twice.
+    pub keyed: bool,
+    /// Its identity in the retry queues; `None` for a commit that does not queue.
+    pub contender: Option<Contender>,
+}
+
+/// A commit submitted to the leader.
+pub(crate) struct Proposal {
+    /// The commit, with its read set normalized.
+    pub commit: CommitRequest,
+    /// Receives the reply.
     pub responder: CommitResponder,
+}
+
+/// The leader's reply to a proposal.
+pub(crate) enum CommitReply {
+    Decided(std::result::Result<Outcome, Rejection>),
+    /// Backpressure: nothing was written, and the commit is returned so that it can be resubmitted without a copy.
+    Busy(Box<CommitRequest>),
 }
 
 /// Why a proposal was not committed.
@@ -36,7 +50,7 @@ const ABANDONED: u8 = 2;
 /// The driver's end of a commit. Dropping it without responding makes the outcome unknown.
 pub(crate) struct CommitResponder {
     state: Arc<AtomicU8>,
-    answer: oneshot::Sender<CommitResult>,
+    answer: oneshot::Sender<CommitReply>,
 }
 
 /// The caller's end of a commit.
@@ -44,10 +58,8 @@ pub(crate) struct CommitWaiter {
     state: Arc<AtomicU8>,
 }
 
-type CommitResult = std::result::Result<Outcome, Rejection>;
-
 /// Creates both ends of a commit, and the receiver of its result.
-pub(crate) fn commit_channel() -> (CommitResponder, CommitWaiter, oneshot::Receiver<CommitResult>) {
+pub(crate) fn commit_channel() -> (CommitResponder, CommitWaiter, oneshot::Receiver<CommitReply>) {
     let state = Arc::new(AtomicU8::new(WAITING));
     let (answer, receiver) = oneshot::channel();
     (CommitResponder { state: state.clone(), answer }, CommitWaiter { state }, receiver)
@@ -61,12 +73,17 @@ impl CommitResponder {
 
     /// Sends the result. The receiver may be dropped.
     pub fn respond(self, outcome: Result<Outcome>) {
-        let _ = self.answer.send(outcome.map_err(Rejection::Failed));
+        let _ = self.answer.send(CommitReply::Decided(outcome.map_err(Rejection::Failed)));
     }
 
     /// Rejects the proposal.
     pub fn reject(self, rejection: Rejection) {
-        let _ = self.answer.send(Err(rejection));
+        let _ = self.answer.send(CommitReply::Decided(Err(rejection)));
+    }
+
+    /// Returns a commit for which there is no room yet.
+    pub fn busy(self, commit: CommitRequest) {
+        let _ = self.answer.send(CommitReply::Busy(Box::new(commit)));
     }
 }
 

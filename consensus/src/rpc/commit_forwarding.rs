@@ -2,30 +2,17 @@
 
 use super::leader_client::{CallError, LEADER_POLL_INTERVAL, LEADER_WAIT_MAX, LeaderClient, LeaderLocation};
 use super::message::{QueuePosition, Response, encode_commit};
-use crate::conflict_check::{AccessMode, Conflict, Contender, ReadSet};
-use crate::progress::RETRY_WITHOUT_LEADER;
-use crate::raft_loop::Rejection;
-use crate::state_machine::{EncodedCommit, Outcome};
+use crate::conflict_check::{AccessMode, Conflict, Contender};
+use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
+use crate::raft_loop::{CommitReply, CommitRequest, Rejection};
+use crate::state_machine::Outcome;
 use crate::{Error, Result};
 use std::time::Duration;
+use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, Instant, now, sometimes};
-use vivarium_storage::{Key, Space, Version};
 
 /// How long a rejected operation waits for the conflicting commit to be applied before it retries.
 const CONFLICT_WAIT_MAX: Duration = Duration::from_secs(1);
-
-/// A transaction that is ready to commit.
-pub(crate) struct CommitRequest {
-    pub snapshot: Version,
-    pub read_set: ReadSet,
-    /// The keys that it writes, each once.
-    pub written: Vec<(Space, Key)>,
-    pub encoded: EncodedCommit,
-    /// It carries an idempotency key, so that it may be sent twice.
-    pub keyed: bool,
-    /// Its identity in the retry queues; `None` for a commit that does not queue.
-    pub contender: Option<Contender>,
-}
 
 impl LeaderClient {
     /// Commits through the leader, local or remote.
@@ -59,7 +46,11 @@ impl LeaderClient {
     ) -> Result<Response> {
         let contender = commit.contender;
         self.wait_if_contended(&commit, deadline).await?;
-        match self.commit_locally(commit, deadline).await {
+        let CommitReply::Decided(outcome) = self.commit_locally(commit, deadline).await else {
+            // The forwarding node resends it.
+            return Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL });
+        };
+        match outcome {
             Ok(outcome) => {
                 contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
                 Ok(Response::Committed { version: outcome.version.0, answer: outcome.answer })
@@ -109,7 +100,12 @@ impl LeaderClient {
         Error::Conflict
     }
 
-    async fn route_commit(&self, commit: CommitRequest, deadline: Instant) -> std::result::Result<Outcome, Rejection> {
+    /// Submits a commit, and resubmits it for up to [`LEADER_WAIT_MAX`] while the leader is unknown or busy.
+    async fn route_commit(
+        &self,
+        mut commit: CommitRequest,
+        deadline: Instant,
+    ) -> std::result::Result<Outcome, Rejection> {
         let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
         // After a lost response, the outcome stays unknown until another response arrives.
         let mut lost = false;
@@ -119,13 +115,17 @@ impl LeaderClient {
         });
         loop {
             let tried = match self.location() {
-                LeaderLocation::Local => {
-                    let outcome = self.commit_locally(commit, deadline).await;
-                    return outcome.map_err(|rejection| match rejection {
-                        Rejection::Failed(error) if lost => Rejection::Failed(after_lost_response(error)),
-                        rejection => rejection,
-                    });
-                }
+                LeaderLocation::Local => match self.commit_locally(commit, deadline).await {
+                    CommitReply::Decided(Err(Rejection::Failed(error))) if lost => {
+                        return Err(Rejection::Failed(after_lost_response(error)));
+                    }
+                    CommitReply::Decided(outcome) => return outcome,
+                    CommitReply::Busy(returned) => {
+                        sometimes("a commit waits for a busy leader");
+                        commit = *returned;
+                        Err(CallError::NotExecuted(Error::Unavailable { retry_after: RETRY_WHEN_FULL }))
+                    }
+                },
                 LeaderLocation::Remote(leader) => {
                     let wait = deadline.saturating_duration_since(now());
                     let CommitRequest { snapshot, read_set, encoded, .. } = &commit;

@@ -1,12 +1,10 @@
 //! Leader-only operations, as they are executed on the leader itself.
 
-use super::commit_forwarding::CommitRequest;
 use super::leader_client::LeaderClient;
 use super::message::{Request, Response};
 use crate::progress::{RETRY_WITHOUT_LEADER, with_deadline};
 use crate::raft::Role;
-use crate::raft_loop::{DriverMessage, Proposal, Rejection, commit_channel};
-use crate::state_machine::Outcome;
+use crate::raft_loop::{CommitReply, CommitRequest, DriverMessage, Proposal, Rejection, commit_channel};
 use crate::{Error, Result};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -38,36 +36,30 @@ impl LeaderClient {
         Ok(Response::Done)
     }
 
-    /// Commits on this node, which leads.
-    ///
-    /// # Errors
-    /// As [`crate::Transaction::commit`], with the details of a conflict.
-    pub async fn commit_locally(
-        &self,
-        commit: CommitRequest,
-        deadline: Instant,
-    ) -> std::result::Result<Outcome, Rejection> {
+    /// Submits a commit once to this node, which leads.
+    pub async fn commit_locally(&self, mut commit: CommitRequest, deadline: Instant) -> CommitReply {
+        let failed = |error| CommitReply::Decided(Err(Rejection::Failed(error)));
         if now() >= deadline {
-            return Err(Rejection::Failed(Error::DeadlineExceeded));
+            return failed(Error::DeadlineExceeded);
         }
-        let CommitRequest { snapshot, mut read_set, written, encoded, .. } = commit;
-        read_set.normalize();
-        let (responder, waiter, outcome) = commit_channel();
-        let proposal = Box::new(Proposal { snapshot, read_set, written, encoded, responder });
-        self.submit(DriverMessage::Commit(proposal)).map_err(Rejection::Failed)?;
-        let failure = match with_deadline(deadline, outcome).await {
-            Some(Ok(Ok(_))) if buggify("buggify: the answer to a commit is lost") => {
-                return Err(Rejection::Failed(Error::UnknownOutcome));
+        commit.read_set.normalize();
+        let (responder, waiter, reply) = commit_channel();
+        if let Err(error) = self.submit(DriverMessage::Commit(Box::new(Proposal { commit, responder }))) {
+            return failed(error);
+        }
+        let failure = match with_deadline(deadline, reply).await {
+            Some(Ok(CommitReply::Decided(Ok(_)))) if buggify("buggify: the answer to a commit is lost") => {
+                return failed(Error::UnknownOutcome);
             }
-            Some(Ok(answer)) => return answer,
+            Some(Ok(reply)) => return reply,
             Some(Err(_)) => self.progress.stop_error(),
             None => Error::DeadlineExceeded,
         };
         if waiter.abandon() {
-            return Err(Rejection::Failed(failure));
+            return failed(failure);
         }
         sometimes("an outcome is unknown");
-        Err(Rejection::Failed(Error::UnknownOutcome))
+        failed(Error::UnknownOutcome)
     }
 
     /// Has the local driver ensure that no future commit gets `version` or a lower one.

@@ -6,7 +6,6 @@ mod local_leader;
 mod message;
 mod snapshot_client;
 
-pub(crate) use commit_forwarding::CommitRequest;
 pub(crate) use leader_client::{LeaderClient, LeaderLocation};
 pub(crate) use message::{QueuePosition, Request, Response};
 pub(crate) use snapshot_client::snapshot_client;

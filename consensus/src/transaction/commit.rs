@@ -2,7 +2,7 @@
 
 use super::Transaction;
 use crate::conflict_check::Contender;
-use crate::rpc::CommitRequest;
+use crate::raft_loop::CommitRequest;
 use crate::running_node::RunningNode;
 use crate::state_machine::{EncodedCommit, IdempotencyKey, Outcome, Write, idempotency};
 use crate::{Error, Result};
@@ -23,6 +23,7 @@ impl Transaction {
     /// Commits all writes or none, and returns when they are durable on a majority and applied here.
     /// Without writes and without an idempotency key it validates nothing and returns the snapshot's version.
     /// With a key that has an outcome already it writes nothing and returns that outcome.
+    /// Waits up to two seconds for a leader that is unknown or whose log has no room.
     ///
     /// # Errors
     /// `Conflict` and `Reopened` (nothing written: run again), `Unavailable` and `DeadlineExceeded` (nothing written),

@@ -263,3 +263,26 @@ async fn a_transaction_knows_what_it_wrote_and_what_was_there_before() {
     write(&node, "a", "newer").await;
     assert!(matches!(commit(transaction).await, Err(Error::Conflict)));
 }
+
+// On one thread, so that all commits reach the leader before it writes the first.
+#[tokio::test]
+async fn commits_wait_for_room_in_the_log() {
+    let dir = tempfile::TempDir::new().unwrap();
+    let mut options = options(dir.path());
+    options.wal.queue_bytes_max = 4 << 20;
+    let node = vivarium_consensus::Node::open(options).await.unwrap();
+    // Two such values may be uncommitted at once.
+    let value = "x".repeat(800 << 10);
+    let names = ["a", "b", "c", "d", "e", "f"];
+    let mut commits = Vec::new();
+    for name in names {
+        let mut transaction = begin(&node).await;
+        transaction.put(ROWS, key(name), value.clone().into_bytes());
+        commits.push(commit(transaction));
+    }
+    let outcomes = tokio::task::JoinSet::from_iter(commits).join_all().await;
+    assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
+    for name in names {
+        assert!(read(&node, name).await.is_some_and(|stored| stored == value), "{name}");
+    }
+}

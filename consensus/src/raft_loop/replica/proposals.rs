@@ -4,7 +4,7 @@ use super::{Replica, StepResult, fatal};
 use crate::conflict_check::{AccessMode, Conflict, ReadSet};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::EntryId;
-use crate::raft_loop::proposal::{CommitResponder, Proposal, Rejection};
+use crate::raft_loop::proposal::{CommitRequest, CommitResponder, Proposal, Rejection};
 use crate::state_machine::{EncodedCommit, command};
 use crate::{Error, Result};
 use tokio::sync::oneshot;
@@ -22,17 +22,24 @@ pub(super) struct PendingCommit {
 impl Replica {
     /// Checks a commit for conflicts, assigns its version and proposes it.
     pub fn commit(&mut self, proposal: Proposal) -> StepResult {
-        let Proposal { snapshot, read_set, written, encoded, responder } = proposal;
+        let Proposal { commit, responder } = proposal;
         if !responder.take() {
             return Ok(());
         }
+        if self.leader_state.is_some() && self.is_busy(commit.encoded.bytes().len()) {
+            responder.busy(commit);
+            return Ok(());
+        }
+        let CommitRequest { snapshot, read_set, written, encoded, .. } = commit;
         if let Err(rejection) = self.validate_commit(snapshot, &read_set, &written) {
             responder.reject(rejection);
             return Ok(());
         }
         let version = self.next_version();
-        match self.propose(encoded.finish(version))? {
-            None => responder.respond(Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL })),
+        let entry = self.group.propose_admitted(encoded.finish(version)).map_err(fatal)?;
+        self.track_leadership()?;
+        match entry {
+            None => responder.respond(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })),
             Some(entry) => {
                 self.leader_state.as_mut().expect("only a leader proposes").record_commit(version, written);
                 let replaced = self.pending.insert(entry.index, PendingCommit { term: entry.term, responder });
@@ -98,17 +105,21 @@ impl Replica {
         None
     }
 
+    /// True if a commit of `bytes` must wait for the applier, the log or the followers.
+    fn is_busy(&self, bytes: usize) -> bool {
+        let unapplied = self.group.last_index().saturating_sub(self.context.progress.applied());
+        unapplied >= UNAPPLIED_MAX || !self.group.admits(bytes)
+    }
+
     fn validate_commit(
         &self,
         snapshot: Version,
         read_set: &ReadSet,
         written: &[(Space, Key)],
     ) -> std::result::Result<(), Rejection> {
-        let refused = |retry_after| Err(Rejection::Failed(Error::Unavailable { retry_after }));
-        let Some(leader_state) = &self.leader_state else { return refused(RETRY_WITHOUT_LEADER) };
-        if self.group.last_index().saturating_sub(self.context.progress.applied()) >= UNAPPLIED_MAX {
-            return refused(RETRY_WHEN_FULL);
-        }
+        let Some(leader_state) = &self.leader_state else {
+            return Err(Rejection::Failed(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
+        };
         let forgets = buggify("buggify: the conflict window forgets");
         let conflict = match leader_state.window().find_conflict(snapshot, read_set) {
             None if forgets => Conflict { version: snapshot, contended: None },
