@@ -95,6 +95,15 @@ pub(crate) fn expect_node(dir: &Path) -> Result<()> {
 /// # Errors
 /// Storage errors; `Corrupt` when the log and the store contradict each other, or the log begins too late.
 pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Recovery> {
+    check_no_replacement(folder)?;
+    open_log_and_store(folder, options)
+}
+
+/// Refuses a folder that has a replacement marker.
+///
+/// # Errors
+/// `Corrupt`, with the way back; storage errors.
+pub(crate) fn check_no_replacement(folder: &DataFolder) -> Result<()> {
     if let Some(replacement) = folder.replacement()? {
         let detail = format!(
             "that of node {} was lost, and the node waits to be replaced by its cluster: serve it with --cluster-listen. If \
@@ -103,7 +112,7 @@ pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Reco
         );
         return Err(Error::Corrupt { what: "log", path: folder.log(), detail }.into());
     }
-    open_log_and_store(folder, options)
+    Ok(())
 }
 
 /// As [`recover`], but ignores a replacement marker. For forced recovery, which contacts no peer.

@@ -68,11 +68,12 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         return Err(Error::Refused(format!("the folder {} holds no node", options.dir.display())));
     };
     let awaits_replacement = folder.awaits_replacement()?;
-    let open = if awaits_replacement { recovery::open_log_and_store } else { recovery::recover };
-    let (found, damage) = match open(&folder, options) {
-        Err(Error::Storage(error @ StorageError::Corrupt { .. }))
-            if awaits_replacement || folder.replacement()?.is_none() =>
-        {
+    if !awaits_replacement {
+        // A replacement that has already reset the folder cannot be cancelled.
+        recovery::check_no_replacement(&folder)?;
+    }
+    let (found, damage) = match recovery::open_log_and_store(&folder, options) {
+        Err(Error::Storage(error @ StorageError::Corrupt { .. })) => {
             let Some(salvageable) = recovery::assess_salvage(&folder, options, identity.node)? else {
                 return Err(error.into());
             };
@@ -86,7 +87,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
             if salvageable.is_sole_voter(identity.node) && salvageable.others.is_empty() && !awaits_replacement {
                 return Ok(damage.report(&identity, &salvageable, true));
             }
-            (open(&folder, options)?, Some(damage))
+            (recovery::open_log_and_store(&folder, options)?, Some(damage))
         }
         found => (found?, None),
     };
@@ -136,13 +137,11 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         }
         let position = force_single_voter(&folder, found, options, identity.node).await?;
         // Ordinary startup recovery installs the new store.
-        let recovered = open(&folder, options)?;
+        let recovered = recovery::open_log_and_store(&folder, options)?;
         assert!(recovered.store.position() == position, "what was decided is installed");
         recovered.wal.close();
-        if awaits_replacement {
-            // Last, so that a crash cannot return the node to its old peers with votes or entries missing.
-            folder.cancel_replacement()?;
-        }
+        // Last, so that a crash cannot return the node to its old peers with votes or entries missing.
+        folder.cancel_replacement()?;
         report.forced = true;
         report.version = position.version;
     }
