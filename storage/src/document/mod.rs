@@ -60,6 +60,7 @@ impl<'a> Document<'a> {
     }
     /// Looks at bytes that [`Document::open`] or [`DocumentBuilder::finish`] has already vouched for.
     /// Reading from other bytes may panic.
+    #[inline]
     pub fn trusted(bytes: &'a [u8]) -> Document<'a> {
         Document { bytes }
     }
@@ -82,6 +83,7 @@ impl<'a> Document<'a> {
         Some(Version(u64::from_le_bytes(*created))).filter(|created| created.0 != 0)
     }
     /// The catalog version that it was written under.
+    #[inline]
     pub fn schema(&self) -> u32 {
         u32::from_le_bytes(*self.bytes[4..].first_chunk().expect("a checked document has a header"))
     }

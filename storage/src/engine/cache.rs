@@ -35,12 +35,15 @@ type KeyHash = BuildHasherDefault<KeyHasher>;
 struct KeyHasher(u64);
 
 impl Hasher for KeyHasher {
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         self.0 = xxh3_64_with_seed(bytes, self.0);
     }
+    #[inline]
     fn write_usize(&mut self, number: usize) {
         self.0 ^= number as u64;
     }
+    #[inline]
     fn finish(&self) -> u64 {
         self.0
     }
@@ -69,6 +72,7 @@ impl DocumentCache {
             misses: AtomicU64::new(0),
         }
     }
+    #[inline]
     fn shard(&self, key: &[u8]) -> MutexGuard<'_, Shard> {
         let nth = (KeyHash::default().hash_one(key) >> 32) as usize % SHARDS;
         self.shards[nth].lock().expect("nothing panics while it holds a cache lock")
