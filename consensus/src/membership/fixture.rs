@@ -37,8 +37,9 @@ pub(super) async fn three_voters(dir: &TempDir) -> (Vec<Node>, Vec<NodeOptions>,
         join(&options.dir, cluster, &token, &first, &options.runtime, soon()).await.unwrap();
         let node = Node::open(options.clone()).await.unwrap();
         let votes = || {
-            node.members()
-                .is_ok_and(|members| members.iter().filter(|m| m.part == MemberState::Voter).count() == number as usize)
+            node.members().is_ok_and(|members| {
+                members.iter().filter(|m| m.state == MemberState::Voter).count() == number as usize
+            })
         };
         while !votes() {
             sleep(Duration::from_millis(20)).await;

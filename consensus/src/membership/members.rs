@@ -18,7 +18,8 @@ pub struct Member {
     /// Its peer address; `None` for a node that was never clustered.
     pub address: Option<String>,
     /// Its membership state.
-    pub part: MemberState,
+    #[serde(rename = "part")]
+    pub state: MemberState,
     /// The node that it replaced after a log loss.
     pub replaces: Option<u64>,
     /// The last entry that the leader knows it to have on disk. Only a leader knows.
@@ -79,7 +80,7 @@ pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
     };
     let member = |id: u64| {
         let follower = raft_status.followers.iter().find(|follower| follower.node == id);
-        let part = match id {
+        let state = match id {
             _ if member_table.is_removed(id) => MemberState::Leaving,
             _ if raft_status.voters.contains(&id) => MemberState::Voter,
             _ if raft_status.learners.contains(&id) => MemberState::Learner,
@@ -88,7 +89,7 @@ pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
         Member {
             node: id,
             address: member_table.get(id).map(|row| row.address.clone()),
-            part,
+            state,
             replaces: member_table.get(id).and_then(|row| row.replaces),
             matched_index: follower.map(|follower| follower.matched),
             active: follower.map(|follower| follower.active),

@@ -162,7 +162,7 @@ impl SnapshotFetcher {
         let mut pipeline = ChunkPipeline::new();
         loop {
             let part = slot.as_mut().expect("it was begun");
-            if part.restore.is_whole() {
+            if part.restore.is_complete() {
                 break;
             }
             let next = part.restore.next_number();

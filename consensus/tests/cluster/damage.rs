@@ -45,7 +45,7 @@ fn damage(folder: &Path) {
 async fn voters(cluster: &Cluster) -> Vec<u64> {
     let leader = cluster.leader(None).await;
     let members = cluster.nodes[&leader].members().unwrap();
-    members.into_iter().filter(|member| member.part == MemberState::Voter).map(|member| member.node).collect()
+    members.into_iter().filter(|member| member.state == MemberState::Voter).map(|member| member.node).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

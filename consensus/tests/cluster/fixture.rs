@@ -139,7 +139,7 @@ impl Cluster {
         let node = self.nodes[&number].clone();
         until("the node votes", || async {
             node.members().is_ok_and(|members| {
-                members.iter().any(|member| member.node == number && member.part == MemberState::Voter)
+                members.iter().any(|member| member.node == number && member.state == MemberState::Voter)
             })
         })
         .await;

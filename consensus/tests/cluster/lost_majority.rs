@@ -39,7 +39,7 @@ async fn the_recovered_cluster_refuses_a_former_member() {
     assert!(read(&cluster.nodes[&joined], "before").await.unwrap().is_some());
     let members = cluster.nodes[&1].members().unwrap();
     let voters: Vec<u64> =
-        members.iter().filter(|member| member.part == MemberState::Voter).map(|member| member.node).collect();
+        members.iter().filter(|member| member.state == MemberState::Voter).map(|member| member.node).collect();
     assert_eq!(voters, [1, 4]);
     assert!(read(&outcast, "after").await.is_err(), "it hears of nothing, and decides nothing");
     outcast.close().await.unwrap();

@@ -13,7 +13,7 @@ async fn a_new_node_becomes_a_voter_and_all_members_list_it() {
         until("all are voters everywhere", || async {
             node.members().is_ok_and(|members| {
                 members.len() == 3
-                    && members.iter().all(|member| member.part == MemberState::Voter && member.address.is_some())
+                    && members.iter().all(|member| member.state == MemberState::Voter && member.address.is_some())
             })
         })
         .await;

@@ -163,7 +163,7 @@ async fn measure_write_latency_during_a_transfer() {
             let votes = |node: &Node| {
                 node.members().is_ok_and(|all| {
                     all.iter()
-                        .any(|member| member.node == number && member.part == vivarium_consensus::MemberState::Voter)
+                        .any(|member| member.node == number && member.state == vivarium_consensus::MemberState::Voter)
                 })
             };
             while !votes(&joining) {

@@ -118,7 +118,7 @@ impl Attempt<'_> {
             }
             Action::Upsert => match self.find_target(collection, bound).await? {
                 Some(record) => {
-                    let touched = AffectedRecords::find_target(vec![record.id]);
+                    let touched = AffectedRecords::existing(vec![record.id]);
                     self.writer().update_read(collection, vec![record], &bound.edit).await?;
                     touched
                 }
@@ -126,19 +126,19 @@ impl Attempt<'_> {
             },
             Action::Update => {
                 let record = self.target(collection, bound).await?;
-                let touched = AffectedRecords::find_target(vec![record.id]);
+                let touched = AffectedRecords::existing(vec![record.id]);
                 self.writer().update_read(collection, vec![record], &bound.edit).await?;
                 touched
             }
             Action::UpdateMany => {
                 let records = self.bulk_targets(plan).await?;
-                let touched = AffectedRecords::find_target(ids(&records));
+                let touched = AffectedRecords::existing(ids(&records));
                 self.writer().update_read(collection, records, &bound.edit).await?;
                 touched
             }
             Action::Delete => {
                 let record = self.target(collection, bound).await?;
-                let touched = AffectedRecords::find_target(vec![record.id]);
+                let touched = AffectedRecords::existing(vec![record.id]);
                 // The payload shows the record before the delete; its `query` field sees the state after it.
                 let before = self.levels(plan, &touched.ids).await?;
                 self.writer().delete_read(collection, vec![record], &path("by")).await?;
@@ -146,7 +146,7 @@ impl Attempt<'_> {
             }
             Action::DeleteMany => {
                 let records = self.bulk_targets(plan).await?;
-                let touched = AffectedRecords::find_target(ids(&records));
+                let touched = AffectedRecords::existing(ids(&records));
                 self.writer().delete_read(collection, records, &path("where")).await?;
                 touched
             }
@@ -324,7 +324,7 @@ impl AffectedRecords {
         AffectedRecords { ids: vec![id], affected: 1, created: true }
     }
 
-    fn find_target(ids: Vec<DocumentId>) -> AffectedRecords {
+    fn existing(ids: Vec<DocumentId>) -> AffectedRecords {
         AffectedRecords { affected: ids.len(), ids, created: false }
     }
 }

@@ -107,13 +107,13 @@ impl Member {
             // The role of an unreachable node is unknown.
             _ if reachable == Some(false) => None,
             Some(leader) if leader == member.node => Some(Role::Leader),
-            Some(_) if member.part != consensus::MemberState::Pending => Some(Role::Follower),
+            Some(_) if member.state != consensus::MemberState::Pending => Some(Role::Follower),
             _ => None,
         };
         Member {
             node: member.node.into(),
             address: member.address,
-            part: match member.part {
+            part: match member.state {
                 consensus::MemberState::Pending => Part::Expected,
                 consensus::MemberState::Learner => Part::Learner,
                 consensus::MemberState::Voter => Part::Voter,

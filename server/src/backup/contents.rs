@@ -129,7 +129,7 @@ impl ContentsBuilder {
     /// # Errors
     /// When chunks are missing.
     pub fn end(self) -> Result<Contents, DecodeError> {
-        let Some(position) = self.chunks.position().filter(|_| self.chunks.is_whole()) else {
+        let Some(position) = self.chunks.position().filter(|_| self.chunks.is_complete()) else {
             return Err(DecodeError::Truncated { bytes: self.bytes });
         };
         let counted = |collection: &NamedCollection| CollectionCount {

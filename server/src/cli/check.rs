@@ -150,7 +150,7 @@ impl Check {
         };
         let mut report = report(damage, &tables, compared).map_err(|error| database_failure(&self.data, &error))?;
         if !report.problems.is_empty() {
-            let is_repaired = node.store().is_ok_and(|store| store.snapshot().verify().is_whole());
+            let is_repaired = node.store().is_ok_and(|store| store.snapshot().verify().is_intact());
             report.advice = if is_repaired {
                 "A server that opens it repairs what the log and the store make up for, and sets the damaged part aside.".to_owned()
             } else {

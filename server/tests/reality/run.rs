@@ -137,7 +137,7 @@ impl Run<'_> {
             for number in 0..PROBES {
                 let number = ((round * self.cluster.deployment.nodes + node) * PROBES + number) as u64;
                 self.call_until_done(node, Some(format!("probe-{number}")), workload.probe(number));
-                self.call_until_done(node, None, workload.look());
+                self.call_until_done(node, None, workload.read_probe());
             }
         }
     }

@@ -175,7 +175,7 @@ fn check_refusal(
     let acknowledged =
         done.clone().filter(|(other, _)| other.ended.is_some_and(|moment| moment.order < call.begun.order));
     let least = acknowledged.map(|(_, version)| version).max();
-    // Nor by what the same call, sent twice, had written itself: then the first answer is the answer.
+    // A duplicate must not be refused because of its own first commit: it must get the first response.
     let own = done.clone().find(|(other, _)| other.key.is_some() && other.key == call.key).map(|(_, version)| version);
     let most = done.filter(|(other, _)| sent(other) < ended.order).map(|(_, version)| version).max();
     let most = most.map(|most| own.map_or(most, |own| most.min(own - 1)));
@@ -191,7 +191,7 @@ fn check_refusal(
     Err(violation("wrongly-refused", detail))
 }
 
-/// What is being made true of all records already holds for what is written meanwhile, whether it comes to be or not.
+/// A constraint that is being backfilled already applies to concurrent writes, even if it is rolled back later.
 fn refused_meanwhile(history: &History, call: &Call, codes: &[&str]) -> bool {
     let Action::Schema(task) = &call.action else { return false };
     let [code] = codes else { return false };

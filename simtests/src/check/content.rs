@@ -7,10 +7,10 @@ use crate::history::Expectations;
 use crate::workload::{Action, Reply};
 use std::collections::BTreeMap;
 
-/// Mutations that had no answer, sent again under their keys, with what they were answered then.
+/// Unanswered mutations that were resent under their keys, with their responses.
 pub type Repeated = Vec<(String, Action, Reply)>;
 
-/// A read of everything is not older than anything that was acknowledged.
+/// Checks that a full read includes every acknowledged write.
 ///
 /// # Errors
 /// When an acknowledged write is lost.
@@ -22,7 +22,7 @@ pub fn check_acknowledged(known: &Expectations, version: u64) -> Result<(), Viol
     Ok(())
 }
 
-/// What was found at a version is what the model makes of all that had been done by then.
+/// Checks that the contents at a version equal the model's state at that version.
 ///
 /// # Errors
 /// The first difference.

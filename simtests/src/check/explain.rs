@@ -13,9 +13,9 @@ pub struct Explanation {
     pub class: String,
     /// In sentences.
     pub words: Vec<String>,
-    /// The calls that it is about, by the order of their begins.
+    /// The calls involved, numbered in invocation order.
     pub calls: Vec<u64>,
-    /// What the words call each of the calls, where they do.
+    /// The labels that the message uses for the calls, if any.
     pub names: Vec<String>,
     /// The steps of a cycle.
     pub steps: Vec<Step>,
@@ -24,7 +24,7 @@ pub struct Explanation {
 /// One step of a cycle: why one call comes before another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Step {
-    /// The call that comes first, by the order of its begin.
+    /// The earlier call, numbered in invocation order.
     pub from: u64,
     /// The call that comes after it.
     pub to: u64,
@@ -49,7 +49,7 @@ pub fn explain(history: &History) -> Vec<Explanation> {
     found
 }
 
-/// Where something was sent several times under one key, the call that was answered: it is what others could know of.
+/// Of several calls under one key, the one that was answered.
 fn answered(history: &History, order: u64) -> u64 {
     let key = history.calls.iter().find(|call| call.begun.order == order).and_then(|call| call.key.as_ref());
     let same = history.calls.iter().filter(|call| key.is_some() && call.key.as_ref() == key);

@@ -6,7 +6,7 @@ use super::Violation;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// What was said before the links were cut has arrived by then.
+/// Messages sent before the partition have arrived by then.
 const ARRIVED: Duration = Duration::from_secs(2);
 /// By then a leader has noticed the loss of its quorum: several election timeouts.
 const NOTICED: Duration = Duration::from_secs(6);

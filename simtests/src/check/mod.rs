@@ -59,7 +59,7 @@ pub struct Violation {
     pub class: String,
     /// In words.
     pub detail: String,
-    /// The calls that it is about, by the order of their begins in the history; none where no call alone is to blame.
+    /// The calls involved, numbered in invocation order; empty if no particular call is at fault.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub about: Vec<u64>,
 }

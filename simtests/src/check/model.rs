@@ -1,4 +1,4 @@
-//! What the database should hold and answer: the workload's operations on a plain map, one after the other.
+//! The reference model: the workload's operations, executed serially on plain maps.
 //!
 //! No planner, no index, no history, no concurrency: too simple to have the bugs that it looks for.
 
@@ -58,23 +58,23 @@ pub struct State {
 /// What an operation should be answered.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// Its `data`, but for what the server makes up: `commit` and ticket numbers.
+    /// Its `data` without server-generated values: `commit` and ticket numbers.
     Data(Value),
-    /// What each part of an operation over tables should be answered.
+    /// The expected response to each part of an operation over tables.
     Parts(Vec<Expected>),
 }
 
-/// The operation cannot be done: the codes that may say so.
+/// The error codes that are acceptable for a refused operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refusal(pub &'static [&'static str]);
 
-const TAKEN: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
+const DUPLICATE: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
 const MISSING: Refusal = Refusal(&["NOT_FOUND", "REFERENCE_VIOLATION"]);
 /// Both a duplicate and a missing record: the API does not specify which is reported.
 const EITHER: Refusal = Refusal(&["UNIQUE_VIOLATION", "NOT_FOUND", "REFERENCE_VIOLATION"]);
 
 impl Answer {
-    /// What is wrong with the `data` that was answered.
+    /// Compares a response's `data` with this expectation.
     ///
     /// # Errors
     /// It, in words.
@@ -89,7 +89,7 @@ impl Answer {
     }
 }
 
-/// An answer without what the server makes up; of a transaction over lists, the lists that it read.
+/// A response without server-generated values; for a list transaction, the lists that it read.
 fn comparable(action: &Action, data: &Value) -> Value {
     if let Action::Task(task @ Task::Transact { .. }) = action {
         return task.lists(data).map_or_else(Value::String, |lists| lists.into());
@@ -138,7 +138,7 @@ impl State {
                 self.schema = next;
                 Ok(Answer::Data(answer))
             }
-            Action::Town(_) => unreachable!("versions are forgotten where there are imports"),
+            Action::Import(_) => unreachable!("versions are forgotten where there are imports"),
             _ if action.is_mutation() => {
                 let mut next = self.clone();
                 let answer = next.write(action)?;
@@ -179,7 +179,7 @@ impl State {
             Action::CreateBox { tag, room, shelf } => {
                 let place = (room.clone(), *shelf);
                 if self.boxes.contains_key(tag) || self.boxes.values().any(|taken| *taken == place) {
-                    return Err(TAKEN);
+                    return Err(DUPLICATE);
                 }
                 self.boxes.insert(tag.clone(), place);
                 Ok(json!({ "createBox": { "box": { "tag": tag, "room": room, "shelf": shelf } } }))
@@ -193,7 +193,7 @@ impl State {
             }
             Action::CreateLabel { slug } => {
                 let fresh = self.labels.insert(slug.clone());
-                fresh.then(|| json!({ "createLabel": { "label": { "slug": slug } } })).ok_or(TAKEN)
+                fresh.then(|| json!({ "createLabel": { "label": { "slug": slug } } })).ok_or(DUPLICATE)
             }
             Action::DeleteLabel { slug } => {
                 if !self.labels.remove(slug) {
@@ -210,7 +210,7 @@ impl State {
                     return Err(if taken { EITHER } else { MISSING });
                 }
                 if taken {
-                    return Err(TAKEN);
+                    return Err(DUPLICATE);
                 }
                 self.tickets.insert(text.clone(), Ticket { item: item.clone(), number: None });
                 Ok(json!({ "createTicket": { "ticket": { "text": text, "item": { "tag": item } } } }))
@@ -224,7 +224,7 @@ impl State {
             || new.labels.iter().any(|slug| !self.labels.contains(slug));
         match (self.items.contains_key(&new.tag), missing) {
             (true, true) => return Err(EITHER),
-            (true, false) => return Err(TAKEN),
+            (true, false) => return Err(DUPLICATE),
             (false, true) => return Err(MISSING),
             (false, false) => {}
         }
@@ -369,7 +369,7 @@ impl State {
         }
     }
 
-    /// The first difference to what was found, in words. Ticket numbers count when both sides know them.
+    /// Describes the first difference from the observed state. Ticket numbers count when both sides know them.
     pub fn difference(&self, found: &State) -> Option<String> {
         fn compare<V: std::fmt::Debug>(
             what: &str,

@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 
 /// Stands for all checkers.
 pub const ALL: &str = "all";
-/// What they say is about the simulator and no bug of the product: never ignored.
+/// These report defects of the simulator, and cannot be muted.
 const NEVER: [&str; 2] = ["harness", "workload"];
 
 #[derive(Default)]

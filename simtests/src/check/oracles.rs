@@ -10,7 +10,7 @@ use crate::workload::Action;
 use crate::workload::task::{Part, Task};
 use std::collections::BTreeMap;
 
-/// Steps after which the order of a register's operations is given up.
+/// The step limit of the linearizability search for one register.
 const LINEAR_STEPS_MAX: u64 = 2_000_000;
 
 /// Checks a history with everything that there is: the certificate, where versions are known, and the others, where they
@@ -39,13 +39,13 @@ pub fn with_black_box_findings(found: Violation, history: &History) -> Violation
 pub fn black_box_violations(history: &History) -> Vec<Violation> {
     let tasks = tasks(history);
     let all = [check_lists(&tasks), check_registers(history, &tasks), check_accounts(&tasks), check_set(&tasks)];
-    let towns = import::check(history, &operations(history, over_towns));
+    let tenants = import::check(history, &operations(history, import_task));
     let of_rows = rows::oracles::black_box_violations(history, &operations(history, over_tables));
-    all.into_iter().chain([towns]).filter_map(Result::err).chain(of_rows).collect()
+    all.into_iter().chain([tenants]).filter_map(Result::err).chain(of_rows).collect()
 }
 
 /// All tasks of a history.
-pub(super) fn tasks(history: &History) -> Vec<Sent<'_, Task>> {
+pub(super) fn tasks(history: &History) -> Vec<Invocation<'_, Task>> {
     operations(history, task)
 }
 
@@ -63,24 +63,24 @@ fn over_tables(action: &Action) -> Option<&crate::workload::rows::Operation> {
     }
 }
 
-fn over_towns(action: &Action) -> Option<&crate::workload::import::Task> {
+fn import_task(action: &Action) -> Option<&crate::workload::import::Task> {
     match action {
-        Action::Town(task) => Some(task),
+        Action::Import(task) => Some(task),
         _ => None,
     }
 }
 
-/// Something that was done, from the first time it was sent to its first answer.
-pub(super) struct Sent<'h, T> {
+/// A logical operation, from its first invocation to its first response.
+pub(super) struct Invocation<'h, T> {
     pub(super) what: &'h T,
     pub(super) key: Option<&'h str>,
     client: u64,
     pub(super) invoked: u64,
-    pub(super) ended: Ended<'h>,
+    pub(super) ended: Completion<'h>,
 }
 
 /// How an operation ended.
-pub(super) enum Ended<'h> {
+pub(super) enum Completion<'h> {
     /// Answered so, at this moment.
     Done(u64, &'h serde_json::Value, Option<u64>),
     /// Surely not done.
@@ -90,8 +90,8 @@ pub(super) enum Ended<'h> {
 }
 
 /// All operations of one sort in the order in which they were first sent.
-pub(super) fn operations<T>(history: &History, sort: fn(&Action) -> Option<&T>) -> Vec<Sent<'_, T>> {
-    let mut operations: Vec<Sent<'_, T>> = Vec::new();
+pub(super) fn operations<T>(history: &History, sort: fn(&Action) -> Option<&T>) -> Vec<Invocation<'_, T>> {
+    let mut operations: Vec<Invocation<'_, T>> = Vec::new();
     let mut by_key: BTreeMap<&str, usize> = BTreeMap::new();
     for call in &history.calls {
         let Some(what) = sort(&call.action) else { continue };
@@ -102,13 +102,13 @@ pub(super) fn operations<T>(history: &History, sort: fn(&Action) -> Option<&T>) 
                 by_key.insert(key, operations.len());
             }
             let key = call.key.as_deref();
-            operations.push(Sent { what, key, client: call.client, invoked: call.begun.order, ended });
+            operations.push(Invocation { what, key, client: call.client, invoked: call.begun.order, ended });
             continue;
         };
         let operation = &mut operations[*at];
         let replaces = match (&operation.ended, &ended) {
-            (Ended::Done(first, ..), Ended::Done(moment, ..)) => moment < first,
-            (_, Ended::Done(..)) | (Ended::Refused, Ended::Unknown) => true,
+            (Completion::Done(first, ..), Completion::Done(moment, ..)) => moment < first,
+            (_, Completion::Done(..)) | (Completion::Refused, Completion::Unknown) => true,
             _ => false,
         };
         if replaces {
@@ -118,11 +118,11 @@ pub(super) fn operations<T>(history: &History, sort: fn(&Action) -> Option<&T>) 
     operations
 }
 
-fn ended(call: &Call) -> Ended<'_> {
+fn ended(call: &Call) -> Completion<'_> {
     match (&call.end, call.ended) {
-        (End::Done { reply, version }, Some(moment)) => Ended::Done(moment.order, &reply.data, *version),
-        (End::Refused(_), _) => Ended::Refused,
-        _ => Ended::Unknown,
+        (End::Done { reply, version }, Some(moment)) => Completion::Done(moment.order, &reply.data, *version),
+        (End::Refused(_), _) => Completion::Refused,
+        _ => Completion::Unknown,
     }
 }
 
@@ -130,7 +130,7 @@ fn ended(call: &Call) -> Ended<'_> {
 ///
 /// # Errors
 /// The first answer that cannot be read.
-pub(super) fn transactions(operations: &[Sent<'_, Task>]) -> Result<Vec<Transaction>, Violation> {
+pub(super) fn transactions(operations: &[Invocation<'_, Task>]) -> Result<Vec<Transaction>, Violation> {
     let mut transactions = Vec::new();
     for operation in operations {
         let Task::Transact { parts } = operation.what else { continue };
@@ -144,15 +144,15 @@ pub(super) fn transactions(operations: &[Sent<'_, Task>]) -> Result<Vec<Transact
         };
         let mut lists = Vec::new();
         match operation.ended {
-            Ended::Done(moment, data, version) => {
+            Completion::Done(moment, data, version) => {
                 lists =
                     operation.what.lists(data).map_err(|detail| Violation::new("elle", "malformed-answer", detail))?;
                 transaction.returned = moment;
                 transaction.outcome = Outcome::Ok;
                 transaction.version = version;
             }
-            Ended::Refused => transaction.outcome = Outcome::Fail,
-            Ended::Unknown => {}
+            Completion::Refused => transaction.outcome = Outcome::Fail,
+            Completion::Unknown => {}
         }
         let mut lists = lists.into_iter();
         let part = |part: &Part| match part {
@@ -169,7 +169,7 @@ pub(super) fn transactions(operations: &[Sent<'_, Task>]) -> Result<Vec<Transact
     Ok(transactions)
 }
 
-fn check_lists(operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
+fn check_lists(operations: &[Invocation<'_, Task>]) -> Result<(), Violation> {
     let transactions = transactions(operations)?;
     let found = elle::check(&transactions);
     let Some(first) = found.first() else { return Ok(()) };
@@ -179,13 +179,13 @@ fn check_lists(operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
     Err(Violation::new("elle", first.class.name(), detail))
 }
 
-fn check_registers(history: &History, operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
+fn check_registers(history: &History, operations: &[Invocation<'_, Task>]) -> Result<(), Violation> {
     let mut registers: BTreeMap<String, Vec<linear::Operation>> = BTreeMap::new();
     for operation in operations {
         let answer = match operation.ended {
-            Ended::Done(moment, data, _) => Some((moment, data)),
-            Ended::Unknown => None,
-            Ended::Refused => continue,
+            Completion::Done(moment, data, _) => Some((moment, data)),
+            Completion::Unknown => None,
+            Completion::Refused => continue,
         };
         let (name, action) = match (operation.what, answer) {
             (Task::OpenRegister { name }, _) => (name, linear::Action::Swap { from: 0, to: held(0) }),
@@ -214,12 +214,12 @@ fn check_registers(history: &History, operations: &[Sent<'_, Task>]) -> Result<(
     }
 }
 
-/// What a register holds as its checker counts: 0 before it is opened, else one more than its value.
+/// The checker's encoding of a register: 0 before its creation, else its value plus one.
 fn held(value: i64) -> u64 {
     u64::try_from(value + 1).unwrap_or(0)
 }
 
-/// A swap that found another value: each time that it was sent it saw that for itself.
+/// A failed compare-and-set. Each transmission is a separate observation.
 fn missed_swap(call: &Call) -> Option<(String, linear::Operation)> {
     let (Action::Task(Task::SwapRegister { name, from, .. }), End::Refused(reply)) = (&call.action, &call.end) else {
         return None;
@@ -232,13 +232,13 @@ fn missed_swap(call: &Call) -> Option<(String, linear::Operation)> {
 }
 
 /// Every read of all accounts has one sum, once all are open.
-fn check_accounts(operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
+fn check_accounts(operations: &[Invocation<'_, Task>]) -> Result<(), Violation> {
     let mut opened: BTreeMap<&str, (i64, u64)> = BTreeMap::new();
     for operation in operations {
         if let Task::OpenAccount { name, balance } = operation.what {
             let moment = match operation.ended {
-                Ended::Done(moment, ..) => moment,
-                Ended::Refused | Ended::Unknown => u64::MAX,
+                Completion::Done(moment, ..) => moment,
+                Completion::Refused | Completion::Unknown => u64::MAX,
             };
             opened.insert(name, (*balance, moment));
         }
@@ -246,7 +246,7 @@ fn check_accounts(operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
     let sum: i64 = opened.values().map(|(balance, _)| balance).sum();
     let since = opened.values().map(|(_, moment)| *moment).max().unwrap_or(0);
     for operation in operations {
-        let (Task::ReadAccounts | Task::ReadAccountsByBalance, Ended::Done(_, data, _)) =
+        let (Task::ReadAccounts | Task::ReadAccountsByBalance, Completion::Done(_, data, _)) =
             (operation.what, &operation.ended)
         else {
             continue;
@@ -266,20 +266,23 @@ fn check_accounts(operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
 }
 
 /// Every read of the set shows what had been added before it began, and nothing that was not added before it ended.
-fn check_set(operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
+fn check_set(operations: &[Invocation<'_, Task>]) -> Result<(), Violation> {
     let mut added: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
     for operation in operations {
-        let (Task::AddMember { value }, false) = (operation.what, matches!(operation.ended, Ended::Refused)) else {
+        let (Task::AddMember { value }, false) = (operation.what, matches!(operation.ended, Completion::Refused))
+        else {
             continue;
         };
         let known = match operation.ended {
-            Ended::Done(moment, ..) => moment,
-            Ended::Refused | Ended::Unknown => u64::MAX,
+            Completion::Done(moment, ..) => moment,
+            Completion::Refused | Completion::Unknown => u64::MAX,
         };
         added.insert(*value, (operation.invoked, known));
     }
     for operation in operations {
-        let (Task::ReadMembers, Ended::Done(moment, data, _)) = (operation.what, &operation.ended) else { continue };
+        let (Task::ReadMembers, Completion::Done(moment, data, _)) = (operation.what, &operation.ended) else {
+            continue;
+        };
         let nodes = data["members"]["nodes"].as_array().map_or(&[][..], Vec::as_slice);
         let mut read: Vec<u64> = nodes.iter().filter_map(|node| node["value"].as_u64()).collect();
         read.sort_unstable();

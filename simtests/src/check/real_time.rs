@@ -1,6 +1,6 @@
 //! Real-time order: each response must include the acknowledged writes that its consistency level requires.
 //!
-//! A strong read and a mutation miss nothing. What is said here trusts the versions that answers name.
+//! Strong reads and mutations must include all of them. This checker trusts the versions in responses.
 
 use super::Violation;
 use crate::history::{Call, End, History};
@@ -40,7 +40,7 @@ fn done(history: &History) -> impl Iterator<Item = (&Call, u64)> {
     })
 }
 
-/// Holds each answer to what had been acknowledged before it was asked for.
+/// Checks each response against the writes acknowledged before its invocation.
 ///
 /// # Errors
 /// An answer that is older than it may be.
@@ -75,7 +75,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
     Ok(())
 }
 
-/// The places of calls whose key had been sent before.
+/// The indexes of calls that reuse an earlier key.
 fn repetitions(history: &History) -> BTreeSet<u64> {
     let mut calls: Vec<&Call> = history.calls.iter().collect();
     calls.sort_by_key(|call| call.begun.order);

@@ -1,6 +1,6 @@
-//! Which things are near which, while the relations that say so change their shape.
+//! The model of the `near` and `back` relations while schema changes alter their cardinality.
 //!
-//! Both fields are kept as pairs. While they are the two sides of one relation, each is the other one turned round.
+//! Both fields are stored as pairs. While they are the two sides of one relation, each is the other's inverse.
 
 use crate::workload::revision::{Feature, Revision};
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ pub enum Side {
     Back,
 }
 
-fn turned(pairs: &Pairs) -> Pairs {
+fn inverse(pairs: &Pairs) -> Pairs {
     pairs.iter().map(|(one, other)| (other.clone(), one.clone())).collect()
 }
 
@@ -34,7 +34,7 @@ fn is_single(pairs: &Pairs) -> bool {
 }
 
 impl RelationModel {
-    /// Connects a thing to another one, which lets go what it can no longer have.
+    /// Links two things, and removes the links that the cardinality then forbids.
     pub fn connect(&mut self, revision: &Revision, side: Side, (one, other): (&str, &str)) {
         let (own, opposite, many, opposite_many) = match side {
             Side::Near => (&mut self.near, &mut self.back, Feature::Several, Feature::Backs),
@@ -48,7 +48,7 @@ impl RelationModel {
         }
         own.insert((one.to_owned(), other.to_owned()));
         if revision.joins() {
-            *opposite = turned(own);
+            *opposite = inverse(own);
         }
     }
 
@@ -64,12 +64,12 @@ impl RelationModel {
         self.near.iter().filter(move |(one, _)| one == name).map(|(_, other)| other.as_str())
     }
 
-    /// The same things under another schema; `None` where it does not take all that is related.
+    /// The links under another revision; `None` if they violate its cardinality.
     pub fn under(&self, next: &Revision) -> Option<RelationModel> {
         let RelationModel { mut near, mut back } = self.clone();
         if next.joins() {
-            near.extend(turned(&back));
-            back = turned(&near);
+            near.extend(inverse(&back));
+            back = inverse(&near);
         } else if !next.has(Feature::Back) {
             back.clear();
         }

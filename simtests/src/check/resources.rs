@@ -1,7 +1,7 @@
 //! Leak check: an idle node holds few tasks, open files and snapshots, and its queues are
 //! nearly empty.
 //!
-//! Looked at when clients are done and the cluster rests, so that what belongs to a request is gone.
+//! Checked once the clients have finished and the cluster is idle, so that no request holds resources.
 
 use super::Violation;
 use vivarium_consensus::QueueDepths;

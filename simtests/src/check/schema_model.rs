@@ -1,4 +1,4 @@
-//! What things and shops should be while their schema changes: plain maps and the revision that holds.
+//! The reference model of the schema workload: plain maps and the current revision.
 
 use super::model::Refusal;
 use super::relation_model::{RelationModel, Side};
@@ -35,11 +35,11 @@ pub struct SchemaState {
     pub shops: BTreeMap<String, i64>,
 }
 
-const TAKEN: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
+const DUPLICATE: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
 const MISSING: Refusal = Refusal(&["NOT_FOUND"]);
 /// Both are wrong with it, and either may be said.
-const TAKEN_OR_MISSING: Refusal = Refusal(&["UNIQUE_VIOLATION", "NOT_FOUND"]);
-/// The schema does not have what the operation speaks of: in its document, or in its variables.
+const DUPLICATE_OR_MISSING: Refusal = Refusal(&["UNIQUE_VIOLATION", "NOT_FOUND"]);
+/// The operation's document or variables use something that the schema lacks.
 const UNKNOWN: Refusal = Refusal(&["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT"]);
 const UNFIT: Refusal = Refusal(&["SCHEMA_REFUSED"]);
 
@@ -47,7 +47,7 @@ impl SchemaState {
     /// The `data` of [`Revision::document`] as a state.
     ///
     /// # Errors
-    /// When something is there twice, or not all of it is shown.
+    /// When a record is duplicated or a list is truncated.
     pub fn parse(data: &Value) -> Result<SchemaState, String> {
         let mut state = SchemaState::default();
         let nodes = |many: &str| {
@@ -162,7 +162,7 @@ impl SchemaState {
 
     fn create(&mut self, name: &str, said: &ThingInput) -> Result<(), Refusal> {
         if self.things.contains_key(name) {
-            return Err(if self.misses_relatives(name, said) { TAKEN_OR_MISSING } else { TAKEN });
+            return Err(if self.misses_relatives(name, said) { DUPLICATE_OR_MISSING } else { DUPLICATE });
         }
         self.put((name, said), changed(&Thing::default(), said))
     }
@@ -178,8 +178,8 @@ impl SchemaState {
         let has_code = |(other, there): (&String, &Thing)| other != name && there.code == thing.code;
         let is_taken = self.revision.has(Feature::Unique) && thing.code.is_some() && self.things.iter().any(has_code);
         match (is_taken, self.misses_relatives(name, said)) {
-            (true, true) => return Err(TAKEN_OR_MISSING),
-            (true, false) => return Err(TAKEN),
+            (true, true) => return Err(DUPLICATE_OR_MISSING),
+            (true, false) => return Err(DUPLICATE),
             (false, true) => return Err(MISSING),
             (false, false) => {}
         }
@@ -194,7 +194,7 @@ impl SchemaState {
 
     fn stock(&mut self, name: &str, stock: i64) -> Result<(), Refusal> {
         let taken = self.shops.insert(name.to_owned(), stock).is_some();
-        if taken { Err(TAKEN) } else { Ok(()) }
+        if taken { Err(DUPLICATE) } else { Ok(()) }
     }
 
     fn show(&self, name: &str) -> Value {
@@ -236,7 +236,7 @@ impl SchemaState {
         }
     }
 
-    /// The first difference to what was found, in words. What a revision hides is not compared.
+    /// Describes the first difference from the observed state, ignoring fields that the revision hides.
     pub fn difference(&self, found: &SchemaState) -> Option<String> {
         let same =
             (&self.things, &self.relation_model, &self.shops) == (&found.things, &found.relation_model, &found.shops);
@@ -244,7 +244,7 @@ impl SchemaState {
     }
 }
 
-/// A thing as it is after something was said of it.
+/// A thing with an input applied.
 fn changed(thing: &Thing, said: &ThingInput) -> Thing {
     let mut thing = thing.clone();
     if let Some((_, title)) = &said.title {
@@ -264,7 +264,7 @@ fn changed(thing: &Thing, said: &ThingInput) -> Thing {
     thing
 }
 
-/// Empties what a schema does not take of a thing. True when it takes all.
+/// Clears the values that a revision rejects. True if there were none.
 fn fit(thing: &mut Thing, next: &Revision) -> bool {
     let before = thing.clone();
     if !next.has(Feature::Listed) && thing.marks.len() > 1 {
@@ -279,7 +279,7 @@ fn fit(thing: &mut Thing, next: &Revision) -> bool {
     *thing == before
 }
 
-/// A thing as it is shown, with its name; `None` when it is none.
+/// Parses a thing and its name from a response; `None` if it is malformed.
 fn thing(node: &Value) -> Option<(String, Thing)> {
     let rate = number(&node["rate"])?;
     let has_same = number(&node["pack"]["rate"])? == rate;
@@ -416,6 +416,6 @@ mod tests {
         assert_eq!(state.clone().run(&unique), Err(UNFIT));
         state.run(&Task::Delete { name: "b".into() }).unwrap();
         state.run(&unique).unwrap();
-        assert_eq!(state.run(&create("b", coded)), Err(TAKEN));
+        assert_eq!(state.run(&create("b", coded)), Err(DUPLICATE));
     }
 }

@@ -1,4 +1,4 @@
-//! What the workloads with checkers of their own should leave and be answered: plain maps, one task after the other.
+//! The reference model of the list-append, bank, register and set workloads: tasks executed serially on plain maps.
 
 use super::model::Refusal;
 use crate::workload::task::{ENTRIES, Part, Task, entries};
@@ -20,10 +20,10 @@ pub struct TaskState {
     pub members: BTreeSet<u64>,
 }
 
-const TAKEN: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
+const DUPLICATE: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
 const MISSING: Refusal = Refusal(&["NOT_FOUND"]);
 const UNMET: Refusal = Refusal(&["PRECONDITION_FAILED"]);
-/// Missing or unmet: a transaction says what it meets first.
+/// A missing record or a failed precondition: a transaction reports the first that it encounters.
 const EITHER: Refusal = Refusal(&["NOT_FOUND", "PRECONDITION_FAILED"]);
 
 /// Reads all of it in one operation. `first` is above what the workloads ever make.
@@ -39,7 +39,7 @@ impl TaskState {
     /// The `data` of [`document`] as a state.
     ///
     /// # Errors
-    /// When something is there twice, or not all of it is shown.
+    /// When a record is duplicated or a list is truncated.
     pub fn parse(data: &Value) -> Result<TaskState, String> {
         let nodes = |name: &str| data[name]["nodes"].as_array().ok_or_else(|| format!("{name} have no nodes"));
         let mut state = TaskState { gates: nodes("gates")?.len(), ..TaskState::default() };
@@ -76,7 +76,7 @@ impl TaskState {
         Ok(match task {
             Task::OpenGate => {
                 if std::mem::replace(&mut self.gates, 1) > 0 {
-                    return Err(TAKEN);
+                    return Err(DUPLICATE);
                 }
                 json!({ "createGate": { "gate": { "name": "gate" } } })
             }
@@ -148,7 +148,7 @@ impl TaskState {
         Ok(json!(read))
     }
 
-    /// The first difference to what was found, in words.
+    /// Describes the first difference from the observed state.
     pub fn difference(&self, found: &TaskState) -> Option<String> {
         (self != found).then(|| format!("there is {found:?}; there should be {self:?}"))
     }
@@ -156,7 +156,7 @@ impl TaskState {
 
 fn open(map: &mut BTreeMap<String, i64>, name: &str, value: i64) -> Result<(), Refusal> {
     if map.contains_key(name) {
-        return Err(TAKEN);
+        return Err(DUPLICATE);
     }
     map.insert(name.to_owned(), value);
     Ok(())

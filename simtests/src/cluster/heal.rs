@@ -125,7 +125,7 @@ impl Cluster {
                 for number in 0..PROBES {
                     let probe = workload.probe((fresh + index * PROBES + number) as u64);
                     self.probe_through(index, &format!("{phase}-{}-{number}", index + 1), probe).await?;
-                    self.probe_through(index, "", workload.look()).await?;
+                    self.probe_through(index, "", workload.read_probe()).await?;
                 }
             }
             return Ok(());

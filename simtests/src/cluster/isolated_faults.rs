@@ -64,7 +64,7 @@ impl Cluster {
         self.poll_for(STALL_TIME).await?;
         let is_in_time = write.is_finished();
         // The checkers of the history reject this read if it overtakes the stalled write.
-        let read = self.spawn_call(index, Step::at_once(None, self.plan.knobs.workload.look()));
+        let read = self.spawn_call(index, Step::at_once(None, self.plan.knobs.workload.read_probe()));
         self.poll_for(ACKNOWLEDGEMENT_TIME).await?;
         slow_disk::heal();
         read.await.expect("the supervisor's tasks are not cancelled");
@@ -91,7 +91,7 @@ impl Cluster {
         let (copy, _) = self.slots[index].machine.drive().expect("all members of a recovered cluster serve").snapshot();
         self.probe_through(index, &format!("restore-{probe}"), workload.probe(probe)).await?;
         // A strong read returns only when the follower has the write.
-        self.probe_through(index, "", workload.look()).await?;
+        self.probe_through(index, "", workload.read_probe()).await?;
         self.poll_for(ACKNOWLEDGEMENT_TIME).await?;
         let slot = &mut self.slots[index];
         slot.crash(None, &self.shared);

@@ -219,8 +219,8 @@ impl Cluster {
         // A machine that lost its log counts as repaired once its new node is a voter.
         let is_agreed = self.is_agreed();
         let is_repaired = |slot: &MachineSlot| slot.handle().is_some() && !slot.machine.has_rotten_tables();
-        let is_whole = |index: &usize| is_agreed && is_repaired(&self.slots[*index]);
-        for index in self.atlas.damaged().filter(is_whole).collect::<Vec<usize>>() {
+        let is_intact = |index: &usize| is_agreed && is_repaired(&self.slots[*index]);
+        for index in self.atlas.damaged().filter(is_intact).collect::<Vec<usize>>() {
             self.atlas.mark_repaired(index);
         }
         muted_checkers::unless_muted(self.monitor.violation().map_or(Ok(()), Err))?;

@@ -1,4 +1,4 @@
-//! One thing that a client does, as data, as a GraphQL request, and what came back.
+//! A client action as plan data and as a GraphQL request, and its response.
 //!
 //! The documents are few and everything else is a variable, so that the plan cache is used as an application uses it.
 
@@ -58,7 +58,7 @@ pub enum BoxLink {
     Disconnect,
 }
 
-/// A change of an item; what is absent stays.
+/// A partial update of an item.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ItemChange {
@@ -110,28 +110,73 @@ pub struct PagePosition {
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "the documents below say what each does")]
 pub enum Action {
-    CreateItem { item: NewItem },
-    CreateItems { items: Vec<NewItem> },
-    UpdateItem { tag: String, change: ItemChange },
-    UpdatePair { left: String, right: String, rank: i64 },
-    DeleteItem { tag: String },
-    CreateBox { tag: String, room: String, shelf: i64 },
-    DeleteBox { tag: String },
-    CreateLabel { slug: String },
-    DeleteLabel { slug: String },
-    CreateTicket { text: String, item: String },
-    ReadItem { tag: String },
-    ListByKind { kind: String, first: u64 },
-    Page { kind: String, first: u64, place: PagePosition },
-    ListByMark { mark: String },
-    ListByRank { least: i64, most: i64 },
-    ReadBox { tag: String },
-    ReadLabel { slug: String },
+    CreateItem {
+        item: NewItem,
+    },
+    CreateItems {
+        items: Vec<NewItem>,
+    },
+    UpdateItem {
+        tag: String,
+        change: ItemChange,
+    },
+    UpdatePair {
+        left: String,
+        right: String,
+        rank: i64,
+    },
+    DeleteItem {
+        tag: String,
+    },
+    CreateBox {
+        tag: String,
+        room: String,
+        shelf: i64,
+    },
+    DeleteBox {
+        tag: String,
+    },
+    CreateLabel {
+        slug: String,
+    },
+    DeleteLabel {
+        slug: String,
+    },
+    CreateTicket {
+        text: String,
+        item: String,
+    },
+    ReadItem {
+        tag: String,
+    },
+    ListByKind {
+        kind: String,
+        first: u64,
+    },
+    Page {
+        kind: String,
+        first: u64,
+        place: PagePosition,
+    },
+    ListByMark {
+        mark: String,
+    },
+    ListByRank {
+        least: i64,
+        most: i64,
+    },
+    ReadBox {
+        tag: String,
+    },
+    ReadLabel {
+        slug: String,
+    },
     CountItems,
     Task(Task),
     Rows(Operation),
     Schema(schema_change::Task),
-    Town(import::Task),
+    #[serde(rename = "town")]
+    Import(import::Task),
 }
 
 impl Action {
@@ -140,12 +185,12 @@ impl Action {
         match self {
             Action::Rows(operation) => operation.writes(),
             Action::Schema(task) => task.writes(),
-            Action::Town(task) => task.writes(),
+            Action::Import(task) => task.writes(),
             _ => self.document().starts_with("mutation"),
         }
     }
 
-    /// The version that it must be read at, when it belongs to something that was begun before.
+    /// The snapshot version that a continuation must read at.
     pub fn pinned_at(&self) -> Option<u64> {
         match self {
             Action::Page { place, .. } => place.at,
@@ -154,7 +199,7 @@ impl Action {
         }
     }
 
-    /// True when it can be refused for what the schema has not: the client does not know what is declared.
+    /// True when the current schema, which the client does not know, may reject it.
     pub fn depends_on_schema(&self) -> bool {
         matches!(self, Action::Schema(_))
     }
@@ -167,32 +212,32 @@ impl Action {
         }
     }
 
-    /// What it sends to `/admin/import`: its answer names no version.
+    /// The body for `/admin/import`, whose response has no version.
     pub fn imports(&self) -> Option<Value> {
         match self {
-            Action::Town(task) => task.body(),
+            Action::Import(task) => task.body(),
             _ => None,
         }
     }
 
-    /// Its kind: what it does without the values that it does it with.
+    /// The kind of action, without its values.
     pub fn kind(&self) -> String {
         match self {
             Action::Rows(operation) => operation.form(),
             Action::Task(task) => word(task),
             Action::Schema(schema_change::Task::Declare(declaration)) => format!("Declare {:?}", declaration.toggles),
             Action::Schema(task) => format!("{} needs {:?}", word(task), task.needs()),
-            Action::Town(task) => task.kind(),
+            Action::Import(task) => task.kind(),
             _ => word(self),
         }
     }
 
-    /// What comes next when this was answered so, and its idempotency key: the page after this one, or what a task needs.
+    /// The follow-up to a response, with its idempotency key: the next page, or a task's next step.
     pub fn next(&self, reply: &Reply) -> Option<(Option<String>, Action)> {
         match self {
             Action::Task(task) => task.next(reply).map(|(key, task)| (Some(key), Action::Task(task))),
             Action::Rows(operation) => operation.next(reply).map(|(key, next)| (key, Action::Rows(next))),
-            Action::Town(task) => task.next(reply).map(|(key, task)| (Some(key), Action::Town(task))),
+            Action::Import(task) => task.next(reply).map(|(key, task)| (Some(key), Action::Import(task))),
             _ => self.next_page(reply).map(|page| (None, page)),
         }
     }
@@ -212,7 +257,7 @@ impl Action {
             Action::Task(task) => return task.document(),
             Action::Rows(operation) => return Cow::Owned(operation.document()),
             Action::Schema(task) => return task.document(),
-            Action::Town(task) => return task.document(),
+            Action::Import(task) => return task.document(),
             Action::CreateItem { .. } => concat!(
                 "mutation($data: ItemCreate!) { createItem(data: $data) { item { ",
                 item_parts!(),
@@ -313,7 +358,7 @@ impl Action {
             Action::Task(task) => task.variables(),
             Action::Rows(operation) => operation.variables(),
             Action::Schema(task) => task.variables(),
-            Action::Town(task) => task.variables(),
+            Action::Import(task) => task.variables(),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Counters that must show how often they were counted up, however often a request was sent or its answer lost, and however many do so
-//! at once: by a value that is read and written, by increments, and by records that nothing but an idempotency key keeps apart.
+//! Counters on which each increment must count exactly once, despite retries, lost responses and concurrency. They are
+//! updated by read-modify-write, by atomic increments, and by inserts that differ only in their idempotency key.
 
 use super::rows::filter::{Datum, OrderKey};
 use super::rows::table::Table;
@@ -9,8 +9,8 @@ use crate::rng::Rng;
 /// Counters: few, so that clients meet.
 const COUNTERS: u64 = 2;
 
-/// What the first client does before all else.
-pub(super) fn opening() -> Vec<Operation> {
+/// The initial data, which the first client creates.
+pub(super) fn set_up() -> Vec<Operation> {
     let counter = |number| NewRow::new(counter(number), [("value", Datum::Int(0))]);
     vec![Operation::of(vec![
         Part::Create { of: Table::Gate, rows: vec![NewRow::new(super::rows::GATE, [])] },

@@ -9,10 +9,10 @@ use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 
-/// Bounds of reads: shorter than a round of messages, and longer than an election.
+/// Staleness bounds, from less than a round trip to more than an election.
 const BOUNDS_MS: [u64; 5] = [0, 20, 100, 500, 5_000];
 
-/// How new the answer to a read has to be.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Freshness {
@@ -21,7 +21,7 @@ pub enum Freshness {
     Newest,
     /// Whatever a node has.
     Any,
-    /// It may lack only what was acknowledged less than so many milliseconds before.
+    /// Bounded staleness, in milliseconds.
     Within(u64),
     /// Includes every version acknowledged to this client.
     Own,
@@ -32,7 +32,7 @@ pub enum Freshness {
 }
 
 impl Freshness {
-    /// Half of the reads ask for less than the newest.
+    /// Half of the reads are weaker than strong.
     pub(super) fn draw(rng: &mut Rng) -> Freshness {
         match rng.below(16) {
             0..=7 => Freshness::Newest,
@@ -44,7 +44,7 @@ impl Freshness {
         }
     }
 
-    /// What a client asks for that says so now.
+    /// The request options for this level at the current point of the history.
     pub(crate) fn asked(self, history: &History, client: u64) -> ReadOptions {
         let own = || history.acknowledged(|call| call.client == client);
         let (bound_ms, at_least) = match self {
@@ -79,7 +79,7 @@ pub struct ReadOptions {
 }
 
 impl ReadOptions {
-    /// True when nothing less than the newest was asked for: a version beside a bound asks for that too.
+    /// True for a strong read. A minimum version combined with a staleness bound is strong too.
     pub fn is_strong(&self) -> bool {
         !self.stale || (self.bound_ms.is_some() && self.at_least.is_some())
     }
@@ -89,7 +89,7 @@ impl ReadOptions {
         *self == ReadOptions::default()
     }
 
-    /// The document of an action that asks for this.
+    /// The action's document with these options.
     pub fn document(&self, action: &Action) -> Cow<'static, str> {
         let document = action.document();
         // An import is no operation.
@@ -97,7 +97,7 @@ impl ReadOptions {
         let (head, selection) = document.split_at(begin);
         // What belongs to a page before is read where that was. The first page says so too, or its cursor names no version;
         // that of a stale page names one.
-        if action.pinned_at().is_some() || (turns_pages(action) && !self.stale) {
+        if action.pinned_at().is_some() || (is_paginated(action) && !self.stale) {
             return Cow::Owned(format!("{} @consistency(level: SNAPSHOT) {selection}", head.trim_end()));
         }
         if !self.stale {
@@ -110,10 +110,10 @@ impl ReadOptions {
 }
 
 /// Whether further pages follow, all of one version.
-fn turns_pages(action: &Action) -> bool {
+fn is_paginated(action: &Action) -> bool {
     match action {
         Action::Page { .. } => true,
-        Action::Rows(operation) => operation.turns_pages(),
+        Action::Rows(operation) => operation.is_paginated(),
         _ => false,
     }
 }

@@ -1,6 +1,6 @@
-//! Files that are imported a batch at a time, by several clients and again, while others write and delete the same records.
+//! Concurrent and repeated batch imports, while other clients write and delete the same records.
 //!
-//! Each town has two files, and nothing of one town leads to another: stations have a unique name, rides have no key at all.
+//! Each tenant has two files, and no reference crosses tenants. Stations have a unique name; rides have no key.
 
 use super::Reply;
 use super::action::word;
@@ -10,27 +10,27 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
 
-/// The schema of towns.
-pub const SCHEMA: &str = include_str!("towns.graphql");
-/// Towns that are worked on at the same time: few, so that clients meet.
-const TOWNS: u64 = 2;
-/// Steps of each client after which other towns are worked on.
-const TOWN_STEPS: u64 = 6;
+/// The workload's schema.
+pub const SCHEMA: &str = include_str!("import.graphql");
+/// Tenants in use at the same time: few, for contention.
+const TENANTS: u64 = 2;
+/// Steps of each client after which the tenants change.
+const TENANT_STEPS: u64 = 6;
 /// Zones and fares: few, so that rows are equal and records differ from their rows now and then.
 const VALUES: u64 = 3;
-/// Above all towns that steps work on.
-const PROBE_TOWN: u64 = 1_000_000;
+/// Above all tenants that steps work on.
+const PROBE_TENANT: u64 = 1_000_000;
 /// Above the numbers of all rows: rides that no file has.
 const OWN_RIDES: u64 = 1_000_000;
 /// More than the steps of a client.
 const STEPS_MAX: u64 = 1000;
 /// A station that no file has.
-const NOWHERE: u64 = 99;
+const MISSING_STATION: u64 = 99;
 
 /// The two collections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Sort {
+pub enum Collection {
     /// Stations, known by their names.
     Station,
     /// Rides, known by their source.
@@ -79,7 +79,8 @@ pub enum OnConflict {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Batch {
     /// What they become.
-    pub sort: Sort,
+    #[serde(rename = "sort")]
+    pub collection: Collection,
     /// How far the import is.
     #[serde(default, skip_serializing_if = "is_default")]
     pub stage: Stage,
@@ -120,77 +121,81 @@ pub enum ImportAction {
     Read,
 }
 
-/// An action and its town.
+/// An action and its tenant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
-    /// Which town.
-    pub town: u64,
+    /// Which tenant.
+    #[serde(rename = "town")]
+    pub tenant: u64,
     /// What is done.
-    pub deed: ImportAction,
+    #[serde(rename = "deed")]
+    pub action: ImportAction,
 }
 
 impl Task {
     /// A write that no step makes.
     pub(super) fn probe(number: u64) -> Task {
-        Task { town: PROBE_TOWN + number, deed: ImportAction::OpenStation { number, zone: 0 } }
+        Task { tenant: PROBE_TENANT + number, action: ImportAction::OpenStation { number, zone: 0 } }
     }
 
     /// A read that no step makes.
-    pub(super) fn look() -> Task {
-        Task { town: PROBE_TOWN, deed: ImportAction::Read }
+    pub(super) fn read_probe() -> Task {
+        Task { tenant: PROBE_TENANT, action: ImportAction::Read }
     }
 
     /// True when it writes.
     pub fn writes(&self) -> bool {
-        self.deed != ImportAction::Read
+        self.action != ImportAction::Read
     }
 
     /// What it does, without values.
     pub fn kind(&self) -> String {
-        match &self.deed {
-            ImportAction::Import(batch) => format!("Import {:?} {:?} {:?}", batch.sort, batch.stage, batch.on_conflict),
-            deed => word(deed),
+        match &self.action {
+            ImportAction::Import(batch) => {
+                format!("Import {:?} {:?} {:?}", batch.collection, batch.stage, batch.on_conflict)
+            }
+            action => word(action),
         }
     }
 
     /// The body that `/admin/import` takes for it, if it is an import.
     pub fn body(&self) -> Option<Value> {
-        let ImportAction::Import(batch) = &self.deed else { return None };
-        let rows: Vec<Value> = batch.rows.iter().map(|row| self.row(batch.sort, row)).collect();
+        let ImportAction::Import(batch) = &self.action else { return None };
+        let rows: Vec<Value> = batch.rows.iter().map(|row| self.row(batch.collection, row)).collect();
         let (stage, on_conflict) = (batch.stage, batch.on_conflict);
-        Some(json!({ "collection": word(&batch.sort), "stage": stage, "onConflict": on_conflict, "rows": rows }))
+        Some(json!({ "collection": word(&batch.collection), "stage": stage, "onConflict": on_conflict, "rows": rows }))
     }
 
-    fn row(&self, sort: Sort, row: &Row) -> Value {
+    fn row(&self, collection: Collection, row: &Row) -> Value {
         let value = row.value.map_or_else(|| json!("far"), |value| json!(value));
-        let mut record = json!({ "town": self.town });
-        let (value_name, to_name) = match sort {
-            Sort::Station => ("zone", "next"),
-            Sort::Ride => ("fare", "start"),
+        let mut record = json!({ "tenant": self.tenant });
+        let (value_name, to_name) = match collection {
+            Collection::Station => ("zone", "next"),
+            Collection::Ride => ("fare", "start"),
         };
         record[value_name] = value;
         if let Some(to) = row.to {
             record[to_name] = json!({ "name": self.station(to) });
         }
-        match sort {
-            Sort::Station => {
+        match collection {
+            Collection::Station => {
                 record["name"] = json!(self.station(row.number));
                 json!({ "begun": row.begun, "record": record })
             }
-            Sort::Ride => {
-                let source = format!("town {} line {}", self.town, row.number);
+            Collection::Ride => {
+                let source = format!("tenant {} line {}", self.tenant, row.number);
                 json!({ "source": source, "begun": row.begun, "record": record })
             }
         }
     }
 
     fn station(&self, number: u64) -> String {
-        format!("{}/{number}", self.town)
+        format!("{}/{number}", self.tenant)
     }
 
     /// The GraphQL document, or where an import goes.
     pub fn document(&self) -> Cow<'static, str> {
-        Cow::Borrowed(match &self.deed {
+        Cow::Borrowed(match &self.action {
             ImportAction::Import(_) => "POST /admin/import",
             ImportAction::OpenStation { .. } => {
                 "mutation($data: StationCreate!) { createStation(data: $data) { station { name } commit { version } } }"
@@ -206,36 +211,36 @@ impl Task {
                 "mutation($data: RideCreate!) { createRide(data: $data) { ride { fare } commit { version } } }"
             }
             ImportAction::DeleteRides { .. } => {
-                "mutation($town: Int!, $fare: Int!) { deleteRides(where: { town: { eq: $town }, fare: { eq: $fare } }) \
+                "mutation($tenant: Int!, $fare: Int!) { deleteRides(where: { tenant: { eq: $tenant }, fare: { eq: $fare } }) \
                  { affectedCount commit { version } } }"
             }
             ImportAction::Read => {
-                "query($town: Int!) { \
-                 stations(where: { town: { eq: $town } }, first: 100) { totalCount nodes { name zone next { name } previous { name } } } \
-                 rides(where: { town: { eq: $town } }, first: 200) { totalCount nodes { fare start { name } } } }"
+                "query($tenant: Int!) { \
+                 stations(where: { tenant: { eq: $tenant } }, first: 100) { totalCount nodes { name zone next { name } previous { name } } } \
+                 rides(where: { tenant: { eq: $tenant } }, first: 200) { totalCount nodes { fare start { name } } } }"
             }
         })
     }
 
     /// The variables of the document, or what is imported.
     pub fn variables(&self) -> Value {
-        let town = self.town;
-        match &self.deed {
+        let tenant = self.tenant;
+        match &self.action {
             ImportAction::Import(_) => self.body().unwrap_or_default(),
             ImportAction::OpenStation { number, zone } => {
-                json!({ "data": { "name": self.station(*number), "town": town, "zone": zone } })
+                json!({ "data": { "name": self.station(*number), "tenant": tenant, "zone": zone } })
             }
             ImportAction::CloseStation { number } => json!({ "name": self.station(*number) }),
             ImportAction::MoveStation { number, zone } => json!({ "name": self.station(*number), "zone": zone }),
-            ImportAction::AddRide { fare, .. } => json!({ "data": { "town": town, "fare": fare } }),
-            ImportAction::DeleteRides { fare } => json!({ "town": town, "fare": fare }),
-            ImportAction::Read => json!({ "town": town }),
+            ImportAction::AddRide { fare, .. } => json!({ "data": { "tenant": tenant, "fare": fare } }),
+            ImportAction::DeleteRides { fare } => json!({ "tenant": tenant, "fare": fare }),
+            ImportAction::Read => json!({ "tenant": tenant }),
         }
     }
 
     /// What is left to be sent when an import was answered so: the rows that wait, until nothing more comes of it.
     pub fn next(&self, reply: &Reply) -> Option<(String, Task)> {
-        let ImportAction::Import(batch) = &self.deed else { return None };
+        let ImportAction::Import(batch) = &self.action else { return None };
         let left = |refusal: &Value| {
             let row = batch.rows.get(usize::try_from(refusal["row"].as_u64()?).ok()?)?;
             Some(Row { begun: row.begun || refusal["begun"] == true, ..row.clone() })
@@ -246,20 +251,20 @@ impl Task {
         }
         let stage = if batch.stage == Stage::Whole || rows != batch.rows { Stage::Partial } else { Stage::Last };
         let next = Batch { stage, rows, then: format!("{}+", batch.then), ..batch.clone() };
-        Some((batch.then.clone(), Task { town: self.town, deed: ImportAction::Import(next) }))
+        Some((batch.then.clone(), Task { tenant: self.tenant, action: ImportAction::Import(next) }))
     }
 }
 
 /// One step.
 pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
-    let town = number / TOWN_STEPS * TOWNS + rng.below(TOWNS);
-    let stations = file(town, Sort::Station);
+    let tenant = number / TENANT_STEPS * TENANTS + rng.below(TENANTS);
+    let stations = file(tenant, Collection::Station);
     let station = rng.pick(&stations).number;
     let value = rng.below(VALUES) as i64;
-    let deed = match rng.below(20) {
+    let action = match rng.below(20) {
         0..=10 => {
-            let sort = *rng.pick(&[Sort::Station, Sort::Station, Sort::Ride]);
-            let mut rows = if sort == Sort::Station { stations } else { file(town, sort) };
+            let collection = *rng.pick(&[Collection::Station, Collection::Station, Collection::Ride]);
+            let mut rows = if collection == Collection::Station { stations } else { file(tenant, collection) };
             // A file is sent in two batches now and then, and its end may come first.
             if rng.chance(1, 2) {
                 let rest = rows.split_off(rows.len() / 2);
@@ -268,7 +273,7 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
             let often = [OnConflict::Refuse, OnConflict::Refuse, OnConflict::Refuse, OnConflict::Update];
             let on_conflict = if rng.chance(1, 10) { OnConflict::Ignore } else { *rng.pick(&often) };
             let then = format!("c{client}-{number}-then");
-            ImportAction::Import(Batch { sort, stage: Stage::Whole, on_conflict, then, rows })
+            ImportAction::Import(Batch { collection, stage: Stage::Whole, on_conflict, then, rows })
         }
         11 => ImportAction::OpenStation { number: station, zone: value },
         12 => ImportAction::CloseStation { number: station },
@@ -277,20 +282,20 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
         15 => ImportAction::DeleteRides { fare: value },
         _ => ImportAction::Read,
     };
-    Task { town, deed }
+    Task { tenant, action }
 }
 
-/// A file of a town, the same for each client. Its rows refer to stations before them, behind them and nowhere, and some repeat.
-fn file(town: u64, sort: Sort) -> Vec<Row> {
-    let mut rng = Rng::stream(town, &word(&sort));
-    let stations = Rng::stream(town, "stations").between(2, 5);
-    let count = if sort == Sort::Station { stations } else { rng.between(2, 6) };
+/// A file of a tenant, the same for each client. Its rows refer to stations before them, behind them and nowhere, and some repeat.
+fn file(tenant: u64, collection: Collection) -> Vec<Row> {
+    let mut rng = Rng::stream(tenant, &word(&collection));
+    let stations = Rng::stream(tenant, "stations").between(2, 5);
+    let count = if collection == Collection::Station { stations } else { rng.between(2, 6) };
     let mut rows: Vec<Row> = Vec::new();
     for number in 0..count {
         let value = (!rng.chance(1, 10)).then(|| rng.below(VALUES) as i64);
         let to = match rng.below(8) {
             0..=2 => None,
-            3 if rng.chance(1, 2) => Some(NOWHERE),
+            3 if rng.chance(1, 2) => Some(MISSING_STATION),
             _ => Some(rng.below(stations)),
         };
         rows.push(Row { number, value, to: to.filter(|_| value.is_some()), begun: false });
@@ -298,7 +303,7 @@ fn file(town: u64, sort: Sort) -> Vec<Row> {
     if rng.chance(1, 3) {
         let again = rng.pick(&rows).clone();
         // A ride that is as another one is a ride of its own.
-        let number = if sort == Sort::Ride { count } else { again.number };
+        let number = if collection == Collection::Ride { count } else { again.number };
         rows.push(Row { number, ..again });
     }
     rows

@@ -1,5 +1,5 @@
-//! Reads through every kind of index, beside writes at which indexes go wrong: purses whose sum stays, samples with
-//! extreme values under any filter and order, and records that are made only where there is none on the other side.
+//! Reads through every kind of index, concurrent with writes: purses with a constant total, samples with extreme values
+//! under any filter and order, and conditional inserts that expose phantoms.
 
 use super::rows::aggregate::{Aggregate, Groups};
 use super::rows::filter::{Datum, Filter, Operator, OrderKey, Quantifier};
@@ -11,13 +11,13 @@ use crate::rng::Rng;
 const PURSES: u64 = 4;
 /// What is in each purse at first.
 pub const BALANCE: i64 = 100;
-/// Pairs that things are put on either side of.
+/// The number of pairs for conditional inserts.
 const PAIRS: u64 = 8;
-/// Steps of a client after which another pair is fought for.
+/// Steps of a client after which the contended pair changes.
 const PAIR_STEPS: u64 = 4;
-/// Samples by name, beside those that are made many at once.
+/// Individually named samples, in addition to those created in bulk.
 const SAMPLES: u64 = 40;
-/// Records that a list shows at most: above what the workload makes.
+/// The page size, larger than any table of the workload.
 const ALL: u64 = 1000;
 /// Scores at which encodings go wrong.
 const SCORES: [i64; 19] = [
@@ -44,8 +44,8 @@ const SCORES: [i64; 19] = [
 const LEVELS: [i64; 9] = [i64::MIN, i64::MIN + 1, -4_294_967_296, -1, 0, 1, 4_294_967_296, i64::MAX - 1, i64::MAX];
 const WEIGHTS: [f64; 11] = [-1e300, -256.5, -1.5, -0.5, -1e-9, 0.0, 1e-9, 0.1, 0.5, 255.5, 1e300];
 
-/// What the first client does before all else.
-pub(super) fn opening() -> Vec<Operation> {
+/// The initial data, which the first client creates.
+pub(super) fn set_up() -> Vec<Operation> {
     let purse = |number: u64| {
         let shade = SHADES[number as usize % SHADES.len()];
         NewRow::new(purse(number), [("shade", Datum::Text(shade.into())), ("balance", Datum::Int(BALANCE))])
@@ -69,7 +69,7 @@ pub(super) fn opening() -> Vec<Operation> {
 
 /// One step.
 pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Operation {
-    // First there must be something to work on.
+    // The first steps populate the tables.
     match if number <= 3 { 0 } else { rng.below(25) } {
         0..=2 => {
             let row = |place: u64, rng: &mut Rng| new_sample(format!("s{client}-{number}-{place}"), rng);
@@ -80,14 +80,14 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Operation {
         4 | 5 => Operation::of(vec![Part::Change(change(rng))]),
         6 => Operation::of(vec![Part::Delete { of: Table::Sample, name: sample(rng) }]),
         7..=11 => Operation::of(vec![Part::List(query(rng))]),
-        12 => looks_twice(client, number, rng),
+        12 => read_write_read(client, number, rng),
         13 | 14 => transfer(client, number, rng),
         15 | 16 => Operation::of(vec![Part::List(purses(rng))]),
         17 | 18 => put(client, number, rng),
         19 => Operation::of(vec![Part::List(pairs(rng))]),
         20 | 21 => Operation::of(vec![Part::Aggregate(aggregate(rng))]),
         22 | 23 => Operation::of(vec![Part::Aggregate(aggregate_purses(rng))]),
-        _ => folds_twice(client, number, rng),
+        _ => aggregate_write_aggregate(client, number, rng),
     }
 }
 
@@ -99,7 +99,7 @@ fn pair(number: u64) -> String {
     format!("pair{number}")
 }
 
-/// A name: one of few, or one of those that were made many at once.
+/// The name of an individual sample, or of one created in bulk.
 fn sample(rng: &mut Rng) -> String {
     if rng.chance(1, 3) {
         format!("s{}", rng.below(SAMPLES))
@@ -207,7 +207,7 @@ fn filter(rng: &mut Rng) -> Option<Filter> {
     Some(match rng.below(12) {
         0 => return None,
         1..=3 => test(rng),
-        // An index serves the order, the rest is looked at record by record.
+        // An index serves the order; the rest is a residual filter.
         4 | 5 => Filter::test("plain", Operator::Eq(plain(rng))),
         6..=8 => Filter::All(several(rng)),
         9 => Filter::Any(several(rng)),
@@ -240,15 +240,15 @@ fn query(rng: &mut Rng) -> Query {
     Query { of: Table::Sample, first, counted, order: order(rng), filter: filter(rng), below: None }
 }
 
-/// Reads, writes and reads the same again, in one operation: what it wrote is seen behind it and not before.
-fn looks_twice(client: u64, number: u64, rng: &mut Rng) -> Operation {
+/// Reads, writes and repeats the read in one operation: only the second read sees the write.
+fn read_write_read(client: u64, number: u64, rng: &mut Rng) -> Operation {
     let query = Part::List(query(rng));
     let write = write(client, number, rng);
     Operation::of(vec![query.clone(), write, query])
 }
 
-/// The same with what records add up to.
-fn folds_twice(client: u64, number: u64, rng: &mut Rng) -> Operation {
+/// The same with aggregates.
+fn aggregate_write_aggregate(client: u64, number: u64, rng: &mut Rng) -> Operation {
     let aggregate = Part::Aggregate(aggregate(rng));
     let write = write(client, number, rng);
     Operation::of(vec![aggregate.clone(), write, aggregate])
@@ -265,7 +265,7 @@ fn write(client: u64, number: u64, rng: &mut Rng) -> Part {
     }
 }
 
-/// What samples add up to. Every second time it is such that the entries of an index tell it.
+/// An aggregate over samples. An index covers half of them.
 fn aggregate(rng: &mut Rng) -> Aggregate {
     const FOLDED: [&str; 8] = ["score", "level", "weight", "shade", "plain", "rating", "caption", "score"];
     const KEYS: [&str; 4] = ["shade", "plain", "level", "score"];
@@ -300,7 +300,7 @@ fn aggregate(rng: &mut Rng) -> Aggregate {
     Aggregate { of, filter, fields, groups }
 }
 
-/// What all purses hold together, and perhaps those of each shade.
+/// The total of all purses, optionally grouped by shade.
 fn aggregate_purses(rng: &mut Rng) -> Aggregate {
     let fields = vec!["balance".to_owned()];
     let filter = purses(rng).filter;
@@ -317,7 +317,7 @@ fn transfer(client: u64, number: u64, rng: &mut Rng) -> Operation {
     Operation { parts: vec![get(from), get(to)], then }
 }
 
-/// All purses, through one index or another, so that what is seen of them comes from its entries.
+/// Reads all purses through a random index.
 fn purses(rng: &mut Rng) -> Query {
     let descending = rng.chance(1, 2);
     let key = |field: &str| OrderKey { field: field.into(), descending };
@@ -344,8 +344,8 @@ impl Side {
     }
 }
 
-/// Puts something on one side of a pair, if there is nothing on the other. Each side has a guard of its own, so that
-/// only the ranges that were read and empty make the two conflict.
+/// Inserts on one side of a pair if the other side is empty. Each side has its own guard, so that
+/// two such inserts conflict only through their empty range reads.
 fn put(client: u64, number: u64, rng: &mut Rng) -> Operation {
     let pair = pair((number / PAIR_STEPS) % PAIRS);
     let side = if rng.chance(1, 2) { Side::Left } else { Side::Right };

@@ -8,7 +8,7 @@ use super::{Action, Freshness, Sent, Step, counter, import, index, pagination, r
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
-/// Lists that are in use at the same time: few, so that transactions meet.
+/// Lists in use at the same time: few, for contention.
 const LISTS: u64 = 3;
 /// Steps of each client after which other lists are used.
 const LIST_STEPS: u64 = 12;
@@ -18,12 +18,12 @@ const ACCOUNTS: u64 = 4;
 pub const BALANCE: i64 = 100;
 /// Registers.
 const REGISTERS: u64 = 3;
-/// What registers hold: few values, so that swaps often fit.
+/// Register values: few, so that compare-and-set often succeeds.
 const VALUES: u64 = 4;
 /// More than the steps of a client: values of different clients differ.
 const STEPS_MAX: u64 = 1000;
-/// About as long as the first client takes to make what all work on.
-const OPENING_MICROS: u64 = 8_000;
+/// The approximate duration of the first client's set-up.
+const SET_UP_MICROS: u64 = 8_000;
 /// Above the shelves that steps use.
 const PROBE_SHELF: i64 = 1000;
 /// Above the values that steps use.
@@ -84,9 +84,9 @@ impl Workload {
         if self == Workload::Mixed {
             return super::draw(client, count, rng);
         }
-        let opening = if client == 1 { self.opening() } else { Vec::new() };
-        let opening = opening.into_iter().map(|action| (0, action));
-        let mut all: Vec<(u64, Action)> = opening.collect();
+        let set_up = if client == 1 { self.set_up() } else { Vec::new() };
+        let set_up = set_up.into_iter().map(|action| (0, action));
+        let mut all: Vec<(u64, Action)> = set_up.collect();
         for number in 1..=count {
             let action = match self {
                 Workload::Append => Action::Task(transact(client, number, rng)),
@@ -99,10 +99,10 @@ impl Workload {
                 Workload::Relation => Action::Rows(relation::draw(number, rng)),
                 Workload::Counter => Action::Rows(counter::draw(client, number, rng)),
                 Workload::Schema => Action::Schema(schema_change::draw(client, number, rng)),
-                Workload::Import => Action::Town(import::draw(client, number, rng)),
+                Workload::Import => Action::Import(import::draw(client, number, rng)),
             };
-            // The first client makes what the others work on.
-            let later = if client > 1 && number == 1 { OPENING_MICROS } else { 0 };
+            // The first client creates the initial data.
+            let later = if client > 1 && number == 1 { SET_UP_MICROS } else { 0 };
             all.push((later + rng.spread(1, 6_000), action));
         }
         let step = |(number, (pause_micros, action)): (u64, (u64, Action))| {
@@ -119,7 +119,7 @@ impl Workload {
         steps
     }
 
-    /// A mutation that no step makes: to see whether a node still writes.
+    /// A liveness probe: a mutation that is distinct from all steps.
     pub fn probe(self, number: u64) -> Action {
         match self {
             Workload::Mixed => {
@@ -133,7 +133,7 @@ impl Workload {
                 let said = schema_change::ThingInput { size: Some(0), ..schema_change::ThingInput::default() };
                 Action::Schema(schema_change::Task::Create { name: format!("probe{number}"), said })
             }
-            Workload::Import => Action::Town(import::Task::probe(number)),
+            Workload::Import => Action::Import(import::Task::probe(number)),
             _ => {
                 let rows = vec![NewRow::new(format!("probe{number}"), [])];
                 Action::Rows(Operation::of(vec![rows::Part::Create { of: Table::Gate, rows }]))
@@ -141,8 +141,8 @@ impl Workload {
         }
     }
 
-    /// A read that no step makes: to see whether a node still reads.
-    pub fn look(self) -> Action {
+    /// A liveness probe: a read that is distinct from all steps.
+    pub fn read_probe(self) -> Action {
         match self {
             Workload::Mixed => Action::CountItems,
             Workload::Append | Workload::Bank | Workload::Register | Workload::Set => Action::Task(Task::ReadMembers),
@@ -151,7 +151,7 @@ impl Workload {
                 let (renamed, several, extra, worth, rate) = (None, None, false, false, false);
                 Action::Schema(schema_change::Task::List { least, renamed, extra, worth, rate, several })
             }
-            Workload::Import => Action::Town(import::Task::look()),
+            Workload::Import => Action::Import(import::Task::read_probe()),
             _ => {
                 let order = vec![OrderKey::up("name")];
                 let some = Query { of: Table::Gate, first: 1, counted: true, order, filter: None, below: None };
@@ -160,8 +160,8 @@ impl Workload {
         }
     }
 
-    /// What the first client does before all else.
-    fn opening(self) -> Vec<Action> {
+    /// The initial data, which the first client creates.
+    fn set_up(self) -> Vec<Action> {
         let accounts = || (0..ACCOUNTS).map(|number| Task::OpenAccount { name: account(number), balance: BALANCE });
         let registers = || (0..REGISTERS).map(|number| Task::OpenRegister { name: format!("r{number}") });
         let tasks = match self {
@@ -171,10 +171,10 @@ impl Workload {
             _ => Vec::new(),
         };
         let operations = match self {
-            Workload::Index => index::opening(),
-            Workload::Unique => unique::opening(),
-            Workload::Relation => relation::opening(),
-            Workload::Counter => counter::opening(),
+            Workload::Index => index::set_up(),
+            Workload::Unique => unique::set_up(),
+            Workload::Relation => relation::set_up(),
+            Workload::Counter => counter::set_up(),
             _ => Vec::new(),
         };
         let tasks = tasks.into_iter().map(Action::Task);
@@ -182,7 +182,7 @@ impl Workload {
     }
 }
 
-/// Some mutations are sent again when much else has happened: they must be answered as they were.
+/// Some mutations are resent much later, and must get their original response.
 fn send_again(steps: &mut [Step], rng: &mut Rng) {
     for at in 1..steps.len() {
         let earlier = &steps[rng.below(at as u64) as usize];

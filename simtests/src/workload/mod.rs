@@ -28,7 +28,7 @@ pub use kind::Workload;
 /// The schema of the mixed workload.
 const SCHEMA: &str = include_str!("schema.graphql");
 
-/// Names are drawn from pools of these sizes: small enough that clients meet.
+/// Sizes of the name pools: small, for contention.
 const ITEMS: u64 = 24;
 const BOXES: u64 = 5;
 const LABELS: u64 = 6;
@@ -36,7 +36,7 @@ const LABELS: u64 = 6;
 /// The kinds of items.
 pub const KINDS: [&str; 3] = ["RED", "GREEN", "BLUE"];
 const MARKS: [&str; 4] = ["new", "used", "", "a longer mark with \"quotes\" and \u{e9}\u{10348}"];
-/// Ranks at which orders and encodings go wrong.
+/// Boundary values for ordering and encoding.
 const RANKS: [i64; 9] = [i32::MIN as i64, -256, -1, 0, 1, 255, 256, 65_536, i32::MAX as i64];
 const LETTERS: &[u8] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-";
 const PRICES: [&str; 5] = ["0", "-1.5", "0.01", "99999999.99", "-0.01"];
@@ -44,7 +44,7 @@ const PRICES: [&str; 5] = ["0", "-1.5", "0.01", "99999999.99", "-0.01"];
 /// One thing that a client does.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Step {
-    /// Virtual microseconds of thinking before it.
+    /// Think time before the step, in virtual microseconds.
     pub pause_micros: u64,
     /// Not before so many virtual milliseconds after the clients began.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -63,7 +63,7 @@ pub struct Step {
 }
 
 impl Step {
-    /// A step that is taken at once, and once.
+    /// A step without think time or retransmission.
     pub fn at_once(key: Option<String>, action: Action) -> Step {
         Step { pause_micros: 0, at_ms: 0, key, sent: Sent::Once, freshness: Freshness::Newest, action }
     }
@@ -138,7 +138,7 @@ fn note(rng: &mut Rng) -> Option<String> {
     match rng.below(6) {
         0 | 1 => None,
         2 => Some(String::new()),
-        // Incompressible and over many sectors, so that a torn write leaves many kinds of ruins.
+        // Incompressible and many sectors long, so that a write can be torn in many ways.
         3 | 4 => Some((0..rng.spread(300, 6000)).map(|_| char::from(*rng.pick(LETTERS))).collect()),
         _ => Some(format!("note {}", rng.below(1000))),
     }
@@ -185,7 +185,7 @@ fn change(rng: &mut Rng) -> ItemChange {
 }
 
 fn draw_action(client: u64, number: u64, rng: &mut Rng) -> Action {
-    // First there must be something to work on.
+    // The first steps populate the tables.
     let choice = if number <= 4 { rng.below(30) } else { rng.below(100) };
     match choice {
         0..=13 => Action::CreateItem { item: new_item(rng) },

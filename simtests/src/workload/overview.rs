@@ -12,17 +12,17 @@ use std::collections::BTreeSet;
 
 /// Lists that one transaction reads.
 const LISTS_AT_ONCE: usize = 8;
-/// Records that a list shows at most: above what the workloads make, where each has lists below it and where not.
+/// Page sizes with and without nested lists, larger than any table of the workloads.
 const ALL_WITH_LISTS: u64 = 200;
 const ALL: u64 = 1000;
 
 impl Workload {
-    /// True when a checker that needs no versions knows it.
+    /// True when the workload has a black-box checker.
     pub fn has_black_box_checker(self) -> bool {
         !matches!(self, Workload::Mixed | Workload::Schema)
     }
 
-    /// Reads of everything that was worked on in a history; none where no checker without versions would look at them.
+    /// Reads of all data that a history touched; none for a workload without a black-box checker.
     pub fn overview(self, past: &History) -> Vec<Action> {
         let read_tables = |tables: &[Table]| {
             let lists = tables.iter().map(|of| rows::Part::List(all(*of))).collect();
@@ -39,13 +39,13 @@ impl Workload {
                 return read_tables(&both_sides);
             }
             Workload::Counter => return read_tables(&[Table::Counter, Table::Tick]),
-            Workload::Import => return towns(past),
+            Workload::Import => return tenants(past),
             Workload::Append => transactions(past),
             Workload::Bank => vec![Task::ReadAccounts, Task::ReadAccountsByBalance],
             Workload::Register => registers(past),
             Workload::Set => Vec::new(),
         };
-        // Whether a node still writes is seen with the set, whatever else it works on.
+        // Write probes go to the set in all of these workloads.
         tasks.into_iter().chain([Task::ReadMembers]).map(Action::Task).collect()
     }
 }
@@ -72,14 +72,17 @@ fn one_page() -> Walk {
     }
 }
 
-/// Every town that was worked on.
-fn towns(past: &History) -> Vec<Action> {
-    let town = |call: &Call| match &call.action {
-        Action::Town(task) => Some(task.town),
+/// Every tenant that was worked on.
+fn tenants(past: &History) -> Vec<Action> {
+    let tenant = |call: &Call| match &call.action {
+        Action::Import(task) => Some(task.tenant),
         _ => None,
     };
-    let towns: BTreeSet<u64> = past.calls.iter().filter_map(town).collect();
-    towns.into_iter().map(|town| Action::Town(import::Task { town, deed: import::ImportAction::Read })).collect()
+    let tenants: BTreeSet<u64> = past.calls.iter().filter_map(tenant).collect();
+    tenants
+        .into_iter()
+        .map(|tenant| Action::Import(import::Task { tenant, action: import::ImportAction::Read }))
+        .collect()
 }
 
 fn tasks(past: &History) -> impl Iterator<Item = &Task> {

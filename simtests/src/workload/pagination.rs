@@ -1,4 +1,4 @@
-//! Walks over pages, there and back, while groups of four come, move and go: each group as one transaction.
+//! Forward and backward pagination while groups of four records are inserted, moved and deleted, each group atomically.
 //!
 //! The four of a group have one shade and one plain number, and mostly one rank, which is what walks are sorted by. Of
 //! every second group two are in another table, and walks go over either table or over both at once.
@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 
 /// Records of a group.
 pub const GROUP: u64 = 4;
-/// What the names of groups begin with that lie in two tables.
+/// The name prefix of groups that span two tables.
 const MIXED: &str = "mix";
-/// Ranks: few, so that whole pages have the same.
+/// Ranks: few, so that ties span whole pages.
 const RANKS: [i64; 5] = [i32::MIN as i64, -1, 0, 1, i32::MAX as i64];
 
 /// One step.

@@ -1,5 +1,5 @@
-//! Records that refer to each other, linked and unlinked from both sides, and deleted with all that follows from it:
-//! authors are kept by their books, books take their chapters with them, shelves leave theirs behind.
+//! Relations that are linked and unlinked from both sides, under all delete rules: books restrict the deletion of their
+//! author, deleting a book cascades to its chapters, and deleting a shelf keeps its books.
 
 use super::rows::aggregate::{Aggregate, Groups};
 use super::rows::filter::{Datum, Filter, Operator, OrderKey, Quantifier};
@@ -14,8 +14,8 @@ const TOPICS: u64 = 5;
 const CHAPTERS: u64 = 10;
 const REMARKS: u64 = 10;
 
-/// What the first client does before all else.
-pub(super) fn opening() -> Vec<Operation> {
+/// The initial data, which the first client creates.
+pub(super) fn set_up() -> Vec<Operation> {
     let rows =
         |word: &'static str, count: u64| (0..count).map(move |number| NewRow::new(format!("{word}{number}"), []));
     vec![Operation::of(vec![
@@ -28,7 +28,7 @@ pub(super) fn opening() -> Vec<Operation> {
 
 /// One step.
 pub(super) fn draw(number: u64, rng: &mut Rng) -> Operation {
-    // First there must be something to work on.
+    // The first steps populate the tables.
     Operation::of(match if number <= 4 { rng.below(8) } else { rng.below(34) } {
         0..=4 => vec![Part::Create { of: Table::Book, rows: vec![new_book(rng)] }],
         5 | 6 => vec![Part::Create { of: Table::Chapter, rows: several(rng, new_chapter) }],
@@ -104,7 +104,7 @@ fn new_book(rng: &mut Rng) -> NewRow {
         ("rank", rank(rng)),
         ("author", reference(Table::Author, rng)),
         ("shelf", shelf),
-        // Each one that is not there is one more reason to be refused.
+        // Each missing target is another cause for a refusal.
         ("topics", Datum::Names(names(Table::Topic, 1, rng))),
     ];
     NewRow::new(name(Table::Book, rng), fields)
@@ -148,7 +148,7 @@ fn relinks(rng: &mut Rng) -> Change {
     Change { relation_writes: vec![relation_write], ..Change::of(table, name(table, rng)) }
 }
 
-/// Records are created, changed and deleted through a relation of another. Some names only come to be in this way.
+/// Nested creates, updates and deletes. Some names are created only this way.
 fn writes_through(rng: &mut Rng) -> Change {
     let (table, field, others) = *rng.pick(&[
         (Table::Book, "chapters", Table::Chapter),
@@ -171,7 +171,7 @@ fn writes_through(rng: &mut Rng) -> Change {
     }
     relation_write.creates.sort_by(|one, other| one.name.cmp(&other.name));
     relation_write.creates.dedup_by(|one, other| one.name == other.name);
-    // Mostly alone: most records are not related to this one, and then nothing of it is done.
+    // Usually alone: most records are unrelated to this one, which aborts the operation.
     if is_ranked && (relation_write.creates.is_empty() || rng.chance(1, 6)) {
         relation_write.updates = vec![NewRow::new(name(others, rng), [("rank", rank(rng))])];
     }
@@ -235,7 +235,7 @@ fn query(rng: &mut Rng) -> Query {
     Query { of, first: rng.between(1, 20), counted: rng.chance(1, 2), order, filter, below }
 }
 
-/// What books or chapters add up to, for each of those that they refer to.
+/// Aggregates of books or chapters, grouped by the record that they reference.
 fn aggregate(rng: &mut Rng) -> Aggregate {
     let (of, by) = *rng.pick(&[(Table::Book, "author"), (Table::Book, "shelf"), (Table::Chapter, "book")]);
     let filter = (of == Table::Book && rng.chance(1, 2)).then(|| about_books(rng));

@@ -1,6 +1,6 @@
-//! What the schema of a run may be while it changes: a number, and what it has.
+//! A revision of the changing schema: a number and a set of features.
 //!
-//! The SDL says both, so that a declaration that is sent again does nothing more.
+//! The SDL encodes both, which makes a repeated declaration idempotent.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 /// What the description of the type begins with; the number and the features follow.
 const DECLARED: &str = "Declared as ";
 
-/// Something that the schema has or has not.
+/// An optional part of the schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Feature {
@@ -83,7 +83,7 @@ impl Feature {
     }
 }
 
-/// A schema: the number of its declaration, and what it has.
+/// A schema: its declaration number and its features.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Revision {
     /// 0 is what the database begins with.
@@ -93,7 +93,7 @@ pub struct Revision {
 }
 
 impl Revision {
-    /// What follows when features come or go.
+    /// The next revision, with these features toggled.
     pub fn toggled(&self, number: u64, toggles: &[Feature]) -> Revision {
         let mut features = self.features.clone();
         for feature in toggles {

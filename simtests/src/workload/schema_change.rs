@@ -24,7 +24,7 @@ pub const MOODS: [&str; 2] = ["CALM", "WILD"];
 /// Hours of a day.
 pub const DAY: i64 = 24;
 
-/// What is said of a thing; what is absent is not spoken of.
+/// The input fields of a thing; `None` omits a field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ThingInput {
@@ -80,7 +80,7 @@ impl ThingInput {
         input
     }
 
-    /// What the schema must have for it, and must not.
+    /// The features that it requires to be present or absent.
     pub fn needs(&self) -> Vec<(Feature, bool)> {
         let title = self.title.as_ref().map(|(renamed, _)| (Feature::Renamed, *renamed));
         let day = self.day.map(|(timed, _)| (Feature::Timed, timed));
@@ -93,7 +93,7 @@ impl ThingInput {
         title.into_iter().chain(day).chain(has.into_iter().filter(|(_, needed)| *needed)).collect()
     }
 
-    /// The same of a thing that is to be made, which is not there to be related to.
+    /// The same for a create, whose record cannot be referenced yet.
     fn of_new(self, name: &str) -> ThingInput {
         let other = |related: Option<String>| related.filter(|related| related != name);
         ThingInput { near: other(self.near), back: other(self.back), ..self }
@@ -172,7 +172,7 @@ impl Task {
         !matches!(self, Task::List { .. } | Task::Find { .. } | Task::ReadShops)
     }
 
-    /// What the schema must have for it, and must not.
+    /// The features that it requires to be present or absent.
     pub fn needs(&self) -> Vec<(Feature, bool)> {
         match self {
             Task::Declare(_) | Task::Delete { .. } => Vec::new(),
@@ -253,7 +253,7 @@ impl Task {
     }
 }
 
-/// What a declaration was answered: done at the version of the commit that made it hold, or refused.
+/// The result of a declaration: the version at which it took effect, or a refusal.
 pub fn declared(outcome: Result<u64, (&str, String)>) -> Reply {
     match outcome {
         Ok(version) => {
@@ -327,7 +327,7 @@ fn said(rng: &mut Rng) -> ThingInput {
         rate: rng.chance(1, 2).then(|| rng.below(9) as i64),
         ..ThingInput::default()
     };
-    // What few schemas take is said rarely: most of what is said is to be done.
+    // Inputs that few revisions accept are rare, so that most writes succeed.
     if rng.chance(1, 3) {
         let count = if rng.chance(1, 3) { 2 } else { 1 };
         said.marks = (0..count).map(|_| rng.below(9) as i64).collect();

@@ -1,4 +1,4 @@
-//! One thing that a client does in a workload with a checker of its own: lists, accounts, registers, a set.
+//! A client action of the list-append, bank, register and set workloads.
 //!
 //! The elements of a list are records; their order is that of their versions, and within a transaction of their places.
 
@@ -29,7 +29,7 @@ pub enum Part {
         /// Which.
         list: u64,
     },
-    /// Updates what is not there, so that nothing of the transaction may stay.
+    /// Updates a missing record, which aborts the transaction.
     Fail,
 }
 
@@ -152,7 +152,7 @@ impl Task {
         }
     }
 
-    /// What comes next, and its idempotency key, when this was answered so.
+    /// The follow-up to a response, with its idempotency key.
     pub fn next(&self, reply: &Reply) -> Option<(String, Task)> {
         let (amount, key) = match self {
             Task::ReadPair { amount, key, .. } => (amount, key),
@@ -201,7 +201,7 @@ fn reads_first(parts: &[Part]) -> bool {
     !parts[0].writes() && parts.iter().any(Part::writes)
 }
 
-/// The document of a transaction: each read hangs on the append before it.
+/// The document of a transaction: each read is nested in the payload of the preceding append.
 fn transaction(parts: &[Part]) -> String {
     let writes = parts.iter().any(Part::writes);
     let mut head = String::from(if writes { "mutation(" } else { "query(" });
@@ -235,7 +235,7 @@ fn transaction(parts: &[Part]) -> String {
     format!("{head}) {{ {body}{}}}", if writes { "} } " } else { "" })
 }
 
-/// What is read of the entries of a list.
+/// The selection of a list's entries.
 pub const ENTRIES: &str = "nodes { list value place _meta { version } } pageInfo { hasNextPage }";
 
 /// The values of one list, in their order.

@@ -24,20 +24,20 @@ pub(super) fn draw(rng: &mut Rng) -> Operation {
             vec![Part::Create { of: Table::Person, rows }]
         }
         6..=9 => vec![Part::Change(change(rng))],
-        10 if rng.chance(1, 2) => hands_over(rng),
+        10 if rng.chance(1, 2) => move_mail(rng),
         10 => exchange(rng),
         11 => vec![Part::Delete { of: Table::Person, name: person(rng) }],
         12 | 13 => vec![get(rng)],
         // A value that another record may hold, looked up before it is taken.
         14 => vec![get(rng), Part::Change(change(rng)), get(rng)],
         15 => vec![Part::List(all_persons(rng))],
-        16..=19 => vec![meets(rng)],
+        16..=19 => vec![conflicting_create(rng)],
         _ => vec![upserts(rng)],
     })
 }
 
-/// What the first client does before all else.
-pub(super) fn opening() -> Vec<Operation> {
+/// The initial data, which the first client creates.
+pub(super) fn set_up() -> Vec<Operation> {
     let gate = NewRow::new(super::rows::GATE, []);
     vec![Operation::of(vec![Part::Create { of: Table::Gate, rows: vec![gate] }])]
 }
@@ -67,7 +67,7 @@ fn new_person(rng: &mut Rng) -> NewRow {
 }
 
 /// Persons that may exist already, by name, mail or number.
-fn meets(rng: &mut Rng) -> Part {
+fn conflicting_create(rng: &mut Rng) -> Part {
     let by = *rng.pick(&["name", "mail", "mail", "number"]);
     let fields: &[&str] = match by {
         "name" => &["mail", "number"],
@@ -101,14 +101,14 @@ fn change(rng: &mut Rng) -> Change {
     if field == "room" { change.with("seat", value("seat", rng)) } else { change }
 }
 
-/// One gives a mail up and another takes it, in one operation.
-fn hands_over(rng: &mut Rng) -> Vec<Part> {
+/// Moves a mail address from one person to another in one operation.
+fn move_mail(rng: &mut Rng) -> Vec<Part> {
     let gives = Change::of(Table::Person, person(rng)).with("mail", Datum::Null);
     let takes = Change::of(Table::Person, person(rng)).with("mail", mail(rng));
     vec![Part::Change(gives), Part::Change(takes)]
 }
 
-/// Several get other mails in one operation: now and then those that the others had.
+/// Changes several mail addresses in one operation, sometimes by swapping them.
 fn exchange(rng: &mut Rng) -> Vec<Part> {
     let gets = |rng: &mut Rng| Part::Change(Change::of(Table::Person, person(rng)).with("mail", mail(rng)));
     let mut parts: Vec<Part> = (0..rng.between(2, 3)).map(|_| gets(rng)).collect();

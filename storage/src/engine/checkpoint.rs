@@ -208,8 +208,8 @@ impl Restore {
         self.chunks.position()
     }
     /// True when the last chunk is there.
-    pub fn is_whole(&self) -> bool {
-        self.chunks.is_whole()
+    pub fn is_complete(&self) -> bool {
+        self.chunks.is_complete()
     }
     /// Adds the next chunk.
     ///
@@ -243,7 +243,7 @@ impl Restore {
     /// # Errors
     /// [`Error::Corrupt`] when chunks are missing at the end; [`Error::Io`].
     pub fn finish(self) -> Result<Position> {
-        let Some(position) = self.position().filter(|_| self.is_whole()) else {
+        let Some(position) = self.position().filter(|_| self.is_complete()) else {
             return Err(self.chunks.corrupt("the stream ends before it"));
         };
         put_position(&self.staged.tables, position, self.watermark)?;
@@ -403,12 +403,12 @@ mod tests {
             damaged[chunk.len() / 2] ^= 1;
             assert!(matches!(restore.take(&damaged), Err(Error::Corrupt { .. })));
             assert!(matches!(restore.take(&chunks[(nth + 1) % chunks.len()]), Err(Error::Corrupt { .. })));
-            assert!(!restore.is_whole());
+            assert!(!restore.is_complete());
             restore.take(chunk).unwrap();
             assert!(matches!(restore.take(chunk), Err(Error::Corrupt { .. })));
             assert_eq!(restore.position(), Some(store.position()));
         }
-        assert!(restore.is_whole());
+        assert!(restore.is_complete());
         assert_eq!(restore.finish().unwrap(), store.position());
         assert_eq!(all(&open_at(&copy)), all(&store));
     }

@@ -81,7 +81,7 @@ impl Chunks {
         self.position
     }
     /// True when the last chunk is there.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.ended
     }
     /// Takes the next chunk.

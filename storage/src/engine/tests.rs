@@ -337,7 +337,7 @@ fn a_store_with_workers_answers_alike() {
     drop(other);
     let other = Store::open(&path, StoreOptions::default()).unwrap();
     assert_eq!(other.position(), store.position());
-    assert!(other.snapshot().verify().is_whole());
+    assert!(other.snapshot().verify().is_intact());
 }
 
 #[test]
@@ -567,7 +567,7 @@ fn diagnose(dir: &Path, damaged: &Path, bytes: &[u8], whole: &[Vec<u8>]) -> &'st
     };
     let snapshot = store.snapshot();
     let exported: crate::Result<Vec<_>> = snapshot.clone().export().collect();
-    match (snapshot.verify().is_whole(), exported) {
+    match (snapshot.verify().is_intact(), exported) {
         (false, Err(Error::Corrupt { .. })) => "found by reading",
         (true, Ok(exported)) if exported == whole => "harmless",
         // A torn end of the journal looks like this; the log replays it.

@@ -34,7 +34,7 @@ pub struct TableVerification {
 
 impl Verification {
     /// True when no corruption was found.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_intact(&self) -> bool {
         self.tables.iter().all(|table| table.damaged == 0)
     }
 }
@@ -132,7 +132,7 @@ mod tests {
         store.persist().unwrap();
         store.maintain().unwrap();
         let whole = store.snapshot().verify();
-        assert!(whole.is_whole(), "{whole:?}");
+        assert!(whole.is_intact(), "{whole:?}");
         assert!(whole.tables.iter().all(|table| table.rows > 0), "{whole:?}");
         drop(store);
         let mut tables: Vec<PathBuf> = Vec::new();
@@ -153,9 +153,9 @@ mod tests {
                     let version = store.position().version;
                     let keys = store.snapshot().visit_keys(Space::Index, &all, version, &mut |_| {});
                     assert_eq!(store.damage().is_some(), keys.is_err(), "so does reading nothing but keys");
-                    let is_whole = store.snapshot().verify().is_whole();
-                    assert_eq!(store.damage().is_some(), !is_whole, "what one read finds all know");
-                    found += u32::from(!is_whole);
+                    let is_intact = store.snapshot().verify().is_intact();
+                    assert_eq!(store.damage().is_some(), !is_intact, "what one read finds all know");
+                    found += u32::from(!is_intact);
                 }
                 Err(error) => {
                     assert!(matches!(error, crate::Error::Corrupt { .. }), "{error}");

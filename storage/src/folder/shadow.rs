@@ -123,7 +123,7 @@ mod tests {
         let copied = DataFolder::open(copy.path()).unwrap();
         let store = Store::open(&copied.store(), options).unwrap();
         assert_eq!(store.position().index, 59);
-        assert!(store.snapshot().verify().is_whole());
+        assert!(store.snapshot().verify().is_intact());
         apply(&store, 60..200);
         drop(store);
         let mut after = Vec::new();

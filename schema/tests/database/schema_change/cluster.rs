@@ -55,7 +55,7 @@ impl Cluster {
         let node = node(&self.dir.path().join(number.to_string()), number, cluster).await;
         let votes = |node: &Node| {
             let members = node.members().unwrap_or_default();
-            members.iter().any(|member| member.node == number && member.part == MemberState::Voter)
+            members.iter().any(|member| member.node == number && member.state == MemberState::Voter)
         };
         until("it votes", || async { votes(&node) }).await;
         let database = loop {

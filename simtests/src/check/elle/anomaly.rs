@@ -1,16 +1,16 @@
-//! What can be wrong with a history, and what was found: one example of each class, in words.
+//! The classes of anomalies, and one described example of each class found.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What a cycle goes through beside the order of reads and writes.
+/// The order that a cycle needs in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Through {
-    /// Nothing.
-    Data,
-    /// The order in which one process worked.
+pub enum ExtraOrder {
+    /// None.
+    None,
+    /// The order of one process's transactions.
     Process,
-    /// What had ended before something else began.
+    /// The order of transactions that do not overlap in time.
     RealTime,
 }
 
@@ -51,7 +51,7 @@ pub enum Class {
     /// Two transactions that read one version of a list and both appended to it.
     LostUpdate,
     /// A cycle of dependencies.
-    Cycle(Cycle, Through),
+    Cycle(Cycle, ExtraOrder),
 }
 
 impl Class {
@@ -67,27 +67,27 @@ impl Class {
             Class::DirtyUpdate => "dirty-update",
             Class::IncompatibleOrder => "incompatible-order",
             Class::LostUpdate => "lost-update",
-            Class::Cycle(Cycle::G0, through) => through.suffixed(["G0", "G0-process", "G0-realtime"]),
-            Class::Cycle(Cycle::G1c, through) => through.suffixed(["G1c", "G1c-process", "G1c-realtime"]),
-            Class::Cycle(Cycle::GSingle, through) => {
-                through.suffixed(["G-single", "G-single-process", "G-single-realtime"])
+            Class::Cycle(Cycle::G0, extra_order) => extra_order.suffixed(["G0", "G0-process", "G0-realtime"]),
+            Class::Cycle(Cycle::G1c, extra_order) => extra_order.suffixed(["G1c", "G1c-process", "G1c-realtime"]),
+            Class::Cycle(Cycle::GSingle, extra_order) => {
+                extra_order.suffixed(["G-single", "G-single-process", "G-single-realtime"])
             }
-            Class::Cycle(Cycle::GNonadjacent, through) => {
-                through.suffixed(["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-realtime"])
+            Class::Cycle(Cycle::GNonadjacent, extra_order) => {
+                extra_order.suffixed(["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-realtime"])
             }
-            Class::Cycle(Cycle::G2Item, through) => {
-                through.suffixed(["G2-item", "G2-item-process", "G2-item-realtime"])
+            Class::Cycle(Cycle::G2Item, extra_order) => {
+                extra_order.suffixed(["G2-item", "G2-item-process", "G2-item-realtime"])
             }
         }
     }
 }
 
-impl Through {
+impl ExtraOrder {
     fn suffixed(self, names: [&'static str; 3]) -> &'static str {
         match self {
-            Through::Data => names[0],
-            Through::Process => names[1],
-            Through::RealTime => names[2],
+            ExtraOrder::None => names[0],
+            ExtraOrder::Process => names[1],
+            ExtraOrder::RealTime => names[2],
         }
     }
 }

@@ -6,14 +6,14 @@ use super::anomaly::Found;
 use super::describe;
 use super::graph::{GATE, Graph, Kinds, PR, RT, RW, WR, WW};
 use super::order::Orders;
-use super::{Class, Cycle, Through, Transaction};
+use super::{Class, Cycle, ExtraOrder, Transaction};
 use std::collections::VecDeque;
 
 /// Edges that one search may walk before it takes what it has: a second at most for all searches of a knot.
 const SEARCHED_EDGES_MAX: u64 = 2_000_000;
 
 /// What a cycle may go through beside data, weakest first.
-const THROUGH: [Kinds; 3] = [0, PR, PR | RT];
+const EXTRA_ORDERS: [Kinds; 3] = [0, PR, PR | RT];
 
 /// Finds a shortest cycle in each knot of a graph, and says what it is.
 pub(super) fn classify(graph: &Graph, history: &[Transaction], orders: &Orders<'_>, found: &mut Found) {
@@ -60,12 +60,12 @@ fn without_gates(mut steps: Vec<Step>, transactions: usize) -> Vec<Step> {
 /// What a cycle is, from its steps alone.
 fn class(steps: &[Step]) -> Class {
     let has = |kind| steps.iter().any(|step| step.kind == kind);
-    let through = if has(RT) {
-        Through::RealTime
+    let extra_order = if has(RT) {
+        ExtraOrder::RealTime
     } else if has(PR) {
-        Through::Process
+        ExtraOrder::Process
     } else {
-        Through::Data
+        ExtraOrder::None
     };
     let misses = steps.iter().filter(|step| step.kind == RW).count();
     let after = steps.iter().cycle().skip(1);
@@ -77,15 +77,15 @@ fn class(steps: &[Step]) -> Class {
         _ if adjacent => Cycle::G2Item,
         _ => Cycle::GNonadjacent,
     };
-    Class::Cycle(cycle, through)
+    Class::Cycle(cycle, extra_order)
 }
 
 /// The cycles worth telling of a knot: the weakest shape in data alone, and weaker ones that need more than data.
 fn cycles(graph: &Graph) -> Vec<Vec<Step>> {
     let mut cycles = Vec::new();
     let mut shapes: &[Cycle] = &[Cycle::G0, Cycle::G1c, Cycle::GSingle, Cycle::GNonadjacent, Cycle::G2Item];
-    for through in THROUGH {
-        let found = shapes.iter().position(|shape| match shortest(graph, *shape, through) {
+    for extra_order in EXTRA_ORDERS {
+        let found = shapes.iter().position(|shape| match shortest(graph, *shape, extra_order) {
             Some(cycle) => {
                 cycles.push(cycle);
                 true
@@ -101,10 +101,10 @@ fn cycles(graph: &Graph) -> Vec<Vec<Step>> {
 }
 
 /// A shortest cycle of a shape, or a short one where there is much to search.
-fn shortest(graph: &Graph, shape: Cycle, through: Kinds) -> Option<Vec<Step>> {
-    let dependency = WW | WR | GATE | through;
+fn shortest(graph: &Graph, shape: Cycle, extra_order: Kinds) -> Option<Vec<Step>> {
+    let dependency = WW | WR | GATE | extra_order;
     let (mask, first, no_two_misses) = match shape {
-        Cycle::G0 => (WW | through, WW | through, false),
+        Cycle::G0 => (WW | extra_order, WW | extra_order, false),
         Cycle::G1c => (dependency, WR, false),
         Cycle::GSingle => (dependency, RW, false),
         Cycle::GNonadjacent => (dependency | RW, RW, true),

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A transaction in short: `1: r x 1 2, a x 3` by process 1; `1!` failed, `1?` unknown; `@3-5` when.
 fn transaction(text: &str, number: usize) -> Transaction {
-    let (who, operations) = text.split_once(':').expect("a process, a colon, operations");
-    let (who, when) = who.split_once('@').unwrap_or((who, ""));
-    let outcome = match who.chars().last() {
+    let (label, operations) = text.split_once(':').expect("a process, a colon, operations");
+    let (label, when) = label.split_once('@').unwrap_or((label, ""));
+    let outcome = match label.chars().last() {
         Some('!') => Outcome::Fail,
         Some('?') => Outcome::Info,
         _ => Outcome::Ok,
     };
-    let process = who.trim_end_matches(['!', '?']).parse().expect("a process is a number");
+    let process = label.trim_end_matches(['!', '?']).parse().expect("a process is a number");
     // Without a time of its own everything happens at once.
     let (invoked, returned) = match when.split_once('-') {
         Some((invoked, returned)) => (invoked.parse().unwrap(), returned.parse().unwrap()),

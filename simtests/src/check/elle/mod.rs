@@ -16,7 +16,7 @@ mod replay;
 mod test_store;
 mod transaction;
 
-pub use anomaly::{Anomaly, Class, Cycle, Through};
+pub use anomaly::{Anomaly, Class, Cycle, ExtraOrder};
 pub use replay::replay;
 pub use transaction::{Key, MicroOperation, Outcome, Transaction, Value};
 

@@ -2,47 +2,47 @@
 
 use super::*;
 use crate::workload::Reply;
-use crate::workload::import::{Batch, OnConflict, Row, Sort, Stage};
+use crate::workload::import::{Batch, Collection, OnConflict, Row, Stage};
 use serde_json::json;
 
 fn row(number: u64, value: i64, to: Option<u64>) -> Row {
     Row { number, value: Some(value), to, begun: false }
 }
 
-fn batch(sort: Sort, stage: Stage, rows: &[Row]) -> Batch {
-    Batch { sort, stage, on_conflict: OnConflict::Refuse, then: "then".into(), rows: rows.to_vec() }
+fn batch(collection: Collection, stage: Stage, rows: &[Row]) -> Batch {
+    Batch { collection, stage, on_conflict: OnConflict::Refuse, then: "then".into(), rows: rows.to_vec() }
 }
 
 #[test]
 fn a_circle_is_written_in_two_passes_and_a_row_that_leads_nowhere_is_refused() {
     let rows = [row(0, 1, Some(1)), row(1, 1, Some(0)), row(2, 1, Some(99)), row(0, 1, Some(1))];
-    let mut town = Town::default();
-    let whole = town.import(&batch(Sort::Station, Stage::Whole, &rows));
+    let mut tenant = Tenant::default();
+    let whole = tenant.import(&batch(Collection::Station, Stage::Whole, &rows));
     assert_eq!((whole.created, whole.waiting.len()), (0, 4));
-    let partial = town.import(&batch(Sort::Station, Stage::Partial, &rows));
+    let partial = tenant.import(&batch(Collection::Station, Stage::Partial, &rows));
     assert_eq!((partial.created, partial.there), (3, 1));
     assert_eq!(partial.waiting, BTreeMap::from([(2, true)]));
-    let last = town.import(&batch(Sort::Station, Stage::Last, &[Row { begun: true, ..rows[2].clone() }]));
+    let last = tenant.import(&batch(Collection::Station, Stage::Last, &[Row { begun: true, ..rows[2].clone() }]));
     assert_eq!(last.refused, BTreeMap::from([(0, "NOT_FOUND".into())]));
-    let seen = TownRead::of(&town);
+    let seen = TenantRead::of(&tenant);
     assert_eq!(seen.stations, BTreeMap::from([(0, (1, Some(1), Some(1))), (1, (1, Some(0), Some(0)))]));
 }
 
 #[test]
 fn what_a_broken_off_import_has_begun_is_finished_by_the_next() {
     let rows = [row(0, 5, Some(7))];
-    let mut town = Town::default();
-    town.import(&batch(Sort::Ride, Stage::Partial, &rows));
-    town.import(&batch(Sort::Station, Stage::Whole, &[row(7, 1, None)]));
-    town.import(&batch(Sort::Ride, Stage::Whole, &rows));
-    assert_eq!(TownRead::of(&town).rides, BTreeMap::from([((5, Some(7)), 1)]));
+    let mut tenant = Tenant::default();
+    tenant.import(&batch(Collection::Ride, Stage::Partial, &rows));
+    tenant.import(&batch(Collection::Station, Stage::Whole, &[row(7, 1, None)]));
+    tenant.import(&batch(Collection::Ride, Stage::Whole, &rows));
+    assert_eq!(TenantRead::of(&tenant).rides, BTreeMap::from([((5, Some(7)), 1)]));
 }
 
 /// A history of calls one after the other: what was done, and the `data` of its answer if there was one.
 fn verdict(calls: &[(ImportAction, Option<Value>)]) -> Result<(), String> {
     let mut history = History::default();
-    for (nth, (deed, data)) in calls.iter().enumerate() {
-        let action = Action::Town(Task { town: 3, deed: deed.clone() });
+    for (nth, (action, data)) in calls.iter().enumerate() {
+        let action = Action::Import(Task { tenant: 3, action: action.clone() });
         let begun = history.moment(0, 0);
         let call = history.begin(1, action.is_mutation().then(|| nth.to_string()), action, begun);
         if let Some(data) = data {
@@ -70,7 +70,7 @@ fn read(fares: &[i64]) -> (ImportAction, Option<Value>) {
 
 #[test]
 fn equal_rows_are_as_many_records_and_are_in_once() {
-    let import = || ImportAction::Import(batch(Sort::Ride, Stage::Whole, &[row(0, 5, None), row(1, 5, None)]));
+    let import = || ImportAction::Import(batch(Collection::Ride, Stage::Whole, &[row(0, 5, None), row(1, 5, None)]));
     let wrong = Err("import wrong-answer".to_owned());
     assert_eq!(verdict(&[(import(), written(2, 0)), (import(), written(0, 2)), read(&[5, 5])]), Ok(()));
     assert_eq!(verdict(&[(import(), written(2, 0)), (import(), written(2, 0)), read(&[5, 5, 5, 5])]), wrong);
@@ -80,7 +80,7 @@ fn equal_rows_are_as_many_records_and_are_in_once() {
 
 #[test]
 fn an_import_without_an_answer_may_be_done_late_or_never_and_once() {
-    let import = || ImportAction::Import(batch(Sort::Ride, Stage::Whole, &[row(0, 5, None)]));
+    let import = || ImportAction::Import(batch(Collection::Ride, Stage::Whole, &[row(0, 5, None)]));
     let wrong = Err("import wrong-answer".to_owned());
     assert_eq!(verdict(&[(import(), None), read(&[])]), Ok(()));
     assert_eq!(verdict(&[(import(), None), read(&[]), read(&[5]), (import(), written(0, 1))]), Ok(()));

@@ -1,95 +1,98 @@
-//! Imports, judged by calls and answers alone: for each town one order of all that was done to it explains every answer.
+//! The black-box checker of imports: each tenant's history must be linearizable.
 //!
 //! An import has no idempotency key: each time that it was sent it may have been done, whether it was answered or not, and changed
 //! nothing where its rows were in.
 
+mod model;
 mod search;
-mod town;
 
 use super::Violation;
-use super::oracles::{Ended, Sent};
+use super::oracles::{Completion, Invocation};
 use crate::history::{End, History};
 use crate::workload::Action;
 use crate::workload::import::{ImportAction, Task};
-use search::{Act, Operation, Search};
+use model::{ImportResult, Record, Tenant};
+use search::{Operation, Search, Transition};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use town::{ImportResult, Record, Town};
 
-/// States after which the search for an order is given up.
+/// The state limit of the search.
 const STATES_MAX: usize = 300_000;
 
-/// Checks all towns.
+/// Checks all tenants.
 ///
 /// # Errors
 /// The first whose answers no order explains.
-pub(super) fn check(history: &History, operations: &[Sent<'_, Task>]) -> Result<(), Violation> {
-    let mut towns: BTreeMap<u64, Vec<Operation>> = BTreeMap::new();
+pub(super) fn check(history: &History, operations: &[Invocation<'_, Task>]) -> Result<(), Violation> {
+    let mut tenants: BTreeMap<u64, Vec<Operation>> = BTreeMap::new();
     for sent in operations {
         let returned = match sent.ended {
-            Ended::Done(moment, ..) => Some(moment),
-            Ended::Refused => continue,
-            Ended::Unknown => None,
+            Completion::Done(moment, ..) => Some(moment),
+            Completion::Refused => continue,
+            Completion::Unknown => None,
         };
-        let act = match (&sent.what.deed, &sent.ended) {
-            (ImportAction::Import(_), _) | (ImportAction::Read, Ended::Refused | Ended::Unknown) => continue,
-            (ImportAction::Read, Ended::Done(_, data, _)) => Act::Read(TownRead::parse(data)?),
-            (deed, Ended::Done(_, data, _)) => Act::Write(deed.clone(), data["deleteRides"]["affectedCount"].as_u64()),
-            (deed, _) => Act::Write(deed.clone(), None),
+        let transition = match (&sent.what.action, &sent.ended) {
+            (ImportAction::Import(_), _) | (ImportAction::Read, Completion::Refused | Completion::Unknown) => continue,
+            (ImportAction::Read, Completion::Done(_, data, _)) => Transition::Read(TenantRead::parse(data)?),
+            (action, Completion::Done(_, data, _)) => {
+                Transition::Write(action.clone(), data["deleteRides"]["affectedCount"].as_u64())
+            }
+            (action, _) => Transition::Write(action.clone(), None),
         };
-        towns.entry(sent.what.town).or_default().push(Operation { invoked: sent.invoked, returned, act });
+        tenants.entry(sent.what.tenant).or_default().push(Operation { invoked: sent.invoked, returned, transition });
     }
     for call in &history.calls {
-        let Action::Town(Task { town, deed: ImportAction::Import(batch) }) = &call.action else { continue };
-        let (returned, told) = match (&call.end, call.ended) {
+        let Action::Import(Task { tenant, action: ImportAction::Import(batch) }) = &call.action else { continue };
+        let (returned, result) = match (&call.end, call.ended) {
             (End::Done { reply, .. }, Some(moment)) => (Some(moment.order), Some(answer(&reply.data)?)),
             (End::Refused(_), _) => continue,
             _ => (None, None),
         };
-        let operation = Operation { invoked: call.begun.order, returned, act: Act::Import(batch.clone(), told) };
-        let operations = towns.entry(*town).or_default();
+        let operation =
+            Operation { invoked: call.begun.order, returned, transition: Transition::Import(batch.clone(), result) };
+        let operations = tenants.entry(*tenant).or_default();
         // An import without an answer may be done at any later time, and again: a second one like it adds nothing.
-        let adds = |other: &Operation| other.returned.is_some() || other.act != operation.act;
+        let adds = |other: &Operation| other.returned.is_some() || other.transition != operation.transition;
         if returned.is_some() || operations.iter().all(adds) {
             operations.push(operation);
         }
     }
-    for (number, operations) in &towns {
+    for (number, operations) in &tenants {
         Search::new(operations).run(STATES_MAX).map_err(|(class, words)| {
-            let detail = format!("town {number}: {words}");
+            let detail = format!("tenant {number}: {words}");
             Violation::new("import", class, detail)
         })?;
     }
     Ok(())
 }
 
-/// What a read shows of a town. Rides have no name: equal ones are counted.
+/// The result of reading a tenant. Rides have no key, so equal ones are counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct TownRead {
+struct TenantRead {
     /// With the station that each refers to, and the one that refers to it.
     stations: BTreeMap<u64, (i64, Option<u64>, Option<u64>)>,
     rides: BTreeMap<(i64, Option<u64>), u64>,
 }
 
-impl TownRead {
-    /// What a read of this town shows.
-    fn of(town: &Town) -> TownRead {
+impl TenantRead {
+    /// What a read of this tenant shows.
+    fn of(tenant: &Tenant) -> TenantRead {
         let shown = |record: &Record| (record.value, record.to);
         let before: BTreeMap<u64, u64> =
-            town.stations.iter().filter_map(|(number, record)| Some((record.to?, *number))).collect();
+            tenant.stations.iter().filter_map(|(number, record)| Some((record.to?, *number))).collect();
         let station =
             |(number, record): (&u64, &Record)| (*number, (record.value, record.to, before.get(number).copied()));
-        let stations = town.stations.iter().map(station).collect();
+        let stations = tenant.stations.iter().map(station).collect();
         let mut rides = BTreeMap::new();
-        town.rides.values().for_each(|ride| *rides.entry(shown(ride)).or_default() += 1);
-        TownRead { stations, rides }
+        tenant.rides.values().for_each(|ride| *rides.entry(shown(ride)).or_default() += 1);
+        TenantRead { stations, rides }
     }
 
-    fn parse(data: &Value) -> Result<TownRead, Violation> {
-        let malformed = || Violation::new("import", "malformed-answer", format!("a town was read as {data}"));
+    fn parse(data: &Value) -> Result<TenantRead, Violation> {
+        let malformed = || Violation::new("import", "malformed-answer", format!("a tenant was read as {data}"));
         let nodes = |name: &str| data[name]["nodes"].as_array().filter(|nodes| data[name]["totalCount"] == nodes.len());
         let number = |station: &Value| station["name"].as_str()?.split_once('/')?.1.parse::<u64>().ok();
-        let mut seen = TownRead::default();
+        let mut seen = TenantRead::default();
         for node in nodes("stations").ok_or_else(malformed)? {
             let value = node["zone"].as_i64().ok_or_else(malformed)?;
             let value = (value, number(&node["next"]), number(&node["previous"]));

@@ -1,43 +1,43 @@
-//! The search for an order of what was done to one town: after Wing and Gong, as in `check/linear`, over the whole town as one object.
+//! The search for a linearization of one tenant's history: Wing and Gong, as in `check/linear`, with the tenant as one object.
 //!
-//! Towns are small and states repeat, so what was tried is remembered by what is ordered and what the town holds then.
+//! Tenants are small and states repeat, so visited configurations are memoized.
 
-use super::TownRead;
-use super::town::{ImportResult, Record, Town};
+use super::TenantRead;
+use super::model::{ImportResult, Record, Tenant};
 use crate::workload::import::{Batch, ImportAction};
 use std::collections::BTreeSet;
 
 /// How many of the operations that were ordered last a message names.
 const REPORTED_MAX: usize = 4;
 
-/// What was done, and answered where that says something.
+/// An action with its result, where that is known.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Act {
+pub(super) enum Transition {
     Import(Batch, Option<ImportResult>),
     /// A mutation, with the number of records that it said it deleted.
     Write(ImportAction, Option<u64>),
-    Read(TownRead),
+    Read(TenantRead),
 }
 
-/// An operation: when it was asked for, and when answered.
+/// An operation with its invocation and response times.
 #[derive(Clone, Debug)]
 pub(super) struct Operation {
     pub(super) invoked: u64,
     pub(super) returned: Option<u64>,
-    pub(super) act: Act,
+    pub(super) transition: Transition,
 }
 
-impl Act {
-    /// The town afterwards; `None` when this cannot be what was answered.
-    fn apply(&self, town: &Town) -> Option<Town> {
-        let mut next = town.clone();
+impl Transition {
+    /// The next state; `None` if the result is impossible in this state.
+    fn apply(&self, tenant: &Tenant) -> Option<Tenant> {
+        let mut next = tenant.clone();
         let fits = match self {
-            Act::Read(seen) => *seen == TownRead::of(town),
-            Act::Import(batch, told) => {
+            Transition::Read(seen) => *seen == TenantRead::of(tenant),
+            Transition::Import(batch, result) => {
                 let expected = next.import(batch);
-                told.as_ref().map_or_else(|| next != *town, |told| *told == expected)
+                result.as_ref().map_or_else(|| next != *tenant, |result| *result == expected)
             }
-            Act::Write(deed, deleted) => match deed {
+            Transition::Write(action, deleted) => match action {
                 ImportAction::OpenStation { number, zone } => {
                     next.stations.insert(*number, Record { value: *zone, ..Record::default() }).is_none()
                 }
@@ -50,9 +50,9 @@ impl Act {
                 }
                 ImportAction::DeleteRides { fare } => {
                     next.rides.retain(|_, ride| ride.value != *fare);
-                    deleted.is_none_or(|deleted| deleted == (town.rides.len() - next.rides.len()) as u64)
+                    deleted.is_none_or(|deleted| deleted == (tenant.rides.len() - next.rides.len()) as u64)
                 }
-                ImportAction::Import(_) | ImportAction::Read => unreachable!("they are acts of their own"),
+                ImportAction::Import(_) | ImportAction::Read => unreachable!("they have their own transitions"),
             },
         };
         fits.then_some(next)
@@ -64,10 +64,10 @@ pub(super) struct Search<'o> {
     /// Those that were answered first: they leave the least choice.
     operations: Vec<&'o Operation>,
     ordered: Vec<bool>,
-    tried: BTreeSet<(Vec<bool>, Town)>,
+    tried: BTreeSet<(Vec<bool>, Tenant)>,
     order: Vec<usize>,
-    /// The longest order, and what the town held then.
-    best: (Vec<usize>, Town),
+    /// The longest order, and what the tenant held then.
+    best: (Vec<usize>, Tenant),
 }
 
 impl<'o> Search<'o> {
@@ -75,7 +75,7 @@ impl<'o> Search<'o> {
         let mut operations: Vec<&Operation> = operations.iter().collect();
         operations.sort_by_key(|operation| (operation.returned.unwrap_or(u64::MAX), operation.invoked));
         let ordered = vec![false; operations.len()];
-        let (tried, order, best) = (BTreeSet::new(), Vec::new(), (Vec::new(), Town::default()));
+        let (tried, order, best) = (BTreeSet::new(), Vec::new(), (Vec::new(), Tenant::default()));
         Search { operations, ordered, tried, order, best }
     }
 
@@ -84,31 +84,31 @@ impl<'o> Search<'o> {
     /// # Errors
     /// The class of what is wrong, and words.
     pub(super) fn run(mut self, states_max: usize) -> Result<(), (&'static str, String)> {
-        if self.explore(&Town::default(), states_max) {
+        if self.explore(&Tenant::default(), states_max) {
             return Ok(());
         }
         if self.tried.len() > states_max {
             return Err(("unknown", format!("after {states_max} states no order was found")));
         }
-        Err(("wrong-answer", self.words()))
+        Err(("wrong-answer", self.describe()))
     }
 
-    fn explore(&mut self, town: &Town, states_max: usize) -> bool {
+    fn explore(&mut self, tenant: &Tenant, states_max: usize) -> bool {
         let left = (0..self.operations.len()).filter(|at| !self.ordered[*at]);
         // Whatever is asked for later comes after this one, which is answered by then.
         let Some(soonest) = left.clone().filter_map(|at| self.operations[at].returned).min() else { return true };
-        if self.tried.len() > states_max || !self.tried.insert((self.ordered.clone(), town.clone())) {
+        if self.tried.len() > states_max || !self.tried.insert((self.ordered.clone(), tenant.clone())) {
             return false;
         }
         if self.order.len() >= self.best.0.len() {
-            self.best = (self.order.clone(), town.clone());
+            self.best = (self.order.clone(), tenant.clone());
         }
         let may_come: Vec<usize> = left.filter(|at| self.operations[*at].invoked < soonest).collect();
         for at in may_come {
             let operation = self.operations[at];
-            let Some(next) = operation.act.apply(town) else { continue };
+            let Some(next) = operation.transition.apply(tenant) else { continue };
             // Each time that an import was sent it may have been done.
-            let repeats = operation.returned.is_none() && matches!(operation.act, Act::Import(..));
+            let repeats = operation.returned.is_none() && matches!(operation.transition, Transition::Import(..));
             self.ordered[at] = !repeats;
             self.order.push(at);
             if self.explore(&next, states_max) {
@@ -120,20 +120,20 @@ impl<'o> Search<'o> {
         false
     }
 
-    fn words(&self) -> String {
-        let (order, town) = &self.best;
+    fn describe(&self) -> String {
+        let (order, tenant) = &self.best;
         let ordered: BTreeSet<usize> = order.iter().copied().collect();
         let tell = |at: usize| {
-            let Operation { invoked, returned, act } = self.operations[at];
+            let Operation { invoked, returned, transition } = self.operations[at];
             let until = returned.map_or_else(|| "on".to_owned(), |returned| format!("to {returned}"));
-            format!("{act:?} (from {invoked} {until})")
+            format!("{transition:?} (from {invoked} {until})")
         };
         let last: Vec<String> = order.iter().rev().take(REPORTED_MAX).rev().map(|at| tell(*at)).collect();
         let stuck = (0..self.operations.len()).find(|at| !ordered.contains(at)).map(tell).unwrap_or_default();
         let after = if last.is_empty() { "at the beginning".into() } else { format!("after {}", last.join(", ")) };
         let (count, all) = (ordered.len(), self.operations.len());
         format!(
-            "no order explains all answers; the best explains {count} of {all}: {after} there is {town:?}, and {stuck} does not fit"
+            "no order explains all answers; the best explains {count} of {all}: {after} there is {tenant:?}, and {stuck} does not fit"
         )
     }
 }

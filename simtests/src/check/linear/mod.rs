@@ -8,7 +8,7 @@ mod search;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// One thing that is done to a register, and what it was answered.
+/// A register operation with its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Read this value.
@@ -22,14 +22,14 @@ pub enum Action {
         /// What is there since.
         to: u64,
     },
-    /// Would have swapped, but found something else than this.
+    /// A compare-and-set that did not find this value.
     Miss {
         /// What was not there.
         from: u64,
     },
 }
 
-/// An operation. One that surely did nothing is none.
+/// An operation that took effect, or may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation {
     /// Its client.
@@ -47,7 +47,7 @@ pub struct Operation {
 pub enum Verdict {
     /// There is an order that explains every answer.
     Linearizable,
-    /// There is none. How far the best one came, in words.
+    /// No linearization exists. Describes the longest prefix found.
     Broken(String),
     /// The search was given up.
     Unknown,
@@ -67,10 +67,10 @@ pub fn check(initial: u64, operations: &[Operation], steps_max: u64) -> Verdict 
 fn seen(operations: &[Operation]) -> Vec<Operation> {
     let mut left = operations.to_vec();
     loop {
-        let met: BTreeSet<u64> = left.iter().filter_map(|operation| operation.action.meets()).collect();
+        let met: BTreeSet<u64> = left.iter().filter_map(|operation| operation.action.value_read()).collect();
         let before = left.len();
         left.retain(|operation| {
-            operation.returned.is_some() || operation.action.leaves().is_some_and(|to| met.contains(&to))
+            operation.returned.is_some() || operation.action.value_written().is_some_and(|to| met.contains(&to))
         });
         if left.len() == before {
             return left;
@@ -92,7 +92,7 @@ pub fn check_all(initial: u64, registers: &BTreeMap<String, Vec<Operation>>, ste
 }
 
 impl Action {
-    /// What the register holds afterwards; `None` when this cannot be what was answered.
+    /// The register's next value; `None` if the result is impossible in this state.
     fn apply(self, state: u64) -> Option<u64> {
         match self {
             Action::Read(value) => (state == value).then_some(state),
@@ -103,7 +103,7 @@ impl Action {
     }
 
     /// The value that it found.
-    fn meets(self) -> Option<u64> {
+    fn value_read(self) -> Option<u64> {
         match self {
             Action::Read(value) | Action::Swap { from: value, .. } => Some(value),
             Action::Write(_) | Action::Miss { .. } => None,
@@ -111,7 +111,7 @@ impl Action {
     }
 
     /// The value that it wrote.
-    fn leaves(self) -> Option<u64> {
+    fn value_written(self) -> Option<u64> {
         match self {
             Action::Write(value) | Action::Swap { to: value, .. } => Some(value),
             Action::Read(_) | Action::Miss { .. } => None,
@@ -119,7 +119,7 @@ impl Action {
     }
 
     /// True when it leaves the register as it is.
-    fn only_looks(self) -> bool {
+    fn is_read_only(self) -> bool {
         matches!(self, Action::Read(_) | Action::Miss { .. })
     }
 }

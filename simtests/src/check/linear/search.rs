@@ -1,4 +1,4 @@
-//! The search for an order: takes an operation that may come next, goes on, and takes it back where that leads nowhere.
+//! A backtracking search for a linearization.
 //!
 //! The events that are left are a list in time; an operation may come next while no other has returned before it.
 
@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 /// How many of the last linearized operations a failure reports.
 const REPORTED_MAX: usize = 4;
-/// Stands before the first and after the last event.
+/// The sentinel before the first and after the last event.
 const ENDS: usize = 0;
 
 /// An event of an operation.
@@ -34,7 +34,7 @@ pub(super) struct Search {
     left: usize,
     /// The operations in order, each with the state before it.
     order: Vec<(usize, u64)>,
-    /// What was ordered and what was held then: no need to come there again.
+    /// The visited configurations: linearized operations and the register's value.
     tried: BTreeSet<(Vec<u64>, u64)>,
     /// The longest order, and what could not follow it.
     best: (Vec<(usize, u64)>, u64, usize),
@@ -42,8 +42,8 @@ pub(super) struct Search {
 
 impl Search {
     pub(super) fn new(initial: u64, operations: &[Operation]) -> Search {
-        // What changes nothing and was not answered says nothing.
-        let says_something = |operation: &&Operation| operation.returned.is_some() || !operation.action.only_looks();
+        // An unanswered read constrains nothing.
+        let says_something = |operation: &&Operation| operation.returned.is_some() || !operation.action.is_read_only();
         let operations: Vec<Operation> = operations.iter().filter(says_something).copied().collect();
         let mut events = Vec::new();
         for (number, operation) in operations.iter().enumerate() {
@@ -92,14 +92,14 @@ impl Search {
             place = match event {
                 Event::Call(number) if self.take(number) => self.next[ENDS],
                 Event::Call(_) => self.next[place],
-                // It should have been ordered by now: whatever was taken last was wrong.
+                // It returned without being linearized: backtrack.
                 Event::Return(number) => {
                     if self.order.len() >= self.best.0.len() {
                         self.best = (self.order.clone(), self.state, number);
                     }
-                    match self.take_back() {
+                    match self.backtrack() {
                         Some(number) => self.next[self.places[number].0],
-                        None => return Verdict::Broken(self.words()),
+                        None => return Verdict::Broken(self.describe()),
                     }
                 }
                 Event::Ends => unreachable!("the return of an operation that is left comes before the end"),
@@ -108,7 +108,7 @@ impl Search {
         Verdict::Unknown
     }
 
-    /// Orders an operation next, if it fits and leads to something new.
+    /// Linearizes an operation next, if it is legal and leads to an unvisited configuration.
     fn take(&mut self, number: usize) -> bool {
         let Some(state) = self.operations[number].action.apply(self.state) else { return false };
         self.flip(number);
@@ -128,7 +128,7 @@ impl Search {
     }
 
     /// Takes the last operation out of the order.
-    fn take_back(&mut self) -> Option<usize> {
+    fn backtrack(&mut self) -> Option<usize> {
         let (number, state) = self.order.pop()?;
         self.state = state;
         self.flip(number);
@@ -158,7 +158,7 @@ impl Search {
         self.previous[next] = place;
     }
 
-    fn words(&self) -> String {
+    fn describe(&self) -> String {
         let (order, state, stuck) = &self.best;
         let last: Vec<String> = order
             .iter()

@@ -3,7 +3,7 @@
 //! As in the other oracles, a mutation is one operation, however often it was sent.
 
 use crate::check::Violation;
-use crate::check::oracles::{Ended, Sent};
+use crate::check::oracles::{Completion, Invocation};
 use crate::history::{Call, End, History};
 use crate::workload::Action;
 use crate::workload::index::BALANCE;
@@ -16,7 +16,10 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The first violation of each invariant.
-pub(in crate::check) fn black_box_violations(history: &History, operations: &[Sent<'_, Operation>]) -> Vec<Violation> {
+pub(in crate::check) fn black_box_violations(
+    history: &History,
+    operations: &[Invocation<'_, Operation>],
+) -> Vec<Violation> {
     let all = [
         check_purses(operations),
         check_purse_aggregates(operations),
@@ -33,12 +36,12 @@ pub(in crate::check) fn black_box_violations(history: &History, operations: &[Se
 
 /// Every answered part of every operation.
 fn answered<'a>(
-    operations: &'a [Sent<'_, Operation>],
-) -> impl Iterator<Item = (&'a Sent<'a, Operation>, &'a Part, &'a Value)> {
+    operations: &'a [Invocation<'_, Operation>],
+) -> impl Iterator<Item = (&'a Invocation<'a, Operation>, &'a Part, &'a Value)> {
     operations.iter().flat_map(|sent| {
         let answers = match sent.ended {
-            Ended::Done(_, data, _) => sent.what.answers(data).unwrap_or_default(),
-            Ended::Refused | Ended::Unknown => Vec::new(),
+            Completion::Done(_, data, _) => sent.what.answers(data).unwrap_or_default(),
+            Completion::Refused | Completion::Unknown => Vec::new(),
         };
         sent.what.parts.iter().zip(answers).map(move |(part, answer)| (sent, part, answer))
     })
@@ -61,7 +64,7 @@ fn all_of(part: &Part, of: Table) -> Option<&Query> {
 }
 
 /// Transfers preserve the total balance, and no balance is negative.
-fn check_purses(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_purses(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, list) in answered(operations) {
         // Every filter on purses matches all of them.
         let Part::List(Query { of: Table::Purse, .. }) = part else { continue };
@@ -79,7 +82,7 @@ fn check_purses(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
 }
 
 /// Aggregates of purses show the same total, overall and summed over groups.
-fn check_purse_aggregates(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_purse_aggregates(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, answer) in answered(operations) {
         let Part::Aggregate(Aggregate { of: Table::Purse, groups, .. }) = part else { continue };
         let held = |aggregate: &Value| {
@@ -90,8 +93,8 @@ fn check_purse_aggregates(operations: &[Sent<'_, Operation>]) -> Result<(), Viol
         let by_group: Vec<(i64, i64)> =
             answer["groups"].as_array().into_iter().flatten().map(|group| held(&group["aggregate"])).collect();
         let grouped = by_group.iter().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
-        let is_whole = groups.as_ref().is_none_or(|groups| !groups.are_all() || grouped == (count, balance));
-        if balance != count * BALANCE || !is_whole {
+        let groups_add_up = groups.as_ref().is_none_or(|groups| !groups.are_all() || grouped == (count, balance));
+        if balance != count * BALANCE || !groups_add_up {
             let detail =
                 format!("{count} purses add up to {balance}, by groups to {by_group:?}; each began with {BALANCE}");
             return Err(Violation::new("index", "wrong-sum", detail));
@@ -101,7 +104,7 @@ fn check_purse_aggregates(operations: &[Sent<'_, Operation>]) -> Result<(), Viol
 }
 
 /// A sample's computed fields agree with its other fields in the same response.
-fn check_computed(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_computed(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, answer) in answered(operations) {
         let (one, many) = Table::Sample.root_fields();
         let shown: Vec<&Value> = match part {
@@ -124,7 +127,7 @@ fn check_computed(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
 }
 
 /// No write skew: a pair has records on at most one side.
-fn check_pairs(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_pairs(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     let both = |pair: &str| {
         let detail = format!("something was put on both sides of {pair}, each because there was nothing on the other");
         Err(Violation::new("index", "both-sides", detail))
@@ -166,8 +169,8 @@ struct ObservedWalk<'h> {
 
 /// Groups are written atomically, so a completed walk shows all of a group or none of it, and no record twice. It shows
 /// every group that was created before it began and not deleted.
-fn check_walks(history: &History, operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
-    let touched: Vec<(&Sent<'_, Operation>, BTreeSet<&str>)> =
+fn check_walks(history: &History, operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
+    let touched: Vec<(&Invocation<'_, Operation>, BTreeSet<&str>)> =
         operations.iter().map(|sent| (sent, groups(sent.what))).collect();
     for walked in walks(history) {
         let mut seen = BTreeMap::new();
@@ -193,7 +196,7 @@ fn check_walks(history: &History, operations: &[Sent<'_, Operation>]) -> Result<
         }
         let first_answered = walked.first.ended.map_or(u64::MAX, |moment| moment.order);
         for (sent, groups) in &touched {
-            let Ended::Done(moment, ..) = sent.ended else { continue };
+            let Completion::Done(moment, ..) = sent.ended else { continue };
             if !matches!(sent.what.parts[0], Part::Create { .. }) || moment >= walked.first.begun.order {
                 continue;
             }
@@ -202,7 +205,7 @@ fn check_walks(history: &History, operations: &[Sent<'_, Operation>]) -> Result<
                     matches!(other.what.parts[0], Part::Delete { .. })
                         && groups.contains(group)
                         && other.invoked < first_answered
-                        && !matches!(other.ended, Ended::Refused)
+                        && !matches!(other.ended, Completion::Refused)
                 });
                 if !deleted && share(of, group) > 0 && !shown.contains_key(group) {
                     let detail = format!("{group} had been there before a walk began, and was on none of its pages");
@@ -233,15 +236,15 @@ fn walks(history: &History) -> Vec<ObservedWalk<'_>> {
         let ([Part::Walk(walk)], End::Done { reply, .. }) = (&operation.parts[..], &call.end) else { continue };
         let Ok(answers) = operation.answers(&reply.data) else { continue };
         let page = nodes(answers[0]).iter().filter_map(|node| node["name"].as_str());
-        let turned = walk.is_backward()
+        let inverse = walk.is_backward()
             && walk.cursor.is_some()
             && !open.get(&call.client).is_some_and(|at| walks[*at].walk.is_backward());
         let at = match open.get(&call.client) {
-            Some(at) if walk.cursor.is_some() && !turned => *at,
+            Some(at) if walk.cursor.is_some() && !inverse => *at,
             _ => {
                 // The way back begins with what the last page of the way there showed.
-                let names = if turned { walk.seen.iter().map(String::as_str).collect() } else { Vec::new() };
-                let there = open.get(&call.client).filter(|_| turned).map(|at| walks[*at].first);
+                let names = if inverse { walk.seen.iter().map(String::as_str).collect() } else { Vec::new() };
+                let there = open.get(&call.client).filter(|_| inverse).map(|at| walks[*at].first);
                 walks.push(ObservedWalk { first: there.unwrap_or(call), walk, names, ended: false });
                 open.insert(call.client, walks.len() - 1);
                 walks.len() - 1
@@ -256,7 +259,7 @@ fn walks(history: &History) -> Vec<ObservedWalk<'_>> {
 }
 
 /// No two records of a response share a unique key, and a lookup returns a record with the requested key.
-fn check_unique_keys(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_unique_keys(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     for (_, part, answer) in answered(operations) {
         match part {
             Part::List(query) => {
@@ -288,9 +291,9 @@ fn check_unique_keys(operations: &[Sent<'_, Operation>]) -> Result<(), Violation
 }
 
 /// Where one answer shows both sides of a relation, they agree, and nothing refers to what is not there.
-fn check_inverse_relations(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_inverse_relations(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     for sent in operations {
-        let Ended::Done(_, data, _) = sent.ended else { continue };
+        let Completion::Done(_, data, _) = sent.ended else { continue };
         if sent.what.writes() {
             continue;
         }
@@ -334,7 +337,7 @@ fn check_relation(
 }
 
 /// A counter lies between the increments acknowledged before the read and those started before its end.
-fn check_counters(history: &History, operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_counters(history: &History, operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     // A read-modify-write increment is recognised by the idempotency key in its preceding read.
     let follows = |call: &Call| match &call.action {
         Action::Rows(Operation { then: Some(FollowUp::Increment { key, .. }), .. }) => Some(key.clone()),
@@ -342,13 +345,13 @@ fn check_counters(history: &History, operations: &[Sent<'_, Operation>]) -> Resu
     };
     let keys: BTreeSet<String> = history.calls.iter().filter_map(follows).collect();
     let adds = |part: &Part| matches!(part, Part::Change(change) if !change.adds.is_empty());
-    let counted = |sent: &&Sent<'_, Operation>| {
+    let counted = |sent: &&Invocation<'_, Operation>| {
         sent.key.is_some_and(|key| keys.contains(key)) || matches!(&sent.what.parts[..], [part] if adds(part))
     };
-    let increments: Vec<&Sent<'_, Operation>> = operations.iter().filter(counted).collect();
-    let of = |sent: &Sent<'_, Operation>, name: &str| matches!(&sent.what.parts[..], [Part::Change(change)] if change.name == name);
+    let increments: Vec<&Invocation<'_, Operation>> = operations.iter().filter(counted).collect();
+    let of = |sent: &Invocation<'_, Operation>, name: &str| matches!(&sent.what.parts[..], [Part::Change(change)] if change.name == name);
     for (sent, part, answer) in answered(operations) {
-        let Ended::Done(moment, ..) = sent.ended else { continue };
+        let Completion::Done(moment, ..) = sent.ended else { continue };
         let shown: Vec<&Value> = match part {
             Part::Get { of: Table::Counter, .. } if !answer.is_null() => vec![answer],
             Part::List(Query { of: Table::Counter, .. }) => nodes(answer).iter().collect(),
@@ -358,10 +361,10 @@ fn check_counters(history: &History, operations: &[Sent<'_, Operation>]) -> Resu
         for counter in shown {
             let (Some(name), Some(value)) = (counter["name"].as_str(), counter["value"].as_u64()) else { continue };
             let mine = increments.iter().filter(|increment| of(increment, name));
-            let done = |increment: &&&Sent<'_, Operation>| matches!(increment.ended, Ended::Done(moment, ..) if moment < sent.invoked);
+            let done = |increment: &&&Invocation<'_, Operation>| matches!(increment.ended, Completion::Done(moment, ..) if moment < sent.invoked);
             let least = mine.clone().filter(done).count() as u64;
             let begun =
-                mine.filter(|increment| increment.invoked < moment && !matches!(increment.ended, Ended::Refused));
+                mine.filter(|increment| increment.invoked < moment && !matches!(increment.ended, Completion::Refused));
             let most = begun.count() as u64;
             if !(least..=most).contains(&value) {
                 let detail = format!("{name} shows {value}: it had been counted up {least} times, and at most {most}");
@@ -374,20 +377,20 @@ fn check_counters(history: &History, operations: &[Sent<'_, Operation>]) -> Resu
 }
 
 /// Every tick is there once: as many as there are keys that committed.
-fn check_ticks(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
+fn check_ticks(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     let mut made: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for sent in operations {
         let [Part::Create { of: Table::Tick, rows }] = &sent.what.parts[..] else { continue };
         let known = match sent.ended {
-            Ended::Done(moment, ..) => moment,
-            Ended::Unknown => u64::MAX,
-            Ended::Refused => continue,
+            Completion::Done(moment, ..) => moment,
+            Completion::Unknown => u64::MAX,
+            Completion::Refused => continue,
         };
         made.extend(rows.iter().map(|row| (row.name.as_str(), (sent.invoked, known))));
     }
     for (sent, part, list) in answered(operations) {
         let Some(query) = all_of(part, Table::Tick) else { continue };
-        let Ended::Done(moment, ..) = sent.ended else { continue };
+        let Completion::Done(moment, ..) = sent.ended else { continue };
         let shown = names(list);
         if shown.len() != nodes(list).len() || (list["totalCount"] != shown.len() && query.counted) {
             let detail = format!("{} ticks were listed, {} of them different", nodes(list).len(), shown.len());
@@ -399,11 +402,7 @@ fn check_ticks(operations: &[Sent<'_, Operation>]) -> Result<(), Violation> {
         }
         let unheard = shown.iter().find(|name| made.get(*name).is_none_or(|(invoked, _)| *invoked > moment));
         if let Some(name) = unheard {
-            return Err(Violation::new(
-                "counter",
-                "tick-unheard-of",
-                format!("{name} was read and nobody had made it"),
-            ));
+            return Err(Violation::new("counter", "tick-unheard-of", format!("{name} was read but never created")));
         }
     }
     Ok(())

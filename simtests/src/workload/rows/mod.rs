@@ -359,7 +359,7 @@ impl Operation {
     }
 
     /// Whether it is a page of a walk.
-    pub fn turns_pages(&self) -> bool {
+    pub fn is_paginated(&self) -> bool {
         matches!(&self.parts[..], [Part::Walk(_)])
     }
 

@@ -1,6 +1,6 @@
-//! What a town should hold, and what an import of its rows should be answered: a plain map, one batch after the other.
+//! The reference model of imports: one tenant's records in plain maps, with batches applied serially.
 
-use crate::workload::import::{Batch, OnConflict, Row, Sort, Stage};
+use crate::workload::import::{Batch, Collection, OnConflict, Row, Stage};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A station or a ride.
@@ -14,9 +14,9 @@ pub struct Record {
     pub begun: bool,
 }
 
-/// All records of a town, by number.
+/// All records of a tenant, by number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Town {
+pub struct Tenant {
     /// Stations.
     pub stations: BTreeMap<u64, Record>,
     /// Rides.
@@ -42,26 +42,26 @@ pub struct ImportResult {
 
 const NOT_FOUND: &str = "NOT_FOUND";
 const BAD: &str = "BAD_USER_INPUT";
-const TAKEN: &str = "UNIQUE_VIOLATION";
+const DUPLICATE: &str = "UNIQUE_VIOLATION";
 
-impl Town {
+impl Tenant {
     /// The records of a collection.
-    pub fn all(&mut self, sort: Sort) -> &mut BTreeMap<u64, Record> {
-        match sort {
-            Sort::Station => &mut self.stations,
-            Sort::Ride => &mut self.rides,
+    pub fn all(&mut self, collection: Collection) -> &mut BTreeMap<u64, Record> {
+        match collection {
+            Collection::Station => &mut self.stations,
+            Collection::Ride => &mut self.rides,
         }
     }
 
     /// Lets a record refer to a station. A station is the next one of one other: that lets it go.
-    fn refer(&mut self, (sort, number): (Sort, u64), to: Option<u64>) {
+    fn refer(&mut self, (collection, number): (Collection, u64), to: Option<u64>) {
         let Some(to) = to else { return };
-        if sort == Sort::Station {
+        if collection == Collection::Station {
             for other in self.stations.values_mut() {
                 other.to.take_if(|there| *there == to);
             }
         }
-        if let Some(record) = self.all(sort).get_mut(&number) {
+        if let Some(record) = self.all(collection).get_mut(&number) {
             record.to = Some(to);
         }
     }
@@ -76,31 +76,36 @@ impl Town {
 
     /// Writes a batch: first rows whose records are there, then the others, each in their order.
     pub fn import(&mut self, batch: &Batch) -> ImportResult {
-        let mut import =
-            Import { town: self, batch, told: ImportResult::default(), begun: Vec::new(), counted: BTreeSet::new() };
+        let mut import = Import {
+            tenant: self,
+            batch,
+            result: ImportResult::default(),
+            begun: Vec::new(),
+            counted: BTreeSet::new(),
+        };
         let rows = (0..).zip(&batch.rows);
-        let (there, new): (Vec<_>, Vec<_>) = rows.partition(|(_, row)| import.is_there(row));
+        let (there, new): (Vec<_>, Vec<_>) = rows.partition(|(_, row)| import.exists(row));
         for (at, row) in there.into_iter().chain(new) {
-            if import.is_there(row) {
-                import.meet(at, row);
+            if import.exists(row) {
+                import.merge(at, row);
             } else if !row.begun {
                 import.create(at, row);
             } else if batch.stage != Stage::Last {
-                import.told.waiting.insert(at, true);
+                import.result.waiting.insert(at, true);
             }
         }
         for at in std::mem::take(&mut import.begun) {
             import.complete(at, &batch.rows[at as usize]);
         }
-        import.told
+        import.result
     }
 }
 
 /// A batch that is being written.
 struct Import<'t> {
-    town: &'t mut Town,
+    tenant: &'t mut Tenant,
     batch: &'t Batch,
-    told: ImportResult,
+    result: ImportResult,
     /// Rows whose records this batch has written without what they refer to.
     begun: Vec<u64>,
     /// Records that it has counted as new: a row that repeats is no other one.
@@ -108,53 +113,53 @@ struct Import<'t> {
 }
 
 impl Import<'_> {
-    fn is_there(&mut self, row: &Row) -> bool {
-        self.town.all(self.batch.sort).contains_key(&row.number)
+    fn exists(&mut self, row: &Row) -> bool {
+        self.tenant.all(self.batch.collection).contains_key(&row.number)
     }
 
     fn record(&mut self, row: &Row) -> &mut Record {
-        self.town.all(self.batch.sort).get_mut(&row.number).expect("its row was found to be there")
+        self.tenant.all(self.batch.collection).get_mut(&row.number).expect("its row was found to be there")
     }
 
     /// True when a row refers to a station that is not there.
-    fn is_early(&self, row: &Row) -> bool {
-        row.to.is_some_and(|to| !self.town.stations.contains_key(&to))
+    fn is_dangling(&self, row: &Row) -> bool {
+        row.to.is_some_and(|to| !self.tenant.stations.contains_key(&to))
     }
 
     fn refuse(&mut self, at: u64, code: &str) {
-        self.told.refused.insert(at, code.to_owned());
+        self.result.refused.insert(at, code.to_owned());
     }
 
     /// A row that refers to nothing waits, as long as anything may come.
-    fn hold(&mut self, at: u64, begun: bool) {
+    fn defer(&mut self, at: u64, begun: bool) {
         match self.batch.stage {
             Stage::Last => self.refuse(at, NOT_FOUND),
             Stage::Whole | Stage::Partial => {
-                self.told.waiting.insert(at, begun);
+                self.result.waiting.insert(at, begun);
             }
         }
     }
 
     fn count(&mut self, row: &Row) {
-        self.told.created += 1;
+        self.result.created += 1;
         self.counted.insert(row.number);
     }
 
     fn create(&mut self, at: u64, row: &Row) {
         let Some(value) = row.value else { return self.refuse(at, BAD) };
-        let begun = self.is_early(row);
+        let begun = self.is_dangling(row);
         if begun && self.batch.stage != Stage::Partial {
-            return self.hold(at, false);
+            return self.defer(at, false);
         }
-        self.town.all(self.batch.sort).insert(row.number, Record { value, to: None, begun });
-        self.town.refer((self.batch.sort, row.number), row.to.filter(|_| !begun));
+        self.tenant.all(self.batch.collection).insert(row.number, Record { value, to: None, begun });
+        self.tenant.refer((self.batch.collection, row.number), row.to.filter(|_| !begun));
         self.count(row);
         if begun {
             self.begun.push(at);
         }
     }
 
-    fn meet(&mut self, at: u64, row: &Row) {
+    fn merge(&mut self, at: u64, row: &Row) {
         if row.begun {
             return self.complete(at, row);
         }
@@ -167,42 +172,43 @@ impl Import<'_> {
             return self.complete(at, row);
         }
         // Whatever has become of a record that its source names is right.
-        let is_right = batch.sort == Sort::Ride && batch.on_conflict == OnConflict::Refuse;
+        let is_right = batch.collection == Collection::Ride && batch.on_conflict == OnConflict::Refuse;
         let is_same = row.value == Some(record.value) && (record.begun || row.to.is_none() || row.to == record.to);
         match (batch.on_conflict, row.value) {
-            (OnConflict::Ignore, _) => self.told.there += 1,
-            _ if is_same => self.told.there += 1,
+            (OnConflict::Ignore, _) => self.result.there += 1,
+            _ if is_same => self.result.there += 1,
             _ if is_right => {
-                self.told.there += 1;
-                self.told.differ += 1;
+                self.result.there += 1;
+                self.result.differ += 1;
             }
-            (OnConflict::Refuse, _) => self.refuse(at, TAKEN),
+            (OnConflict::Refuse, _) => self.refuse(at, DUPLICATE),
             (OnConflict::Update, None) => self.refuse(at, BAD),
-            (OnConflict::Update, Some(_)) if self.is_early(row) => self.hold(at, false),
+            (OnConflict::Update, Some(_)) if self.is_dangling(row) => self.defer(at, false),
             (OnConflict::Update, Some(value)) => {
                 self.record(row).value = value;
-                self.town.refer((batch.sort, row.number), row.to);
-                self.told.updated += 1;
+                self.tenant.refer((batch.collection, row.number), row.to);
+                self.result.updated += 1;
             }
         }
     }
 
     /// Lets a record refer to what its row says. In the end one that cannot goes, unless others refer to it.
     fn complete(&mut self, at: u64, row: &Row) {
-        if !self.is_early(row) {
+        if !self.is_dangling(row) {
             self.record(row).begun = false;
-            return self.town.refer((self.batch.sort, row.number), row.to);
+            return self.tenant.refer((self.batch.collection, row.number), row.to);
         }
         if self.batch.stage == Stage::Last {
-            let mut others = self.town.stations.iter().filter(|(number, _)| **number != row.number).map(|(_, one)| one);
+            let mut others =
+                self.tenant.stations.iter().filter(|(number, _)| **number != row.number).map(|(_, one)| one);
             let refers = |other: &Record| other.to == Some(row.number);
-            let is_needed = others.any(refers) || self.town.rides.values().any(refers);
-            if self.batch.sort == Sort::Ride {
-                self.town.rides.remove(&row.number);
+            let is_needed = others.any(refers) || self.tenant.rides.values().any(refers);
+            if self.batch.collection == Collection::Ride {
+                self.tenant.rides.remove(&row.number);
             } else if !is_needed {
-                self.town.close(row.number);
+                self.tenant.close(row.number);
             }
         }
-        self.hold(at, true);
+        self.defer(at, true);
     }
 }
