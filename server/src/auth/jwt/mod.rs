@@ -11,5 +11,5 @@ mod token;
 mod verifier;
 
 pub use settings::IssuerSettings;
-pub use token::{Rejection, Verified};
+pub use token::Rejection;
 pub use verifier::Verifier;

@@ -12,8 +12,8 @@ use std::time::Duration;
 use tempfile::NamedTempFile;
 use tokio_rustls::rustls;
 
-const NOW: i64 = 1_800_000_000;
-const NOW_MICROS: i64 = NOW * 1_000_000;
+const NOW: u64 = 1_800_000_000;
+const NOW_MICROS: u64 = NOW * 1_000_000;
 
 fn encode(bytes: impl AsRef<[u8]>) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
@@ -171,10 +171,10 @@ async fn a_cached_token_ends_with_its_expiry_or_its_key() {
     let (verifier, file) = verifier(&[jwk(1)]).unwrap();
     let token = valid_token(1);
     assert!(verifier.cached(&token, NOW_MICROS).is_none());
-    let expires_micros = verifier.verify(&token, NOW_MICROS).await.unwrap().expires_micros;
+    let expires_at = verifier.verify(&token, NOW_MICROS).await.unwrap().expires_at;
     verifier.advance(Duration::from_secs(600)).await;
-    assert!(verifier.cached(&token, expires_micros - 1).is_some());
-    assert!(verifier.cached(&token, expires_micros).is_none());
+    assert!(verifier.cached(&token, expires_at - 1).is_some());
+    assert!(verifier.cached(&token, expires_at).is_none());
     publish(&file, &[]);
     verifier.advance(Duration::from_secs(600)).await;
     assert_outcome(&verifier, &token, "no key").await;

@@ -7,18 +7,18 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_schema::access::{ADMIN, Claims, MONITOR};
+use vivarium_schema::auth::{Digest, Jwt};
 
 /// The usual header limit of proxies.
 pub const TOKEN_BYTES_MAX: usize = 8 << 10;
 /// The limit of OpenID Connect.
 const SUBJECT_BYTES_MAX: usize = 255;
 /// The allowed difference between the issuer's clock and this node's.
-const TOLERANCE_MICROS: i64 = 30_000_000;
+const TOLERANCE_MICROS: u64 = 30_000_000;
 /// An issuer cannot revoke a token, so long-lived ones are refused.
-const LIFETIME_MICROS_MAX: i64 = 24 * 3600 * 1_000_000;
+const LIFETIME_MICROS_MAX: u64 = 24 * 3600 * 1_000_000;
 /// Beyond any real date, and far from an overflow of microseconds.
 const SECONDS_MAX: f64 = 1e12;
 /// Header parameters that supply a key or demand an extension.
@@ -35,32 +35,17 @@ pub enum Rejection {
     KeysUnavailable,
 }
 
-/// The contents of a valid token.
-#[derive(Debug)]
-pub struct Verified {
-    /// `sub`.
-    pub subject: String,
-    /// The roles in the configured claim, except those that only API keys grant.
-    pub roles: BTreeSet<String>,
-    /// All claims.
-    pub claims: Arc<Claims>,
-    /// `iat`.
-    pub issued_micros: Option<i64>,
-    /// `exp`, plus the clock tolerance.
-    pub expires_micros: i64,
-}
-
 /// A token with acceptable claims whose signature is still unchecked.
 pub struct Unverified<'a> {
     algorithm: Algorithm,
     key_id: Option<String>,
     message: &'a str,
     signature: Vec<u8>,
-    contents: Verified,
+    contents: Jwt,
 }
 
 impl<'a> Unverified<'a> {
-    pub fn parse(token: &'a str, settings: &IssuerSettings, now_micros: i64) -> Result<Unverified<'a>, Rejection> {
+    pub fn parse(token: &'a str, settings: &IssuerSettings, now_micros: u64) -> Result<Unverified<'a>, Rejection> {
         const MALFORMED: Rejection = Invalid("malformed JWT");
         if token.len() > TOKEN_BYTES_MAX {
             return Err(Invalid("the JWT is longer than 8 KiB"));
@@ -79,7 +64,7 @@ impl<'a> Unverified<'a> {
             key_id: header.get("kid").map(|id| id.as_str().map(str::to_owned).ok_or(MALFORMED)).transpose()?,
             message,
             signature: decode(signature)?,
-            contents: check_claims(object(claims)?, settings, now_micros)?,
+            contents: check_claims(object(claims)?, Digest::of(token.as_bytes()), settings, now_micros)?,
         })
     }
 
@@ -88,7 +73,7 @@ impl<'a> Unverified<'a> {
         keys.find(self.key_id.as_deref(), self.algorithm)
     }
 
-    pub fn verify(self, keys: &KeySet) -> Result<Verified, Rejection> {
+    pub fn verify(self, keys: &KeySet) -> Result<Jwt, Rejection> {
         let key = self.key(keys).ok_or(Invalid("the issuer has no key with this kid and alg"))?;
         key.verifies(self.message.as_bytes(), &self.signature)
             .then_some(self.contents)
@@ -96,7 +81,7 @@ impl<'a> Unverified<'a> {
     }
 }
 
-fn check_claims(claims: Claims, settings: &IssuerSettings, now_micros: i64) -> Result<Verified, Rejection> {
+fn check_claims(claims: Claims, digest: Digest, settings: &IssuerSettings, now_micros: u64) -> Result<Jwt, Rejection> {
     if claims.get("iss").and_then(Value::as_str) != Some(&settings.issuer) {
         return Err(Invalid("iss is not the configured issuer"));
     }
@@ -106,26 +91,26 @@ fn check_claims(claims: Claims, settings: &IssuerSettings, now_micros: i64) -> R
     let subject = claims.get("sub").and_then(Value::as_str).filter(|sub| (1..=SUBJECT_BYTES_MAX).contains(&sub.len()));
     let subject = subject.ok_or(Invalid("sub is not a string of 1 to 255 bytes"))?.to_owned();
     let expiry = micros(&claims, "exp")?.ok_or(Invalid("exp is missing"))?;
-    let expires_micros = expiry + TOLERANCE_MICROS;
-    if now_micros >= expires_micros {
+    let expires_at = expiry + TOLERANCE_MICROS;
+    if now_micros >= expires_at {
         return Err(Invalid("the JWT has expired"));
     }
-    let issued_micros = micros(&claims, "iat")?;
-    if issued_micros.max(micros(&claims, "nbf")?).is_some_and(|start| start - TOLERANCE_MICROS > now_micros) {
+    let issued_at = micros(&claims, "iat")?;
+    if issued_at.max(micros(&claims, "nbf")?).is_some_and(|start| start > now_micros + TOLERANCE_MICROS) {
         return Err(Invalid("iat or nbf is in the future"));
     }
-    if expiry - issued_micros.unwrap_or(now_micros) > LIFETIME_MICROS_MAX + TOLERANCE_MICROS {
+    if expiry > issued_at.unwrap_or(now_micros) + LIFETIME_MICROS_MAX + TOLERANCE_MICROS {
         return Err(Invalid("the JWT is valid for more than 24 hours"));
     }
     let roles = strings(settings.roles.as_deref().and_then(|path| claim(&claims, path)));
     let roles = roles.filter(|role| ![ADMIN, MONITOR].contains(role)).map(str::to_owned).collect();
-    Ok(Verified { subject, roles, claims: Arc::new(claims), issued_micros, expires_micros })
+    Ok(Jwt { digest, subject, roles, claims: Arc::new(claims), issued_at, expires_at })
 }
 
-fn micros(claims: &Claims, name: &str) -> Result<Option<i64>, Rejection> {
+fn micros(claims: &Claims, name: &str) -> Result<Option<u64>, Rejection> {
     let Some(value) = claims.get(name) else { return Ok(None) };
     let seconds = value.as_f64().filter(|seconds| (0.0..SECONDS_MAX).contains(seconds));
-    Ok(Some((seconds.ok_or(Invalid("exp, iat or nbf is not a number of seconds"))? * 1e6) as i64))
+    Ok(Some((seconds.ok_or(Invalid("exp, iat or nbf is not a number of seconds"))? * 1e6) as u64))
 }
 
 /// The strings of a claim that holds one or a list of them.

@@ -5,14 +5,14 @@
 use super::IssuerSettings;
 use super::key_set::KeySet;
 use super::key_source::KeySource;
-use super::token::{Rejection, TOKEN_BYTES_MAX, Unverified, Verified};
+use super::token::{Rejection, TOKEN_BYTES_MAX, Unverified};
 use arc_swap::ArcSwapOption;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
-use sha2::{Digest, Sha256};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
+use vivarium_schema::auth::{Digest, Jwt};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The least time between two reads of the keys, so that invented `kid`s cannot flood the issuer.
@@ -33,7 +33,7 @@ struct Shared {
     keys: ArcSwapOption<LoadedKeys>,
     /// When the last read began. Locked for the duration of a read.
     attempted: Arc<Mutex<Option<Instant>>>,
-    cache: Cache<[u8; 32], CachedToken, TokenLength>,
+    cache: Cache<Digest, CachedToken, TokenLength>,
 }
 
 #[derive(Clone)]
@@ -46,7 +46,7 @@ struct LoadedKeys {
 
 #[derive(Clone)]
 struct CachedToken {
-    verified: Arc<Verified>,
+    verified: Arc<Jwt>,
     generation: u64,
     bytes: usize,
 }
@@ -54,8 +54,8 @@ struct CachedToken {
 #[derive(Clone)]
 struct TokenLength;
 
-impl Weighter<[u8; 32], CachedToken> for TokenLength {
-    fn weight(&self, _: &[u8; 32], token: &CachedToken) -> u64 {
+impl Weighter<Digest, CachedToken> for TokenLength {
+    fn weight(&self, _: &Digest, token: &CachedToken) -> u64 {
         token.bytes as u64
     }
 }
@@ -89,19 +89,19 @@ impl Verifier {
     }
 
     /// The contents of a token that was verified before and is still valid.
-    pub fn cached(&self, token: &str, now_micros: i64) -> Option<Arc<Verified>> {
+    pub fn cached(&self, token: &str, now_micros: u64) -> Option<Arc<Jwt>> {
         if token.len() > TOKEN_BYTES_MAX {
             return None;
         }
-        let CachedToken { verified, generation, .. } = self.0.cache.get(&digest(token))?;
-        (generation == self.keys()?.generation && now_micros < verified.expires_micros).then_some(verified)
+        let CachedToken { verified, generation, .. } = self.0.cache.get(&Digest::of(token.as_bytes()))?;
+        (generation == self.keys()?.generation && now_micros < verified.expires_at).then_some(verified)
     }
 
     /// Verifies a token. An unknown `kid` reloads the keys first.
     ///
     /// # Errors
     /// [`Rejection`].
-    pub async fn verify(&self, token: &str, now_micros: i64) -> Result<Arc<Verified>, Rejection> {
+    pub async fn verify(&self, token: &str, now_micros: u64) -> Result<Arc<Jwt>, Rejection> {
         if let Some(verified) = self.cached(token, now_micros) {
             return Ok(verified);
         }
@@ -112,7 +112,7 @@ impl Verifier {
         let keys = self.keys().ok_or(Rejection::KeysUnavailable)?;
         let verified = Arc::new(unverified.verify(&keys.set)?);
         let cached = CachedToken { verified: verified.clone(), generation: keys.generation, bytes: token.len() };
-        self.0.cache.insert(digest(token), cached);
+        self.0.cache.insert(verified.digest, cached);
         Ok(verified)
     }
 
@@ -167,8 +167,4 @@ impl Shared {
         }
         Ok(())
     }
-}
-
-fn digest(token: &str) -> [u8; 32] {
-    Sha256::digest(token).into()
 }
