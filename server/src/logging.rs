@@ -8,7 +8,7 @@ use tracing_subscriber::EnvFilter;
 /// Levels, as a filter names them.
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 /// Where events come from: parts of this program, and the libraries that log.
-const SOURCES: [&str; 8] = ["vivarium", "raft", "fjall", "lsm_tree", "sfa", "poem", "h2", "tungstenite"];
+const SOURCES: [&str; 9] = ["vivarium", "audit", "raft", "fjall", "lsm_tree", "sfa", "poem", "h2", "tungstenite"];
 
 /// Installs the process's one subscriber.
 ///
@@ -16,6 +16,8 @@ const SOURCES: [&str; 8] = ["vivarium", "raft", "fjall", "lsm_tree", "sfa", "poe
 /// A failure when the filter cannot be read.
 pub fn install(settings: &LogSettings) -> Result<(), Failure> {
     let filter = filter(&settings.filter).map_err(|message| Failure::new(Exit::Usage, message))?;
+    // The HTTP client traces the bytes that it sends, mailed tokens included.
+    let filter = filter.add_directive("ureq=off".parse().expect("the directive is valid"));
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)

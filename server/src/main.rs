@@ -20,6 +20,7 @@ mod resources;
 mod schema_file;
 mod serve;
 mod shutdown;
+mod startup_keys;
 mod state;
 mod terminal;
 

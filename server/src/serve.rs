@@ -3,12 +3,14 @@
 //! Invariant: whatever ends it, nothing acknowledged is lost; the exit code says why it ended.
 
 use crate::admin;
+use crate::auth::Providers;
 use crate::config::Settings;
 use crate::disk_space;
-use crate::http::{self, BindError, HttpService, Listener, ServiceOptions};
+use crate::http::{self, BindError, HttpService, Listener, ServiceOptions, Tls};
 use crate::resources::Resources;
 use crate::schema_file::{self, SchemaFile, StartError};
 use crate::shutdown::ShutdownSignal;
+use crate::startup_keys;
 use crate::state::AppState;
 use crate::terminal::{Exit, Failure, output};
 use std::net::SocketAddr;
@@ -17,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use vivarium_consensus::{Node, NodeOptions};
 use vivarium_schema::Database;
@@ -24,8 +27,8 @@ use vivarium_schema::database;
 use vivarium_storage::runtime::Threads;
 use vivarium_storage::{DataFolder, DatabaseId};
 
-/// A server hosts a single database.
-pub const DATABASE: DatabaseId = DatabaseId(1);
+/// The main database.
+pub const DATABASE: DatabaseId = database::MAIN;
 
 /// The retry interval for opening the database while there is no leader: a fraction of an election.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -49,6 +52,14 @@ pub type AfterStart = Box<dyn FnOnce(SocketAddr) -> Result<(), Failure> + Send>;
 /// # Errors
 /// The address, the folder or the schema file; or why the node stopped.
 pub fn run(mut settings: Settings, schema: Option<SchemaFile>, after_start: Option<AfterStart>) -> Result<(), Failure> {
+    // `demo` changes the settings after they are resolved.
+    settings.check_exposure()?;
+    if after_start.is_some() && (settings.http.tls.certificate.is_some() || settings.is_exposed()) {
+        return Err(Failure::new(
+            Exit::Usage,
+            "The demo serves plain HTTP on this machine only. Use `vivarium serve`.",
+        ));
+    }
     crate::logging::install(&settings.log)?;
     Resources::detect(&settings).apply_limits(&mut settings);
     let build = |builder: &mut tokio::runtime::Builder| {
@@ -82,12 +93,25 @@ async fn serve(
     schema: Option<SchemaFile>,
     after_start: Option<AfterStart>,
 ) -> Result<(), Failure> {
+    let tls = Tls::load(&settings.http.tls, settings.http.arrival_max())?;
+    let mut providers = Providers::load(&settings.auth.providers)?;
+    if settings.auth.dev {
+        providers.mailer.print_tokens();
+    }
+    let mut reloading: JoinSet<()> = tls.iter().cloned().map(Tls::watch).collect();
+    for verifier in providers.issuers.values() {
+        reloading.spawn(verifier.clone().keep_fresh());
+    }
     let socket = listen(settings.listen).await?;
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
-    let mut listener = Listener::open(socket, &settings.http, &options.runtime.priority_threads())
+    let mut listener = Listener::open(socket, &settings.http, tls, &options.runtime.priority_threads())
         .map_err(|error| Failure::new(Exit::Address, error.to_string()))?;
     let node = listener.refuse_during(open(&settings, options), &settings.http).await?;
-    let ended = serve_node(&settings, schema, after_start, listener, AppState::new(node.clone())).await;
+    let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
+    let metrics = listener.metrics();
+    let admin = admin::schema(state.clone(), Arc::clone(&metrics.operations));
+    let service = HttpService::new(state, admin, metrics, providers, ServiceOptions::of(&settings));
+    let ended = serve_node(&settings, schema, after_start, listener, service).await;
     // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;
     ended?;
@@ -99,19 +123,13 @@ async fn serve_node(
     schema: Option<SchemaFile>,
     after_start: Option<AfterStart>,
     listener: Listener,
-    state: AppState,
+    service: HttpService,
 ) -> Result<(), Failure> {
     let address = listener.address();
-    let options = ServiceOptions {
-        http: settings.http.clone(),
-        operation_max: Duration::from_millis(settings.limits.timeout_ms),
-        process: (state.node().runtime().random() >> 32) as u32,
-    };
-    let metrics = listener.metrics();
-    let admin = admin::schema(state.clone(), Arc::clone(&metrics.operations));
-    let service = HttpService::new(state.clone(), admin, metrics, options);
+    let state = service.state().clone();
     let (stop, stopping) = watch::channel(None);
-    let mut tasks = tokio::task::JoinSet::new();
+    let mut tasks = JoinSet::new();
+    tasks.spawn(service.clone().maintain());
     tasks.spawn(disk_space::watch(settings.data.clone(), service.metrics()));
     tasks.spawn(supervise(state.node().clone(), ShutdownSignal::install(settings.until_input_ends)?, stop.clone()));
     let shutdown_requested = shutdown_requested(stopping.clone(), service.clone());
@@ -145,7 +163,7 @@ async fn serve_node(
             }
             // A program that starts servers needs no advice.
             if !settings.until_input_ends {
-                explain_empty(address, database).await;
+                explain_empty(&url(address, settings), database).await;
             }
         }
         (Ok(()), None) => {}
@@ -203,8 +221,9 @@ async fn start(
 }
 
 async fn open_database(settings: &Settings, schema: Option<&SchemaFile>, state: &AppState) -> Result<(), StartError> {
-    let opened = Database::open(state.node().clone(), DATABASE, settings.limits.clone()).await;
+    let opened = state.databases().open_main().await;
     let database = opened.map_err(|error| StartError::of(error, |error| database_failure(&settings.data, error)))?;
+    startup_keys::secure(settings, state.databases()).await?;
     // In a cluster the other nodes answer while the schema changes, and so does this one.
     if settings.cluster.is_some() && database.served() > 0 {
         state.open(database.clone());
@@ -322,20 +341,24 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> Failure 
     Failure::new(Exit::Folder, message)
 }
 
+fn url(address: SocketAddr, settings: &Settings) -> String {
+    format!("{}://{address}", if settings.http.tls.certificate.is_some() { "https" } else { "http" })
+}
+
 /// Prints the server's URL on standard output, for scripts.
 fn announce(address: SocketAddr, settings: &Settings) -> Result<(), Failure> {
-    output::data(&format!("Vivarium {} listening on http://{address}", env!("CARGO_PKG_VERSION")))?;
+    output::data(&format!("Vivarium {} listening on {}", env!("CARGO_PKG_VERSION"), url(address, settings)))?;
     tracing::info!(%address, data = %settings.data.display(), dev = settings.dev, "serving");
     Ok(())
 }
 
 /// Prints first steps if the database is empty.
-async fn explain_empty(address: SocketAddr, database: &Database) {
+async fn explain_empty(url: &str, database: &Database) {
     if let Ok((_, 0)) = database.schema().await {
         output::print_info(&format!(
             "This database is empty. Declare its first collection in a file, schema.graphql:\n\n    \
              type Artist @collection {{\n      id: ID!\n      name: String! @unique\n    }}\n\nand apply it:\n\n    \
-             vivarium schema apply --url http://{address} schema.graphql\n\nor open http://{address} in a browser."
+             vivarium schema apply --url {url} schema.graphql\n\nor open {url} in a browser."
         ));
     }
 }

@@ -1,22 +1,38 @@
-//! State shared by all handlers: the node, and its database, which opens once the node has caught up with its cluster.
+//! State shared by all handlers: the node, and its databases, which open once the node has caught up with its cluster.
 //!
-//! Invariant: until the database is open, requests are refused with a reason and a retry hint.
+//! Invariant: until the main database is open, requests are refused with a reason and a retry hint.
 
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use vivarium_consensus::Node;
 use vivarium_schema::Database;
+use vivarium_schema::database::Databases;
+use vivarium_schema::plan::Limits;
 
-/// A node and its database. Cheap to clone.
+/// A node and its databases. Cheap to clone.
 #[derive(Clone)]
 pub struct AppState {
     node: Node,
+    databases: Databases,
+    data_dir: Arc<Path>,
     database: Arc<OnceLock<Database>>,
 }
 
 impl AppState {
     /// A node whose database is not open yet.
-    pub fn new(node: Node) -> AppState {
-        AppState { node, database: Arc::default() }
+    pub fn new(node: Node, limits: Limits, data_dir: &Path) -> AppState {
+        let databases = Databases::new(node.clone(), limits);
+        AppState { node, databases, data_dir: data_dir.into(), database: Arc::default() }
+    }
+
+    /// All databases of the cluster.
+    pub fn databases(&self) -> &Databases {
+        &self.databases
+    }
+
+    /// The data folder.
+    pub fn data_dir(&self) -> &Path {
+        &self.data_dir
     }
 
     /// The node.
@@ -24,7 +40,7 @@ impl AppState {
         &self.node
     }
 
-    /// The database, once it is open.
+    /// The main database, once it is open.
     pub fn database(&self) -> Option<&Database> {
         self.database.get()
     }

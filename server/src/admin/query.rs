@@ -94,7 +94,8 @@ impl Query {
         context: &Context<'_>,
         #[graphql(default = 20)] limit: usize,
     ) -> async_graphql::Result<Vec<OperationCost>> {
-        let operations = context.data::<Arc<QueryStats>>()?.costliest(limit.min(OPERATIONS_MAX));
+        let operations =
+            context.data::<Arc<QueryStats>>()?.costliest(database_of(context)?.id(), limit.min(OPERATIONS_MAX));
         Ok(operations.into_iter().map(OperationCost::from).collect())
     }
 

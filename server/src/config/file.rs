@@ -1,6 +1,7 @@
 //! The structure of the TOML configuration file.
 
-use super::{HttpSettings, LogFormat, PeerTlsFiles, StorageSettings};
+use super::auth::AuthFile;
+use super::{HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, StorageSettings};
 use crate::terminal::{Exit, Failure};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
@@ -17,6 +18,8 @@ pub(super) struct ConfigFile {
     pub cluster: ClusterFile,
     pub log: LogFile,
     pub http: HttpSettings,
+    pub auth: AuthFile,
+    pub rate_limits: RateLimitSettings,
     pub limits: LimitsFile,
     pub storage: StorageSettings,
 }

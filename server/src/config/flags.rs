@@ -1,6 +1,6 @@
 //! The options of `serve` and `demo`.
 
-use super::{LogFormat, PeerTlsFiles};
+use super::{ExposureFlags, LogFormat, PeerTlsFiles};
 use std::path::PathBuf;
 
 /// Settings from the command line and the environment, already merged by clap.
@@ -12,6 +12,12 @@ pub struct Flags {
     /// Where to listen; port 0 takes any free one [default: 127.0.0.1:4000]
     #[arg(long, env = "VIVARIUM_LISTEN", value_name = "ADDRESS")]
     pub listen: Option<String>,
+    /// How clients on other machines and pages of other origins reach the server
+    #[command(flatten)]
+    pub exposure: ExposureFlags,
+    /// Install the cluster admin key in this file; a new key is written there if the file does not exist
+    #[arg(long, env = "VIVARIUM_ADMIN_KEY_FILE", value_name = "FILE")]
+    pub admin_key_file: Option<PathBuf>,
     /// Where to listen for other nodes of the cluster, as HOST:PORT; a node alone needs none
     #[arg(long, env = "VIVARIUM_CLUSTER_LISTEN", value_name = "ADDRESS")]
     pub cluster_listen: Option<String>,
@@ -36,9 +42,12 @@ pub struct Flags {
     /// A configuration file (TOML)
     #[arg(long, env = "VIVARIUM_CONFIG", value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Development: apply the schema file again whenever it changes
+    /// Development: apply the schema file again whenever it changes, let pages of localhost in, and ask local tools for no key
     #[arg(long, env = "VIVARIUM_DEV", value_parser = clap::builder::BoolishValueParser::new())]
     pub dev: bool,
+    /// The access of --dev without a schema file: for the nodes of a demo
+    #[arg(long, hide = true)]
+    pub dev_access: bool,
     /// How to write the log [default: text]
     #[arg(long, env = "VIVARIUM_LOG", value_name = "FORMAT")]
     pub log: Option<LogFormat>,

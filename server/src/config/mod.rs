@@ -2,13 +2,17 @@
 //!
 //! A [`Settings`] that exists is valid.
 
+mod auth;
 mod cluster;
+mod exposure;
 mod file;
 mod flags;
 #[cfg(test)]
 mod tests;
 
+pub use auth::{AuthSettings, RateLimitSettings};
 pub use cluster::{PeerTlsFiles, cluster};
+pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::Flags;
 
 use crate::terminal::{Exit, Failure};
@@ -66,6 +70,14 @@ pub struct HttpSettings {
     pub answers_bytes_max: Option<u64>,
     /// Names besides localhost and loopback addresses that a `Host` header may hold.
     pub hosts: Vec<String>,
+    /// Origins whose pages may call the server, or `*`.
+    pub origins: Vec<String>,
+    /// All clients come through a proxy that terminates TLS.
+    pub behind_proxy: bool,
+    /// The proxies in a row that append to `X-Forwarded-For`.
+    pub proxy_hops: usize,
+    /// TLS for clients.
+    pub tls: TlsFiles,
 }
 
 impl Default for HttpSettings {
@@ -82,6 +94,10 @@ impl Default for HttpSettings {
             slow_ms: 1_000,
             answers_bytes_max: None,
             hosts: Vec::new(),
+            origins: Vec::new(),
+            behind_proxy: false,
+            proxy_hops: 1,
+            tls: TlsFiles::default(),
         }
     }
 }
@@ -158,7 +174,7 @@ pub struct LogSettings {
 pub struct Settings {
     /// The data folder.
     pub data: PathBuf,
-    /// Where to listen: loopback.
+    /// Where to listen for clients.
     pub listen: SocketAddr,
     /// Cluster networking; `None` for a standalone node.
     pub cluster: Option<ClusterOptions>,
@@ -175,6 +191,10 @@ pub struct Settings {
     pub log: LogSettings,
     /// Bounds of requests before they reach the database.
     pub http: HttpSettings,
+    /// Authentication.
+    pub auth: AuthSettings,
+    /// Limits of callers other than admins.
+    pub rate_limits: RateLimitSettings,
     /// Bounds of operations.
     pub limits: Limits,
     /// Storage resources.
@@ -185,14 +205,19 @@ impl Settings {
     /// Puts flags before the file before the defaults. `data_default` differs between `serve` and `demo`.
     ///
     /// # Errors
-    /// When the file is unreadable or invalid, or the address is invalid or not loopback.
+    /// When the file is unreadable or invalid, or an exposed server lacks a safeguard.
     pub fn resolve(flags: Flags, data_default: &str) -> Result<Settings, Failure> {
         let file = flags.config.as_deref().map(ConfigFile::read).transpose()?.unwrap_or_default();
         let listen = match flags.listen.or(file.listen) {
             None => LISTEN_DEFAULT,
             Some(text) => parse_address(&text)?,
         };
-        refuse_beyond_loopback(listen)?;
+        let dev = flags.dev || file.dev.unwrap_or(false);
+        let auth = AuthSettings {
+            dev: dev || flags.dev_access,
+            admin_key_file: flags.admin_key_file.or(file.auth.admin_key_file.clone()).map(expand_home).transpose()?,
+            providers: file.auth.providers().map_err(|message| Failure::new(Exit::Usage, message))?,
+        };
         let cluster = cluster(
             flags.cluster_listen.or(file.cluster.listen),
             flags.advertise.or(file.cluster.advertise),
@@ -205,17 +230,20 @@ impl Settings {
             cluster: with_seeds(cluster, flags.join)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?,
             schema: flags.schema.or(file.schema).map(expand_home).transpose()?,
             accept: flags.accept,
-            dev: flags.dev || file.dev.unwrap_or(false),
+            dev,
             until_input_ends: flags.until_input_ends,
             log: LogSettings {
                 format: flags.log.or(file.log.format).unwrap_or_default(),
                 filter: flags.log_filter.or(file.log.filter).unwrap_or_else(|| LOG_FILTER_DEFAULT.to_owned()),
             },
-            http: file.http,
+            http: flags.exposure.apply_to(file.http)?,
+            auth,
+            rate_limits: file.rate_limits,
             limits: file.limits.apply_to(Limits::default()),
             storage: file.storage,
         };
         settings.check()?;
+        settings.check_exposure()?;
         Ok(settings)
     }
 
@@ -236,6 +264,9 @@ impl Settings {
             ("http.connections_max", self.http.connections_max),
             ("http.requests_max", self.http.requests_max),
             ("http.long_queries_max", self.http.long_queries_max.unwrap_or(1)),
+            ("http.proxy_hops", self.http.proxy_hops),
+            ("rate_limits.hashes_max", self.rate_limits.hashes_max.map_or(1, usize::from)),
+            ("rate_limits.ipv6_prefix_bits", self.rate_limits.ipv6_prefix_bits.into()),
             ("limits.depth_max", self.limits.depth_max),
             ("limits.page_max", self.limits.page_max),
             ("limits.page_default", self.limits.page_default),
@@ -298,16 +329,4 @@ fn parse_address(text: &str) -> Result<SocketAddr, Failure> {
         let message = format!("\"{text}\" is not an address to listen on. Write it as 127.0.0.1:4000 or [::1]:4000.");
         Failure::new(Exit::Usage, message)
     })
-}
-
-fn refuse_beyond_loopback(listen: SocketAddr) -> Result<(), Failure> {
-    if listen.ip().is_loopback() {
-        return Ok(());
-    }
-    let message = format!(
-        "Refusing to listen on {listen}: this release has no access keys yet, so everyone who reaches that address could \
-         read and change all data. Listen on 127.0.0.1, and reach it from elsewhere through an SSH tunnel or a proxy \
-         that authenticates."
-    );
-    Err(Failure::new(Exit::Usage, message))
 }

@@ -1,10 +1,12 @@
 //! `/admin/graphql`, the control plane over HTTP. Only JSON by POST is accepted, which prevents cross-site requests.
 
-use super::accept::ResponseMediaType;
-use super::body;
-use super::graphql::{body_refusal, method_advice, require_json};
-use super::response::{Refusal, respond};
+use super::admission::may_mutate;
+use super::context::RequestContext;
+use super::graphql::{body_refusal, require_json};
+use super::response::{self, Refusal};
 use super::service::HttpService;
+use super::{body, guard};
+use crate::auth::Caller;
 use async_graphql_poem::GraphQLRequest;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Body, FromRequest, Request, Response};
@@ -14,27 +16,47 @@ use vivarium_schema::Code;
 const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Answers a request to the control plane.
-pub async fn handle(service: &HttpService, request: Request, request_id: String) -> Response {
+pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, Refusal> {
+    let (service, request_id) = (context.service, context.request_id);
     let client = request.remote_addr().as_socket_addr().copied();
-    match decode(service, request).await {
-        Ok(decoded) => {
-            // A schema change can outlast the connection's request timeout.
-            let exemptions = service.exemptions();
-            let _exemption = client.map(|client| exemptions.begin(client));
-            let answer = service.admin().execute(decoded).await;
-            for error in &answer.errors {
-                tracing::debug!(request_id, message = %error.message, "control plane error");
-            }
-            let body = serde_json::to_vec(&answer).expect("an answer always has a JSON form");
-            respond(StatusCode::OK, ResponseMediaType::Json, body, &request_id)
+    let decoded = decode(service, request).await?;
+    guard::try_confirm(context, &mut caller).await?;
+    // The local admin of an open database may also read without a leader: it has no credential to revoke.
+    caller.confirmed |= !caller.session.is_revocable() && !may_mutate(&decoded.query);
+    // A schema change can outlast the connection's request timeout.
+    let exemptions = service.exemptions();
+    let _exemption = client.map(|client| exemptions.begin(client));
+    let execute = |caller: Caller| {
+        let mut request = async_graphql::Request::new(&decoded.query).variables(decoded.variables.clone());
+        request.operation_name.clone_from(&decoded.operation_name);
+        service.admin().execute(request.data(caller))
+    };
+    let mut answer = execute(caller.clone()).await;
+    // An unconfirmed caller can only read the status, so the request can be repeated after waiting for an election.
+    if !caller.confirmed && caller.database.is_some() && has_error(&answer, "UNAVAILABLE") {
+        match guard::confirm(context, &mut caller).await {
+            Ok(()) => answer = execute(caller.clone()).await,
+            Err(refusal) if refusal.is_outage() => {}
+            Err(refusal) => return Err(refusal),
         }
-        Err(refusal) => refusal.into_response(ResponseMediaType::Json, &request_id),
     }
+    if has_error(&answer, "FORBIDDEN") {
+        guard::audit_refusal(context, &caller);
+    }
+    for error in &answer.errors {
+        tracing::debug!(request_id, message = %error.message, "control plane error");
+    }
+    Ok(response::json(StatusCode::OK, &answer, request_id))
+}
+
+fn has_error(answer: &async_graphql::Response, code: &str) -> bool {
+    let mut codes = answer.errors.iter().filter_map(|error| error.extensions.as_ref()?.get("code"));
+    codes.any(|found| *found == async_graphql::Value::from(code))
 }
 
 async fn decode(service: &HttpService, mut request: Request) -> Result<async_graphql::Request, Refusal> {
     if request.method() != Method::POST {
-        let message = method_advice(&request, "The control plane takes POST with JSON only.");
+        let message = "The control plane takes POST with JSON only.";
         let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
     }

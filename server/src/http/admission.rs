@@ -4,14 +4,17 @@
 //! the query is cancelled and restarts when a slot frees up. Invariant: a waiting query holds no slot, snapshot or records.
 
 use super::response::{Refusal, retry_after};
-use crate::config::HttpSettings;
+use crate::config::{HttpSettings, RateLimitSettings};
 use poem::http::{StatusCode, header};
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use vivarium_schema::Code;
+use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::WorkMeter;
 
 /// Offloaded work after which a query leaves the first and the second lane. The third lane has no budget; the second exists so
@@ -25,10 +28,20 @@ const BUSY_RETRY: Duration = Duration::from_secs(1);
 /// The lanes of one server: short requests, medium queries, long queries.
 pub struct Admission {
     lanes: [Lane; 3],
+    /// The share of each lane that public callers may hold. They need a slot of both.
+    public: [Lane; 3],
+    /// The lanes of databases with a quota of concurrent operations, by database and quota.
+    databases: Mutex<BTreeMap<(DatabaseId, u32), Arc<Lane>>>,
+}
+
+/// The right to run in a lane, until it is dropped.
+pub struct Slot<'a> {
+    _permit: SemaphorePermit<'a>,
+    public: Option<SemaphorePermit<'a>>,
 }
 
 /// A number of slots with a bounded first-in, first-out queue.
-struct Lane {
+pub struct Lane {
     slots: Semaphore,
     waiting: AtomicUsize,
     waiting_max: usize,
@@ -39,22 +52,42 @@ struct QueueEntry<'a>(&'a AtomicUsize);
 
 impl Admission {
     /// Lanes of the configured sizes.
-    pub fn new(settings: &HttpSettings) -> Admission {
+    pub fn new(settings: &HttpSettings, limits: &RateLimitSettings) -> Admission {
         let medium = settings.requests_max.div_ceil(MEDIUM_SHARE);
-        let lanes = [settings.requests_max, medium, settings.long_queries_max.unwrap_or(medium)].map(|slots| Lane {
-            slots: Semaphore::new(slots.min(Semaphore::MAX_PERMITS)),
-            waiting: AtomicUsize::new(0),
-            waiting_max: settings.requests_waiting_max,
-        });
-        Admission { lanes }
+        let sizes = [settings.requests_max, medium, settings.long_queries_max.unwrap_or(medium)];
+        let percent = if limits.public_share_percent == 0 { 100 } else { usize::from(limits.public_share_percent) };
+        let share = |whole: usize| whole.saturating_mul(percent).div_ceil(100);
+        Admission {
+            lanes: sizes.map(|slots| Lane::new(slots, settings.requests_waiting_max)),
+            public: sizes.map(|slots| Lane::new(share(slots), share(settings.requests_waiting_max))),
+            databases: Mutex::default(),
+        }
+    }
+
+    /// The lane that enforces a database's quota of concurrent operations.
+    pub fn database_lane(&self, database: DatabaseId, slots: u32) -> Arc<Lane> {
+        let mut lanes = self.databases.lock().unwrap_or_else(PoisonError::into_inner);
+        if !lanes.contains_key(&(database, slots)) {
+            lanes.retain(|_, lane| Arc::strong_count(lane) > 1);
+        }
+        let new = || Arc::new(Lane::new(slots as usize, self.lanes[0].waiting_max));
+        Arc::clone(lanes.entry((database, slots)).or_insert_with(new))
     }
 
     /// Waits for a slot in the first lane.
     ///
     /// # Errors
     /// 503 when the queue is full.
-    pub async fn admit(&self) -> Result<SemaphorePermit<'_>, Refusal> {
-        self.lanes[0].enter().await
+    pub async fn admit(&self) -> Result<Slot<'_>, Refusal> {
+        Slot::enter(&self.lanes[0], None).await
+    }
+
+    /// As [`Admission::admit`], within the share of public callers.
+    ///
+    /// # Errors
+    /// 503 when the queue is full.
+    pub async fn admit_public(&self) -> Result<Slot<'_>, Refusal> {
+        Slot::enter(&self.lanes[0], Some(&self.public[0])).await
     }
 
     /// Runs an admitted query. `start` is called again after each cancellation, so the query must have no side effects.
@@ -63,10 +96,12 @@ impl Admission {
     /// 503 when the next lane's queue is full, or `deadline` passes in it.
     pub async fn run_query<'a, F: Future>(
         &'a self,
-        mut slot: SemaphorePermit<'a>,
+        mut slot: Slot<'a>,
         deadline: Instant,
         start: impl Fn() -> F,
     ) -> Result<F::Output, Refusal> {
+        let is_public = slot.public.is_some();
+        let share = |level: usize| is_public.then(|| &self.public[level]);
         let mut level = 0;
         loop {
             {
@@ -79,17 +114,44 @@ impl Admission {
                         output = &mut query => return Ok(output),
                         () = meter.exceeds(budget) => level += 1,
                     }
-                    let Ok(next) = self.lanes[level].slots.try_acquire() else { break };
+                    let Some(next) = Slot::try_enter(&self.lanes[level], share(level)) else { break };
                     slot = next;
                 }
             }
             drop(slot);
-            slot = timeout_at(deadline, self.lanes[level].enter()).await.map_err(|_| busy())??;
+            slot = timeout_at(deadline, Slot::enter(&self.lanes[level], share(level))).await.map_err(|_| busy())??;
         }
     }
 }
 
+impl<'a> Slot<'a> {
+    async fn enter(lane: &'a Lane, share: Option<&'a Lane>) -> Result<Slot<'a>, Refusal> {
+        let public = match share {
+            Some(share) => Some(share.enter().await?),
+            None => None,
+        };
+        Ok(Slot { _permit: lane.enter().await?, public })
+    }
+
+    fn try_enter(lane: &'a Lane, share: Option<&'a Lane>) -> Option<Slot<'a>> {
+        let public = share.map(|share| share.slots.try_acquire()).transpose().ok()?;
+        Some(Slot { _permit: lane.slots.try_acquire().ok()?, public })
+    }
+}
+
 impl Lane {
+    fn new(slots: usize, waiting_max: usize) -> Lane {
+        Lane { slots: Semaphore::new(slots.min(Semaphore::MAX_PERMITS)), waiting: AtomicUsize::new(0), waiting_max }
+    }
+
+    /// Waits for a slot.
+    ///
+    /// # Errors
+    /// 503 when the queue is full, or `wait_max` passes in it.
+    pub async fn enter_within(&self, wait_max: Duration) -> Result<SemaphorePermit<'_>, Refusal> {
+        timeout(wait_max, self.enter()).await.map_err(|_| busy())?
+    }
+
     async fn enter(&self) -> Result<SemaphorePermit<'_>, Refusal> {
         if let Ok(slot) = self.slots.try_acquire() {
             return Ok(slot);
@@ -125,7 +187,6 @@ fn busy() -> Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
     use tokio::sync::watch;
     use tokio::task::{JoinHandle, yield_now};
     use vivarium_storage::runtime::offload;
@@ -134,7 +195,8 @@ mod tests {
 
     /// One slot and one waiting request in each lane.
     fn narrow() -> Arc<Admission> {
-        Arc::new(Admission::new(&HttpSettings { requests_max: 1, requests_waiting_max: 1, ..HttpSettings::default() }))
+        let settings = HttpSettings { requests_max: 1, requests_waiting_max: 1, ..HttpSettings::default() };
+        Arc::new(Admission::new(&settings, &RateLimitSettings::default()))
     }
 
     /// Starts a query that exceeds all budgets and then holds a receiver of `finish` until that is true.
@@ -188,6 +250,25 @@ mod tests {
         let _taken = admission.lanes[2].enter().await.unwrap();
         assert_eq!(long_query(&admission, &finish, Duration::ZERO).await.unwrap().unwrap_err().status, 503);
         assert_eq!(admission.lanes[2].waiting.load(Ordering::Relaxed), 0);
+    }
+
+    #[tokio::test]
+    async fn public_callers_hold_at_most_their_share() {
+        let settings = HttpSettings { requests_max: 4, requests_waiting_max: 0, ..HttpSettings::default() };
+        let admission = Admission::new(&settings, &RateLimitSettings::default());
+        let _held = admission.admit_public().await.unwrap();
+        assert!(admission.admit_public().await.is_err());
+        assert!(admission.admit().await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn a_database_at_its_quota_delays_no_other() {
+        let admission = narrow();
+        let lane = |id| admission.database_lane(DatabaseId(id), 1);
+        let busy = lane(1);
+        let _held = busy.enter().await.unwrap();
+        assert!(lane(2).enter_within(Duration::ZERO).await.is_ok());
+        assert!(lane(1).enter_within(Duration::ZERO).await.is_err());
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::accept::ResponseMediaType;
 use super::response::{REQUEST_ID, Refusal, respond, retry_after};
 use super::service::HttpService;
+use crate::auth::{Caller, Privilege};
 use crate::backup::{self, BackupRefusal};
 use poem::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Body, Request, Response};
@@ -16,7 +17,10 @@ const SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const RETRY: Duration = Duration::from_secs(30);
 
 /// Answers with a backup of all that was acknowledged until now.
-pub async fn handle(service: &HttpService, request: &Request, request_id: &str) -> Response {
+pub async fn handle(service: &HttpService, caller: &Caller, request: &Request, request_id: &str) -> Response {
+    if let Err(failure) = caller.require(Privilege::ClusterAdmin) {
+        return Refusal::from(failure).into_response(ResponseMediaType::Json, request_id);
+    }
     let site = request.headers().get(SITE).map(HeaderValue::as_bytes);
     if !matches!(site, None | Some(b"same-origin" | b"none")) {
         // A cross-site page cannot read the response, but could trigger backups repeatedly.

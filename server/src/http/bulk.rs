@@ -4,19 +4,21 @@
 //! The accepted content types cannot be sent by a cross-site form.
 
 use super::accept::ResponseMediaType;
-use super::body;
+use super::context::RequestContext;
 use super::graphql::{body_refusal, require_json};
 use super::response::{self, Refusal, respond};
 use super::service::HttpService;
+use super::{body, guard};
+use crate::auth::Caller;
 use crate::import::{preview, upload};
 use bytes::Bytes;
 use futures_util::stream;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Body, Request, Response};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::time::Duration;
 use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions};
-use vivarium_schema::{Code, Failure};
+use vivarium_schema::{Code, Database, Failure};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
 
@@ -41,17 +43,11 @@ struct Export {
 }
 
 /// Answers with all records of a collection, a line of JSON each.
-pub async fn export(service: &HttpService, request: &Request, request_id: &str) -> Response {
-    let params = request.params::<Export>().map_err(|error| bad(format!("Say which collection: {error}.")));
-    let begun = async {
-        let Export { collection, with_ids, version, links_once } = params?;
-        let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
-        service.database()?.bulk_read(&collection, options).await.map_err(refusal)
-    };
-    let read = match begun.await {
-        Ok(read) => read,
-        Err(refusal) => return refusal.into_response(ResponseMediaType::Json, request_id),
-    };
+pub async fn export(database: &Database, request: &Request, request_id: &str) -> Result<Response, Refusal> {
+    let Export { collection, with_ids, version, links_once } =
+        request.params().map_err(|error| Refusal::bad_request(format!("Say which collection: {error}.")))?;
+    let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
+    let read = database.bulk_read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
     let parts = stream::try_unfold(Some(read), |read| async move {
         let Some(mut read) = read else { return Ok(None) };
@@ -66,50 +62,52 @@ pub async fn export(service: &HttpService, request: &Request, request_id: &str) 
         response.headers_mut().insert(response::VERSION, version);
     }
     response.set_body(Body::from_bytes_stream(parts));
-    response
+    Ok(response)
 }
 
 /// Writes a batch of records and reports each rejected one.
-pub async fn import(service: &HttpService, mut request: Request, request_id: &str) -> Response {
-    let written = async {
-        only_post(&request)?;
-        require_json(request.headers())?;
-        let _slot = service.admission().admit().await?;
-        let body = body::read(&mut request, BATCH_BYTES_MAX, service.options().http.arrival_max()).await;
-        let body = body.map_err(|error| body_refusal(error, BATCH_BYTES_MAX))?;
-        let database = service.database()?.clone();
-        offload(parse_time(&body), async move {
-            let batch: BulkBatch = serde_json::from_slice(&body)
-                .map_err(|error| bad(format!("The body is no batch of records: {error}.")))?;
-            drop(body);
-            database.bulk_write(&batch).await.map_err(refusal)
-        })
-        .await
-    };
-    answered(written.await, request_id)
+pub async fn import(
+    context: &RequestContext<'_>,
+    mut caller: Caller,
+    mut request: Request,
+) -> Result<Response, Refusal> {
+    let service = context.service;
+    only_post(&request)?;
+    require_json(request.headers())?;
+    let _slot = service.admission().admit().await?;
+    let body = body::read(&mut request, BATCH_BYTES_MAX, service.options().http.arrival_max()).await;
+    let body = body.map_err(|error| body_refusal(error, BATCH_BYTES_MAX))?;
+    guard::confirm(context, &mut caller).await?;
+    let database = service.database(&caller)?.clone();
+    let written = offload(parse_time(&body), async move {
+        let batch: BulkBatch = serde_json::from_slice(&body)
+            .map_err(|error| Refusal::bad_request(format!("The body is no batch of records: {error}.")))?;
+        drop(body);
+        database.bulk_write(&batch).await.map_err(refusal)
+    });
+    Ok(response::json(StatusCode::OK, &written.await?, context.request_id))
 }
 
 /// Previews an import: columns, first rows and unresolved ambiguities.
-pub async fn read(service: &HttpService, request: Request, request_id: &str) -> Response {
-    let read = async {
-        let (file, params) = file(service, request).await?;
-        let _slot = service.admission().admit().await?;
-        let catalog = service.database()?.catalog().await.map_err(refusal)?;
-        offload(parse_time(&file), async move { preview::read(file, &catalog, &params) }).await.map_err(bad)
-    };
-    answered(read.await, request_id)
+pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: Request) -> Result<Response, Refusal> {
+    let (file, params) = file(context.service, request).await?;
+    let _slot = context.service.admission().admit().await?;
+    let catalog = context.service.database(caller)?.catalog().await.map_err(refusal)?;
+    let preview = offload(parse_time(&file), async move { preview::read(file, &catalog, &params) })
+        .await
+        .map_err(Refusal::bad_request)?;
+    Ok(response::json(StatusCode::OK, &preview, context.request_id))
 }
 
 /// Imports a file and responds with a summary.
-pub async fn upload(service: &HttpService, request: Request, request_id: &str) -> Response {
-    let written = async {
-        let (file, params) = file(service, request).await?;
-        let _slot = service.admission().admit().await?;
-        let database = service.database()?.clone();
-        let catalog = database.catalog().await.map_err(refusal)?;
-        upload::upload(file, database, catalog, params).await.map_err(bad)
-    };
-    answered(written.await, request_id)
+pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, Refusal> {
+    let (file, params) = file(context.service, request).await?;
+    let _slot = context.service.admission().admit().await?;
+    guard::confirm(context, &mut caller).await?;
+    let database = context.service.database(&caller)?.clone();
+    let catalog = database.catalog().await.map_err(refusal)?;
+    let summary = upload::upload(file, database, catalog, params).await.map_err(Refusal::bad_request)?;
+    Ok(response::json(StatusCode::OK, &summary, context.request_id))
 }
 
 /// Reads an uploaded file and its parameters.
@@ -120,19 +118,10 @@ async fn file(service: &HttpService, mut request: Request) -> Result<(Bytes, pre
         let message = "The body must be a file. Send it with Content-Type: application/octet-stream.";
         return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message));
     }
-    let params = request.params().map_err(|error| bad(format!("Say which collection and file: {error}.")))?;
+    let params =
+        request.params().map_err(|error| Refusal::bad_request(format!("Say which collection and file: {error}.")))?;
     let body = body::read(&mut request, FILE_BYTES_MAX, service.options().http.arrival_max()).await;
     Ok((body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))?, params))
-}
-
-fn answered(done: Result<impl Serialize, Refusal>, request_id: &str) -> Response {
-    match done {
-        Ok(done) => {
-            let body = serde_json::to_vec(&done).expect("numbers and texts have a JSON form");
-            respond(StatusCode::OK, ResponseMediaType::Json, body, request_id)
-        }
-        Err(refusal) => refusal.into_response(ResponseMediaType::Json, request_id),
-    }
 }
 
 fn only_post(request: &Request) -> Result<(), Refusal> {
@@ -141,10 +130,6 @@ fn only_post(request: &Request) -> Result<(), Refusal> {
     }
     let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, "Records are sent with POST.");
     Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")))
-}
-
-fn bad(message: String) -> Refusal {
-    Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
 }
 
 fn parse_time(body: &[u8]) -> Duration {

@@ -3,6 +3,7 @@
 //! Invariant: a connection closes in bounded time if its client is idle, trickles a request, or does not read its
 //! response.
 
+use super::tls::{ClientStream, Tls};
 use crate::metrics::Metrics;
 use poem::http::uri::Scheme;
 use poem::listener::Acceptor;
@@ -93,6 +94,8 @@ pub struct AcceptedConnection {
     pub stream: std::net::TcpStream,
     pub client: SocketAddr,
     pub slot: ConnectionSlot,
+    /// Set when the client has begun a TLS handshake.
+    pub tls: Option<Arc<Tls>>,
 }
 
 /// One slot of the connection limit, released on drop.
@@ -128,11 +131,11 @@ impl Acceptor for Connections {
 
     async fn accept(&mut self) -> io::Result<(Connection, LocalAddr, RemoteAddr, Scheme)> {
         // The listener closes only at shutdown; no connection follows.
-        let Some(AcceptedConnection { stream, client, slot }) = self.incoming.recv().await else {
+        let Some(AcceptedConnection { stream, client, slot, tls }) = self.incoming.recv().await else {
             return pending().await;
         };
         let connection = Connection {
-            stream: TcpStream::from_std(stream)?,
+            stream: ClientStream::new(TcpStream::from_std(stream)?, tls.as_deref()),
             client,
             exemptions: Arc::clone(&self.exemptions),
             timer: Box::pin(tokio::time::sleep(self.idle_max.min(IDLE_WHEN_FULL))),
@@ -142,14 +145,15 @@ impl Acceptor for Connections {
             request_since: None,
             slot,
         };
-        Ok((connection, self.local.clone(), RemoteAddr(client.into()), Scheme::HTTP))
+        let scheme = if tls.is_some() { Scheme::HTTPS } else { Scheme::HTTP };
+        Ok((connection, self.local.clone(), RemoteAddr(client.into()), scheme))
     }
 }
 
-/// A TCP stream with deadlines. Between the first byte of a request and the first byte of its answer lies at most
+/// A stream with deadlines. Between the first byte of a request and the first byte of its answer lies at most
 /// `request_max`, unless it is [`TimeoutExemptions`]; between any two bytes otherwise at most `idle_max`.
 pub struct Connection {
-    stream: TcpStream,
+    stream: ClientStream,
     client: SocketAddr,
     exemptions: Arc<TimeoutExemptions>,
     /// Armed for the earliest moment that a deadline can pass, and set again only when it fires: cheap for a request.
@@ -191,6 +195,13 @@ impl Connection {
         if poll.is_ready() {
             self.request_since = None;
             self.last_activity = Instant::now();
+        }
+        self.within_deadline(context, poll)
+    }
+
+    /// Fails an operation that would block beyond the deadline. With TLS, flushing and closing can block too.
+    fn within_deadline<T>(&mut self, context: &mut Context<'_>, poll: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        if poll.is_ready() {
             return poll;
         }
         self.poll_deadline(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
@@ -204,43 +215,37 @@ impl AsyncRead for Connection {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        match Pin::new(&mut self.stream).poll_read(context, buffer) {
-            Poll::Ready(Ok(())) => {
-                if buffer.filled().len() > before && self.request_since.is_none() {
-                    self.request_since = Some(Instant::now());
-                }
-                Poll::Ready(Ok(()))
-            }
-            Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
-            Poll::Pending => match self.poll_deadline(context) {
-                Poll::Ready(()) => Poll::Ready(Err(io::ErrorKind::TimedOut.into())),
-                Poll::Pending => Poll::Pending,
-            },
+        let poll = self.stream.poll(context, |stream, context| stream.poll_read(context, buffer));
+        if buffer.filled().len() > before && self.request_since.is_none() {
+            self.request_since = Some(Instant::now());
         }
+        self.within_deadline(context, poll)
     }
 }
 
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let poll = Pin::new(&mut self.stream).poll_write(context, bytes);
+        let poll = self.stream.poll(context, |stream, context| stream.poll_write(context, bytes));
         self.written(context, poll)
     }
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
+        let poll = self.stream.poll(context, |stream, context| stream.poll_flush(context));
+        self.within_deadline(context, poll)
     }
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
+        let poll = self.stream.poll(context, |stream, context| stream.poll_shutdown(context));
+        self.within_deadline(context, poll)
     }
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let poll = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
+        let poll = self.stream.poll(context, |stream, context| stream.poll_write_vectored(context, parts));
         self.written(context, poll)
     }
     fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
+        true
     }
 }
 
@@ -258,7 +263,10 @@ mod tests {
         let permit = Arc::new(Semaphore::new(1)).acquire_owned().await.unwrap();
         let (arrives, incoming) = mpsc::channel(1);
         let slot = ConnectionSlot::new(Arc::new(Metrics::default()), permit);
-        arrives.try_send(AcceptedConnection { stream: stream.into_std().unwrap(), client, slot }).ok().unwrap();
+        arrives
+            .try_send(AcceptedConnection { stream: stream.into_std().unwrap(), client, slot, tls: None })
+            .ok()
+            .unwrap();
         let mut connections = Connections {
             incoming,
             local: LocalAddr(address.into()),

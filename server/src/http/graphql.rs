@@ -5,9 +5,12 @@
 use super::accept::{self, ResponseMediaType};
 use super::admission::may_mutate;
 use super::body::{self, BodyError};
+use super::context::RequestContext;
+use super::guard;
 use super::operation::Operation;
 use super::response::{self, Refusal, TIMING, VERSION};
 use super::service::HttpService;
+use crate::auth::Caller;
 use crate::query_stats::Execution;
 use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
@@ -15,30 +18,30 @@ use std::borrow::Cow;
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::Instrument;
-use vivarium_schema::{Code, Explain, Session};
+use vivarium_schema::{Code, Database, Explain};
 use vivarium_storage::Version;
 
 /// An `Idempotency-Key` is kept with the outcome for a day, so it has a bound.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
 /// Answers a request to `/graphql`.
-pub async fn handle(service: &HttpService, mut request: Request, request_id: String) -> Response {
-    let Some(media) = accept::negotiate(accept_of(&request).as_deref()) else {
-        return not_acceptable().into_response(ResponseMediaType::Json, &request_id);
-    };
+pub async fn handle(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    mut request: Request,
+    media: Option<ResponseMediaType>,
+) -> Result<Response, Refusal> {
+    let media = media.ok_or_else(not_acceptable)?;
     if media == ResponseMediaType::Html && is_get(&request) && request.uri().query().is_none() {
-        return super::playground::home(service.nonce());
+        return Ok(super::playground::home(context.service.nonce()));
     }
     let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
-    let executed = async { execute(service, decode(service, &mut request).await?, media, &request_id).await };
-    match executed.await {
-        Ok(response) => response,
-        Err(refusal) => {
-            service.counters().refused(refusal.code);
-            tracing::debug!(request_id, code = ?refusal.code, message = %refusal.message, "request refused");
-            refusal.into_response(media, &request_id)
-        }
-    }
+    execute(context, caller, decode(context.service, &mut request).await?, media).await
+}
+
+/// The media type that `Accept` prefers; `None` if it allows none of ours.
+pub fn media_type(request: &Request) -> Option<ResponseMediaType> {
+    accept::negotiate(accept_of(request).as_deref())
 }
 
 /// Joins repeated `Accept` headers into one list.
@@ -49,7 +52,7 @@ fn accept_of(request: &Request) -> Option<Cow<'_, str>> {
 }
 
 /// HEAD is handled as GET; the HTTP library omits the body.
-fn is_get(request: &Request) -> bool {
+pub(super) fn is_get(request: &Request) -> bool {
     matches!(*request.method(), Method::GET | Method::HEAD)
 }
 
@@ -74,7 +77,7 @@ async fn decode(service: &HttpService, request: &mut Request) -> Result<vivarium
         }
         Method::GET | Method::HEAD => Operation::from_request(request)?,
         _ => {
-            let message = method_advice(request, "Send operations with POST, or queries with GET.");
+            let message = "Send operations with POST, or queries with GET.";
             let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
             return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("GET, HEAD, POST")));
         }
@@ -94,20 +97,8 @@ async fn decode(service: &HttpService, request: &mut Request) -> Result<vivarium
     })
 }
 
-/// The message for an unsupported method. A CORS preflight gets an explanation instead of `advice`.
-pub(super) fn method_advice(request: &Request, advice: &'static str) -> &'static str {
-    let is_preflight =
-        request.method() == Method::OPTIONS && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
-    if is_preflight {
-        "This browser asks whether a page of another address may call this server, and no such page may. Serve the page and \
-         /graphql from one address: let the page's development server pass /graphql on (Vite: server.proxy)."
-    } else {
-        advice
-    }
-}
-
-/// Prevents cross-site requests: browsers send JSON across origins only after a preflight, which the server always
-/// refuses.
+/// Prevents cross-site requests: browsers send JSON across origins only after a preflight, which only allowed
+/// origins pass.
 pub(super) fn require_json(headers: &HeaderMap) -> Result<(), Refusal> {
     let encoding =
         headers.get(header::CONTENT_ENCODING).filter(|name| !name.as_bytes().eq_ignore_ascii_case(b"identity"));
@@ -193,38 +184,58 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
     }
 }
 
+/// The duration and cost that a caller's operation may have.
+fn bounds(service: &HttpService, caller: &Caller, database: &Database) -> (Duration, Option<u64>) {
+    let options = service.options();
+    let public = |limit: u64| (limit > 0 && guard::is_public(caller)).then_some(limit);
+    let timeout = public(options.rate_limits.public_timeout_ms).map_or(Duration::MAX, Duration::from_millis);
+    let costs = [public(options.rate_limits.public_cost_max), database.quotas().cost];
+    (timeout.min(options.operation_max), costs.into_iter().flatten().min())
+}
+
 async fn execute(
-    service: &HttpService,
+    context: &RequestContext<'_>,
+    caller: &Caller,
     mut request: vivarium_schema::Request,
     media: ResponseMediaType,
-    request_id: &str,
 ) -> Result<Response, Refusal> {
-    let database = service.database()?;
-    let slot = service.admission().admit().await?;
+    let (service, request_id, session) = (context.service, context.request_id, &caller.session);
+    let (database, admission) = (service.database(caller)?, service.admission());
+    let (timeout, cost_max) = bounds(service, caller, database);
+    (request.timeout, request.cost_max) = (Some(timeout), cost_max);
+    let quota = database.quotas().concurrent_operations.map(|slots| admission.database_lane(database.id(), slots));
+    let _within_quota = match &quota {
+        Some(lane) => Some(lane.enter_within(timeout).await?),
+        None => None,
+    };
+    let slot = if guard::is_public(caller) { admission.admit_public().await? } else { admission.admit().await? };
     request_id.clone_into(&mut request.request_id);
     let by_get = request.read_only;
     // Explained operations stay out of the statistics: `plan` does not execute, and `analyze` is slower.
     let text = request.explain.is_none().then(|| (request.query.clone(), request.operation_name.clone()));
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
-    let session = Session::admin();
     let answer = if by_get || !may_mutate(&request.query) {
-        let deadline = began + service.options().operation_max;
+        let deadline = began + timeout;
         let start = || {
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
-            database.execute(vivarium_schema::Request { timeout, ..request.clone() }, &session)
+            database.execute(vivarium_schema::Request { timeout, ..request.clone() }, session)
         };
-        service.admission().run_query(slot, deadline, start).instrument(span.clone()).await?
+        admission.run_query(slot, deadline, start).instrument(span.clone()).await?
     } else {
         // A mutation keeps its slot: cancelling it could leave its outcome unknown.
-        database.execute(request, &session).instrument(span.clone()).await
+        database.execute(request, session).instrument(span.clone()).await
     };
     let elapsed = began.elapsed();
     service.counters().answered(answer.mutation, elapsed, &answer.errors);
+    if answer.errors.iter().any(|code| matches!(code, Code::Forbidden | Code::Unauthenticated)) {
+        guard::audit_refusal(context, caller);
+    }
     if let Some((document, name)) = text.filter(|_| is_operation(&answer)) {
         let (mutation, failed) = (answer.mutation, !answer.errors.is_empty());
         let answer_bytes = answer.body.len();
         service.operations().record(&Execution {
+            database: database.id(),
             document: &document,
             name: name.as_deref(),
             mutation,
@@ -244,8 +255,11 @@ async fn execute(
 
 /// Whether the document was valid. Invalid documents are unbounded in variety and stay out of the statistics.
 fn is_operation(answer: &vivarium_schema::Response) -> bool {
-    use Code::{GraphqlParseFailed, GraphqlValidationFailed, OperationResolutionFailure};
-    !matches!(answer.refused, Some(GraphqlParseFailed | GraphqlValidationFailed | OperationResolutionFailure))
+    use Code::{GraphqlParseFailed, GraphqlValidationFailed, OperationResolutionFailure, Unauthenticated};
+    !matches!(
+        answer.refused,
+        Some(GraphqlParseFailed | GraphqlValidationFailed | OperationResolutionFailure | Unauthenticated)
+    )
 }
 
 fn report(service: &HttpService, answer: &vivarium_schema::Response, elapsed: Duration) {

@@ -36,14 +36,22 @@ pub fn check(request: &Request, allowed: &[String]) -> Result<(), Refusal> {
     ))
 }
 
-fn without_port(value: &str) -> &str {
+/// The host and port that a request names.
+pub fn authority(request: &Request) -> Option<&str> {
+    request.uri().authority().map(|authority| authority.as_str()).or_else(|| request.header(HOST))
+}
+
+/// The host of an authority.
+pub fn without_port(value: &str) -> &str {
     match value.rsplit_once(':') {
         Some((host, port)) if !host.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) => host,
         _ => value,
     }
 }
 
-fn is_local(host: &str) -> bool {
+/// Whether a host is a name or address of loopback.
+pub fn is_local(host: &str) -> bool {
+    let host = host.strip_suffix('.').unwrap_or(host);
     if host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost") {
         return true;
     }

@@ -1,5 +1,5 @@
-//! Accepts connections on the priority threads, which neither requests nor the disk block. Liveness probes are answered
-//! there; all other connections are handed to the request threads.
+//! Accepts connections on the priority threads, which neither requests nor the disk block. Plain liveness probes are
+//! answered there; all other connections are handed to the request threads.
 //!
 //! Invariant: open connections never exceed `http.connections_max`.
 
@@ -8,6 +8,7 @@ use super::connection::{AcceptedConnection, ConnectionSlot, Connections, IDLE_WH
 use super::health;
 use super::response::Refusal;
 use super::service::HttpService;
+use super::tls::Tls;
 use crate::config::HttpSettings;
 use crate::metrics::Metrics;
 use poem::endpoint::make_sync;
@@ -18,6 +19,7 @@ use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -34,6 +36,13 @@ const BACKLOG_MAX: usize = 64;
 /// The first bytes of a liveness probe.
 const PROBES: [&[u8]; 2] = [b"GET /health/live ", b"HEAD /health/live "];
 const PROBE_BYTES_MAX: usize = PROBES[1].len();
+/// The first byte of a TLS connection.
+const TLS_HANDSHAKE: u8 = 0x16;
+/// The answer to plain HTTP on a TLS port. It is no redirect, which would hide that a token was sent unencrypted.
+const TLS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-type: text/plain\r\n\r\n\
+                              This port requires TLS. Use https:// instead of http://.\n";
+/// How much of such a request is read: closing with unread bytes would reset the connection before the answer arrives.
+const REFUSED_BYTES_MAX: u64 = 64 * 1024;
 
 /// A bound socket with its accept loop.
 pub struct Listener {
@@ -50,6 +59,7 @@ struct Router {
     probes: mpsc::Sender<AcceptedConnection>,
     others: mpsc::Sender<AcceptedConnection>,
     idle_max: Duration,
+    tls: Option<Arc<Tls>>,
 }
 
 impl Listener {
@@ -57,14 +67,19 @@ impl Listener {
     ///
     /// # Errors
     /// Those of the operating system when the listener cannot be used.
-    pub fn open(listener: TcpListener, settings: &HttpSettings, threads: &Threads) -> io::Result<Listener> {
+    pub fn open(
+        listener: TcpListener,
+        settings: &HttpSettings,
+        tls: Option<Arc<Tls>>,
+        threads: &Threads,
+    ) -> io::Result<Listener> {
         let address = listener.local_addr()?;
         let listener = listener.into_std()?;
         let listener = threads.within(|| TcpListener::from_std(listener))?;
         let metrics = Arc::new(Metrics::default());
         let (probes, probing) = mpsc::channel(BACKLOG_MAX);
         let (others, incoming) = mpsc::channel(BACKLOG_MAX);
-        let router = Router { probes, others, idle_max: settings.idle_max() };
+        let router = Router { probes, others, idle_max: settings.idle_max(), tls };
         let permits = Arc::new(Semaphore::new(settings.connections_max));
         let probing = short_connections(probing, address, settings);
         let tasks = [
@@ -168,12 +183,26 @@ impl Router {
                 Err(_) => {}
             }
         };
-        let route = if PROBES.iter().any(|probe| first[..read].starts_with(probe)) { self.probes } else { self.others };
+        let (route, tls) = if PROBES.iter().any(|probe| first[..read].starts_with(probe)) {
+            (self.probes, None)
+        } else if self.tls.is_some() && first[0] != TLS_HANDSHAKE {
+            // The connection closes whether or not the client takes the answer.
+            let _ = timeout(IDLE_WHEN_FULL, refuse_plaintext(stream)).await;
+            return;
+        } else {
+            (self.others, self.tls)
+        };
         if let Ok(stream) = stream.into_std() {
             // The receiver is dropped at shutdown.
-            let _ = route.send(AcceptedConnection { stream, client, slot }).await;
+            let _ = route.send(AcceptedConnection { stream, client, slot, tls }).await;
         }
     }
+}
+
+async fn refuse_plaintext(mut stream: TcpStream) -> io::Result<u64> {
+    stream.write_all(TLS_REQUIRED).await?;
+    stream.shutdown().await?;
+    tokio::io::copy(&mut stream.take(REFUSED_BYTES_MAX), &mut tokio::io::sink()).await
 }
 
 /// Answers the first request of each connection, and closes it: what comes next may be a request of another kind.
@@ -188,9 +217,12 @@ async fn answer_probes(connections: Connections) {
     }
 }
 
-/// Answers every request with 503, and closes all connections when the sender of `opened` is dropped.
+/// Answers all but liveness probes with 503, and closes all connections when the sender of `opened` is dropped.
 async fn refuse_requests(connections: Connections, opened: oneshot::Receiver<()>) {
-    let refuse = make_sync(|_| {
+    let refuse = make_sync(|request| {
+        if request.uri().path() == "/health/live" {
+            return health::live();
+        }
         let message = "This node has not opened its data folder yet. Its log says what it waits for.";
         Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
             .into_response(ResponseMediaType::Json, "")

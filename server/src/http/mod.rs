@@ -1,15 +1,22 @@
 //! The HTTP layer, the only folder that uses poem. It decodes, limits and responds; it makes no decisions about data.
 
 mod accept;
+mod account;
 mod admin;
 mod admission;
 mod backup;
 mod body;
 mod bulk;
+mod client_address;
 mod connection;
+mod context;
+mod cors;
+mod credential;
+mod dispatch;
 mod drain;
 mod encoding;
 mod graphql;
+mod guard;
 mod health;
 mod host;
 mod listener;
@@ -18,12 +25,15 @@ mod playground;
 mod request_id;
 mod response;
 mod response_memory;
+mod route;
 mod schema;
 mod service;
+mod tls;
 
 pub use connection::{BindError, bind};
 pub use listener::Listener;
 pub use service::{HttpService, ServiceOptions};
+pub use tls::Tls;
 
 use std::future::Future;
 use std::time::Duration;
@@ -47,5 +57,7 @@ pub async fn serve(
         drop(open);
     };
     let server = poem::Server::new_with_acceptor(connections).http2_max_concurrent_streams(STREAMS_MAX);
-    server.run_with_graceful_shutdown(service, stop, Some(drain_max)).await
+    let served = server.run_with_graceful_shutdown(service.clone(), stop, Some(drain_max)).await;
+    service.attempts().flush();
+    served
 }

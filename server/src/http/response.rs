@@ -4,9 +4,14 @@ use super::accept::ResponseMediaType;
 use poem::Response;
 use poem::http::{HeaderName, HeaderValue, StatusCode, header};
 use serde::Serialize;
+use serde_json::Value;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_schema::{Code, Timing};
+use vivarium_schema::{Abort, Code, Failure, Timing};
+
+/// `Retry-After` of an unavailable node: about one election.
+const UNAVAILABLE_RETRY: Duration = Duration::from_secs(1);
 
 /// A request that does not reach the database.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,7 +23,9 @@ pub struct Refusal {
     /// A sentence that says what to do.
     pub message: Cow<'static, str>,
     /// A header that the status calls for: `Allow`, `Accept-Post`, `Retry-After`.
-    pub header: Option<(HeaderName, HeaderValue)>,
+    pub header: Option<Box<(HeaderName, HeaderValue)>>,
+    /// Further members of `extensions`.
+    pub extra: BTreeMap<&'static str, Value>,
 }
 
 /// The answer's version, for `Prefer-Version` of a later request.
@@ -31,31 +38,74 @@ pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 impl Refusal {
     /// A refusal without a special header.
     pub fn new(status: StatusCode, code: Code, message: impl Into<Cow<'static, str>>) -> Refusal {
-        Refusal { status, code, message: message.into(), header: None }
+        Refusal { status, code, message: message.into(), header: None, extra: BTreeMap::new() }
+    }
+
+    /// A refusal whose status follows from its code, and is never 200.
+    pub fn of(code: Code, message: impl Into<Cow<'static, str>>) -> Refusal {
+        let status = match (code, status_of(code, ResponseMediaType::GraphqlResponse)) {
+            (Code::NotFound, _) => StatusCode::NOT_FOUND,
+            (Code::CheckViolation, _) => StatusCode::BAD_REQUEST,
+            (_, StatusCode::OK) => StatusCode::CONFLICT,
+            (_, status) => status,
+        };
+        let refusal = Refusal::new(status, code, message);
+        if code == Code::Unavailable {
+            refusal.with_header(header::RETRY_AFTER, retry_after(UNAVAILABLE_RETRY))
+        } else {
+            refusal
+        }
+    }
+
+    /// 400 `BAD_USER_INPUT`.
+    pub fn bad_request(message: impl Into<Cow<'static, str>>) -> Refusal {
+        Refusal::of(Code::BadUserInput, message)
+    }
+
+    /// Whether the node or its leader did not answer.
+    pub fn is_outage(&self) -> bool {
+        matches!(self.code, Code::Unavailable | Code::DeadlineExceeded)
     }
 
     /// Adds the header that the status calls for.
     pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> Refusal {
-        self.header = Some((name, value));
+        self.header = Some(Box::new((name, value)));
         self
     }
 
     /// The refusal as an answer in GraphQL's form.
     pub fn into_response(self, media: ResponseMediaType, request_id: &str) -> Response {
-        let retryable = matches!(self.code, Code::Unavailable | Code::RateLimited | Code::DeadlineExceeded);
+        let retryable = self.is_outage() || self.code == Code::RateLimited;
         let body = RefusalBody {
             errors: [RefusalError {
                 message: &self.message,
-                extensions: RefusalExtensions { code: self.code, retryable, request_id },
+                extensions: RefusalExtensions { code: self.code, retryable, request_id, extra: &self.extra },
             }],
         };
         let body = serde_json::to_vec(&body).expect("strings and a bool always have a JSON form");
         let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
         let mut response = respond(self.status, media, body, request_id);
-        if let Some((name, value)) = self.header {
+        if let Some((name, value)) = self.header.map(|header| *header) {
             response.headers_mut().insert(name, value);
         }
         response
+    }
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Refusal {
+        if failure.code == Code::InternalServerError {
+            tracing::error!(reason = failure.message, "request failed");
+            return Refusal::of(failure.code, "The server failed. Its log has the reason.");
+        }
+        let extra = failure.extra.into_iter().filter(|(name, _)| *name != "retryable").collect();
+        Refusal { extra, ..Refusal::of(failure.code, failure.message) }
+    }
+}
+
+impl From<Abort> for Refusal {
+    fn from(abort: Abort) -> Refusal {
+        abort.into_failure().into()
     }
 }
 
@@ -76,6 +126,14 @@ struct RefusalExtensions<'a> {
     code: Code,
     retryable: bool,
     request_id: &'a str,
+    #[serde(flatten)]
+    extra: &'a BTreeMap<&'static str, Value>,
+}
+
+/// An answer in JSON.
+pub fn json(status: StatusCode, body: &impl Serialize, request_id: &str) -> Response {
+    let body = serde_json::to_vec(body).expect("answers have string keys and no fallible parts");
+    respond(status, ResponseMediaType::Json, body, request_id)
 }
 
 /// An answer with the headers that all answers have.

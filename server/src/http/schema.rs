@@ -1,30 +1,17 @@
-//! `/schema.graphql`: the generated SDL, for code generators and editors, with an ETag.
+//! `/schema.graphql`: the SDL of the caller's API, for code generators and editors, with an ETag.
 
-use super::accept::ResponseMediaType;
 use super::encoding::Encoding;
 use super::response::Refusal;
-use super::service::{HttpService, text};
+use super::service::text;
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Request, Response};
 use sha2::{Digest, Sha256};
 use std::fmt::Write;
-use vivarium_schema::Code;
+use vivarium_schema::{Database, Session};
 
 /// Answers with the SDL, or with 304 when the client has it.
-pub async fn handle(service: &HttpService, request: &Request, request_id: &str) -> Response {
-    let database = match service.database() {
-        Ok(database) => database,
-        Err(refusal) => return refusal.into_response(ResponseMediaType::Json, request_id),
-    };
-    let (sdl, version) = match database.api().await {
-        Ok(api) => api,
-        Err(error) => {
-            tracing::warn!(request_id, %error, "generated schema cannot be read");
-            let message = "The schema cannot be read now. Try again later.";
-            return Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
-                .into_response(ResponseMediaType::Json, request_id);
-        }
-    };
+pub async fn handle(database: &Database, session: &Session, request: &Request) -> Result<Response, Refusal> {
+    let (sdl, version) = database.api_for(session).await?;
     let encoding = Encoding::choose(request.headers()).for_bytes(sdl.len());
     let tag = entity_tag(&sdl, version, encoding);
     let known = request.headers().get(header::IF_NONE_MATCH).and_then(|value| value.to_str().ok());
@@ -42,10 +29,10 @@ pub async fn handle(service: &HttpService, request: &Request, request_id: &str) 
     let headers = response.headers_mut();
     headers.insert(header::ETAG, HeaderValue::from_str(&tag).expect("a tag has letters and digits"));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    response
+    Ok(response)
 }
 
-/// The schema version, for readability, and a hash, because another release may generate different SDL. A strong ETag
+/// The schema version, for readability, and a hash, because the SDL differs by caller and release. A strong ETag
 /// identifies bytes, so each encoding has its own.
 fn entity_tag(sdl: &str, version: u32, encoding: Encoding) -> String {
     let mut tag = format!("\"{version}-");

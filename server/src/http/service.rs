@@ -1,26 +1,26 @@
-//! The single poem endpoint: host check and routing, without middleware.
+//! The state that all handlers share.
 
 use super::admission::Admission;
 use super::connection::TimeoutExemptions;
-use super::drain::BodyDrain;
-use super::encoding::{Encoding, encoded};
+use super::cors::Cors;
 use super::request_id::RequestIds;
-use super::response_memory::{self, ResponseMemory};
-use super::{admin, backup, bulk, graphql, health, host, playground, response, schema};
+use super::response::Refusal;
+use super::response_memory::ResponseMemory;
 use crate::admin::AdminSchema;
-use crate::config::HttpSettings;
+use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter};
+use crate::config::{HttpSettings, RateLimitSettings, Settings};
 use crate::metrics::{Counters, Metrics};
 use crate::query_stats::QueryStats;
 use crate::state::AppState;
-use poem::http::{HeaderValue, Method, StatusCode, header};
-use poem::{Endpoint, Request, Response};
+use poem::Response;
+use poem::http::{HeaderValue, StatusCode, header};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use vivarium_schema::{Code, Database};
 
-/// `Retry-After` while the node starts: about one election.
-const START_RETRY: Duration = Duration::from_secs(1);
+/// How often repeated attempts are logged.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Options of the HTTP service.
 #[derive(Clone, Debug)]
@@ -29,8 +29,28 @@ pub struct ServiceOptions {
     pub http: HttpSettings,
     /// The longest that an operation may run.
     pub operation_max: Duration,
-    /// Differs between starts of the process: the first part of request ids.
-    pub process: u32,
+    /// Limits of callers other than admins.
+    pub rate_limits: RateLimitSettings,
+    /// The allowed origins.
+    pub cors: Cors,
+    /// Other machines can reach the server.
+    pub exposed: bool,
+    /// Local callers need no key.
+    pub dev: bool,
+}
+
+impl ServiceOptions {
+    /// The part of the settings that concerns HTTP.
+    pub fn of(settings: &Settings) -> ServiceOptions {
+        ServiceOptions {
+            http: settings.http.clone(),
+            operation_max: Duration::from_millis(settings.limits.timeout_ms),
+            rate_limits: settings.rate_limits.clone(),
+            cors: Cors { origins: settings.http.origins.clone(), localhost: settings.auth.dev },
+            exposed: settings.is_exposed(),
+            dev: settings.auth.dev,
+        }
+    }
 }
 
 /// The state of all handlers. Cheap to clone.
@@ -49,20 +69,36 @@ struct Inner {
     response_memory: ResponseMemory,
     exemptions: Arc<TimeoutExemptions>,
     stopping: AtomicBool,
+    providers: Providers,
+    passwords: PasswordPool,
+    limiter: RateLimiter,
+    attempts: AttemptLog,
 }
 
 impl HttpService {
-    /// Creates the service for a node's database and control plane.
-    pub fn new(state: AppState, admin: AdminSchema, metrics: Arc<Metrics>, options: ServiceOptions) -> HttpService {
+    /// Creates the service for a node's databases and control plane.
+    pub fn new(
+        state: AppState,
+        admin: AdminSchema,
+        metrics: Arc<Metrics>,
+        providers: Providers,
+        options: ServiceOptions,
+    ) -> HttpService {
+        let process = (state.node().runtime().random() >> 32) as u32;
+        let limits = &options.rate_limits;
         let inner = Inner {
             state,
             admin,
             metrics,
-            request_ids: RequestIds::new(options.process),
-            admission: Admission::new(&options.http),
+            request_ids: RequestIds::new(process),
+            admission: Admission::new(&options.http, limits),
             response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX)),
             exemptions: Arc::default(),
             stopping: AtomicBool::new(false),
+            providers,
+            passwords: PasswordPool::new(limits.hashes_max, limits.hashes_waiting_max),
+            limiter: RateLimiter::default(),
+            attempts: AttemptLog::default(),
             options,
         };
         HttpService { inner: Arc::new(inner) }
@@ -73,22 +109,49 @@ impl HttpService {
         self.inner.stopping.store(true, Ordering::Relaxed);
     }
 
+    /// Logs repeated attempts and forgets the statistics of dropped databases, until it is dropped.
+    pub async fn maintain(self) {
+        loop {
+            tokio::time::sleep(MAINTENANCE_INTERVAL).await;
+            self.attempts().flush();
+            if let Ok(databases) = self.state().databases().list_local() {
+                self.operations().retain(|id| databases.iter().any(|info| info.id == id && info.dropped_at.is_none()));
+            }
+        }
+    }
+
     pub(super) fn is_stopping(&self) -> bool {
         self.inner.stopping.load(Ordering::Relaxed)
     }
-    pub(super) fn state(&self) -> &AppState {
+    /// The node and its databases.
+    pub fn state(&self) -> &AppState {
         &self.inner.state
     }
-    /// The database, or what to answer while it is not open.
-    pub(super) fn database(&self) -> Result<&Database, response::Refusal> {
-        self.inner.state.database().ok_or_else(|| {
-            let reason = self.inner.state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
-            let message = format!(
-                "This node cannot answer yet: {reason}. Nothing was done: ask another node, or this one again later."
-            );
-            response::Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
-                .with_header(header::RETRY_AFTER, response::retry_after(START_RETRY))
-        })
+    /// The caller's database, or what to answer while it is not open.
+    pub(super) fn database<'a>(&self, caller: &'a Caller) -> Result<&'a Database, Refusal> {
+        caller.database.as_ref().ok_or_else(|| self.not_ready())
+    }
+    pub(super) fn not_ready(&self) -> Refusal {
+        let reason = self.inner.state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
+        let message = format!(
+            "This node cannot answer yet: {reason}. Nothing was done: ask another node, or this one again later."
+        );
+        Refusal::of(Code::Unavailable, message)
+    }
+    pub(super) fn request_ids(&self) -> &RequestIds {
+        &self.inner.request_ids
+    }
+    pub(super) fn providers(&self) -> &Providers {
+        &self.inner.providers
+    }
+    pub(super) fn passwords(&self) -> &PasswordPool {
+        &self.inner.passwords
+    }
+    pub(super) fn limiter(&self) -> &RateLimiter {
+        &self.inner.limiter
+    }
+    pub(super) fn attempts(&self) -> &AttemptLog {
+        &self.inner.attempts
     }
     pub(super) fn admin(&self) -> &AdminSchema {
         &self.inner.admin
@@ -121,76 +184,6 @@ impl HttpService {
         let runtime = self.inner.state.node().runtime();
         (u128::from(runtime.random()) << 64) | u128::from(runtime.random())
     }
-
-    async fn handle(&self, request: Request) -> Response {
-        let path = request.uri().path();
-        // Health probes skip the host check: load balancers probe by address, and the result is not sensitive.
-        match path {
-            "/health/live" => return health::live(),
-            "/health/ready" => return health::ready(self),
-            _ => {}
-        }
-        let given = request.headers().get(response::REQUEST_ID).and_then(|value| value.to_str().ok());
-        let request_id = self.inner.request_ids.take(given);
-        if let Err(refusal) = host::check(&request, &self.inner.options.http.hosts) {
-            return refusal.into_response(super::accept::ResponseMediaType::Json, &request_id);
-        }
-        match path {
-            "/graphql" => graphql::handle(self, request, request_id).await,
-            "/admin/graphql" => admin::handle(self, request, request_id).await,
-            "/admin/import" => bulk::import(self, request, &request_id).await,
-            "/admin/import/file" => bulk::upload(self, request, &request_id).await,
-            "/admin/import/read" => bulk::read(self, request, &request_id).await,
-            _ if !matches!(*request.method(), Method::GET | Method::HEAD) => only_get(&request),
-            "/admin/export" => bulk::export(self, &request, &request_id).await,
-            "/admin/backup" => backup::handle(self, &request, &request_id).await,
-            "/schema.graphql" => schema::handle(self, &request, &request_id).await,
-            "/metrics" => health::metrics(self, &request),
-            "/" => playground::home(self.nonce()),
-            _ => match path.strip_prefix("/playground/") {
-                Some(path) => playground::below(path, &request, || self.nonce()).unwrap_or_else(not_found),
-                None => not_found(),
-            },
-        }
-    }
-}
-
-impl Endpoint for HttpService {
-    type Output = Response;
-
-    async fn call(&self, mut request: Request) -> poem::Result<Response> {
-        let body = BodyDrain::of(&mut request);
-        let encoding = match request.uri().path() {
-            "/graphql" | "/admin/graphql" | "/schema.graphql" => Some(Encoding::choose(request.headers())),
-            _ => None,
-        };
-        let by_get = matches!(*request.method(), Method::GET | Method::HEAD);
-        let mut response = self.handle(request).await;
-        if let Some(encoding) = encoding {
-            response = encoded(encoding, response).await;
-            if by_get {
-                response.headers_mut().append(header::VARY, HeaderValue::from_static("Accept-Encoding"));
-            }
-        }
-        response = response_memory::attach(response).await;
-        if let Some(body) = body {
-            body.drain(self.inner.options.http.arrival_max()).await;
-        }
-        Ok(response)
-    }
-}
-
-fn only_get(request: &Request) -> Response {
-    let mut response = text(StatusCode::METHOD_NOT_ALLOWED, format!("{} only takes GET.\n", request.uri().path()));
-    response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
-    response
-}
-
-fn not_found() -> Response {
-    text(
-        StatusCode::NOT_FOUND,
-        "There is nothing here. Try /graphql, /schema.graphql, /admin/graphql, /health/ready, /metrics, or / in a browser.\n",
-    )
 }
 
 pub(super) fn text(status: StatusCode, body: impl Into<String>) -> Response {

@@ -1,4 +1,4 @@
-//! Per-operation statistics of the data plane, keyed by normalized document.
+//! Per-operation statistics of the data plane, keyed by database and normalized document.
 //!
 //! Literals are stripped, see [`normalize`]. The statistics are bounded, local to the node and not persisted.
 
@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use vivarium_storage::DatabaseId;
 
-/// The most operations tracked. On overflow, the eighth with the least total time is evicted.
+/// The most operations tracked per database. On overflow, the eighth with the least total time is evicted.
 const OPERATIONS_MAX: usize = 512;
 /// The size of the cache from raw to normalized documents.
 const TEXTS_MAX: usize = 4_096;
@@ -21,7 +22,7 @@ const DOCUMENT_BYTES_MAX: usize = 8 * 1024;
 /// The operations that this node has executed since it started.
 #[derive(Default)]
 pub struct QueryStats {
-    entries: Mutex<Entries>,
+    entries: Mutex<BTreeMap<DatabaseId, Entries>>,
 }
 
 #[derive(Default)]
@@ -34,6 +35,8 @@ struct Entries {
 
 /// One execution.
 pub struct Execution<'a> {
+    /// The database that executed it.
+    pub database: DatabaseId,
     /// The text of the document.
     pub document: &'a str,
     /// Which of its operations.
@@ -76,25 +79,31 @@ impl QueryStats {
     /// Records an execution.
     pub fn record(&self, call: &Execution<'_>) {
         let text = hash(call.document, call.name);
-        if let Some(operation) = self.lock().lookup(text) {
+        if let Some(operation) = self.lock().entry(call.database).or_default().lookup(text) {
             return operation.add(call);
         }
         // Normalized outside the lock, which every request takes.
         let document = normalize::strip_literals(call.document);
         let shape = hash(&document, call.name);
         let operation = OperationStats::new(document, call);
-        self.lock().insert(text, shape, operation).add(call);
+        self.lock().entry(call.database).or_default().insert(text, shape, operation).add(call);
     }
 
-    /// The operations that took the most time, the costliest first.
-    pub fn costliest(&self, limit: usize) -> Vec<OperationStats> {
-        let entries = self.lock();
+    /// A database's operations that took the most time, the costliest first.
+    pub fn costliest(&self, database: DatabaseId, limit: usize) -> Vec<OperationStats> {
+        let databases = self.lock();
+        let Some(entries) = databases.get(&database) else { return Vec::new() };
         let mut all: Vec<&OperationStats> = entries.operations.values().collect();
         all.sort_by_key(|operation| std::cmp::Reverse(operation.total));
         all.into_iter().take(limit).cloned().collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Entries> {
+    /// Forgets the databases that `exists` rejects.
+    pub fn retain(&self, exists: impl Fn(DatabaseId) -> bool) {
+        self.lock().retain(|database, _| exists(*database));
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<DatabaseId, Entries>> {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -171,9 +180,11 @@ fn evict_cheapest(operations: &mut BTreeMap<u64, OperationStats>) {
 mod tests {
     use super::*;
 
+    const MAIN: DatabaseId = DatabaseId(1);
+
     fn call(document: &str, millis: u64) -> Execution<'_> {
         let elapsed = Duration::from_millis(millis);
-        Execution { document, name: None, mutation: false, failed: false, elapsed, answer_bytes: 10 }
+        Execution { database: MAIN, document, name: None, mutation: false, failed: false, elapsed, answer_bytes: 10 }
     }
 
     #[test]
@@ -183,7 +194,7 @@ mod tests {
             operations.record(&call(&format!("{{ product(by: {{ id: \"{id}\" }}) {{ title }} }}"), millis));
         }
         operations.record(&Execution { failed: true, ..call("{ products { totalCount } }", 1) });
-        let found = operations.costliest(10);
+        let found = operations.costliest(MAIN, 10);
         let seen: Vec<_> = found.iter().map(|found| (found.document.as_str(), found.calls, found.failures)).collect();
         let (one, other) = ("{ product(by: { id: \"\" }) { title } }", "{ products { totalCount } }");
         assert_eq!(seen, [(one, 3, 0), (other, 1, 1)]);
@@ -193,7 +204,7 @@ mod tests {
             found[0].percentile(50) >= Duration::from_millis(6) && found[0].percentile(50) < Duration::from_millis(8)
         );
         assert_eq!(found[0].percentile(99), Duration::from_millis(40));
-        assert_eq!(operations.costliest(1).len(), 1);
+        assert_eq!(operations.costliest(MAIN, 1).len(), 1);
     }
 
     #[test]
@@ -203,14 +214,15 @@ mod tests {
         for name in ["A", "B", "A"] {
             operations.record(&Execution { name: Some(name), ..call(document, 1) });
         }
-        let found: Vec<_> = operations.costliest(10).into_iter().map(|found| (found.name, found.calls)).collect();
+        let found: Vec<_> = operations.costliest(MAIN, 10).into_iter().map(|found| (found.name, found.calls)).collect();
         assert_eq!(found, [(Some("A".to_owned()), 2), (Some("B".to_owned()), 1)]);
     }
 
     #[test]
     fn concurrent_first_executions_are_all_counted() {
         let operations = QueryStats::default();
-        let mut entries = operations.lock();
+        let mut databases = operations.lock();
+        let entries = databases.entry(MAIN).or_default();
         entries.shapes = (1..TEXTS_MAX as u64).map(|text| (text, 1)).collect();
         // All of them miss the cache, because none has filled it yet.
         let call = call("{ met }", 3);
@@ -219,8 +231,9 @@ mod tests {
         }
         assert_eq!(entries.lookup(0).map(|operation| operation.calls), Some(3));
         assert_eq!(entries.shapes.len(), TEXTS_MAX, "only the first of them was new");
-        drop(entries);
-        let found: Vec<_> = operations.costliest(10).into_iter().map(|found| (found.document, found.total)).collect();
+        drop(databases);
+        let found: Vec<_> =
+            operations.costliest(MAIN, 10).into_iter().map(|found| (found.document, found.total)).collect();
         assert_eq!(found, [("{ met }".to_owned(), Duration::from_millis(9))]);
     }
 
@@ -232,19 +245,18 @@ mod tests {
             operations.record(&call(&format!("{{ once{number} }}"), 1));
             operations.record(&call("{ often }", 1));
         }
-        let found = operations.costliest(usize::MAX);
+        let found = operations.costliest(MAIN, usize::MAX);
         assert!(found.len() <= OPERATIONS_MAX);
         let first: Vec<_> = found.iter().take(2).map(|found| (found.document.as_str(), found.calls)).collect();
         assert_eq!(first, [("{ often }", 3 * TEXTS_MAX as u64), ("{ slow }", 1)]);
-        let entries = operations.entries.lock().unwrap();
-        assert!(entries.shapes.len() <= TEXTS_MAX);
+        assert!(operations.lock()[&MAIN].shapes.len() <= TEXTS_MAX);
     }
 
     #[test]
     fn long_documents_are_truncated() {
         let operations = QueryStats::default();
         operations.record(&call(&format!("{{ {} }}", "field ".repeat(10_000)), 1));
-        let found = operations.costliest(1);
+        let found = operations.costliest(MAIN, 1);
         assert!(found[0].cut);
         assert_eq!(found[0].document.len(), DOCUMENT_BYTES_MAX);
     }

@@ -50,21 +50,8 @@ pub fn vivarium() -> Command {
 
 /// A command that sees nothing of the settings that a developer may have.
 fn without_settings(mut command: Command) -> Command {
-    for name in [
-        "DATA",
-        "LISTEN",
-        "SCHEMA",
-        "CONFIG",
-        "DEV",
-        "LOG",
-        "LOG_FILTER",
-        "URL",
-        "CLUSTER_LISTEN",
-        "ADVERTISE",
-        "JOIN",
-        "TOKEN",
-    ] {
-        command.env_remove(format!("VIVARIUM_{name}"));
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VIVARIUM_")) {
+        command.env_remove(name);
     }
     command
 }
@@ -140,13 +127,10 @@ impl Server {
 
     /// Starts what serves, in a network namespace if one is named.
     pub fn launch(mut program: Command, namespace: Option<&str>) -> Result<Server, (ExitStatus, String)> {
-        let mut child = program
-            .args(["--listen", "127.0.0.1:0"])
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        if !program.get_args().any(|argument| argument == "--listen") {
+            program.args(["--listen", "127.0.0.1:0"]);
+        }
+        let mut child = program.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let mut words = BufReader::new(child.stderr.take().unwrap());
         let (sender, stderr) = channel();
         std::thread::spawn(move || {
@@ -159,11 +143,11 @@ impl Server {
         });
         let mut said = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut said).unwrap();
-        let Some(url) = said.trim().rsplit(' ').next().filter(|url| url.starts_with("http://")) else {
+        let Some(url) = said.trim().rsplit(' ').next().filter(|url| url.contains("://")) else {
             let status = child.wait().unwrap();
             return Err((status, stderr.iter().collect()));
         };
-        let endpoint = Endpoint::new(url.trim_start_matches("http://"), namespace);
+        let endpoint = Endpoint::new(&url.split_once("://").unwrap().1.replace("0.0.0.0", "127.0.0.1"), namespace);
         Ok(Server { child, url: url.to_owned(), endpoint, stderr: Mutex::new(stderr) })
     }
 
@@ -242,6 +226,26 @@ impl Server {
         self.send(&request(method, path, headers, body)).unwrap()
     }
 
+    /// A POST of JSON, optionally with a bearer token.
+    pub fn post(&self, path: &str, token: Option<&str>, body: &Value) -> Reply {
+        self.call(path, token, &[], Some(body))
+    }
+
+    /// A GET, optionally with a bearer token.
+    pub fn get(&self, path: &str, token: Option<&str>) -> Reply {
+        self.call(path, token, &[], None)
+    }
+
+    /// [`Server::post`] or, without a body, [`Server::get`], with further headers.
+    pub fn call(&self, path: &str, token: Option<&str>, headers: &[(&str, &str)], body: Option<&Value>) -> Reply {
+        let bearer = token.map(|token| format!("Bearer {token}"));
+        let mut headers = headers.to_vec();
+        headers.extend(bearer.as_deref().map(|bearer| ("authorization", bearer)));
+        let Some(body) = body else { return self.request("GET", path, &headers, b"") };
+        headers.push(("content-type", "application/json"));
+        self.request("POST", path, &headers, body.to_string().as_bytes())
+    }
+
     /// A query or mutation, and the whole answer.
     pub fn ask(&self, query: &str, variables: Value) -> Value {
         self.try_ask(query, variables).unwrap()
@@ -289,12 +293,12 @@ pub fn request(method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) 
 #[derive(Debug)]
 pub struct Reply {
     pub status: u16,
-    head: String,
+    pub head: String,
     pub body: Vec<u8>,
 }
 
 impl Reply {
-    fn read(mut stream: TcpStream) -> std::io::Result<Reply> {
+    pub fn read(mut stream: impl Read) -> std::io::Result<Reply> {
         let mut bytes = Vec::new();
         stream.read_to_end(&mut bytes)?;
         let end = bytes.windows(4).position(|window| window == b"\r\n\r\n");

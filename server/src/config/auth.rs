@@ -1,0 +1,88 @@
+//! Settings of authentication and of the rate limits.
+
+use crate::auth::ProviderSettings;
+use crate::auth::jwt::IssuerSettings;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use vivarium_schema::database::MAIN_NAME;
+
+/// `[auth]` as it is written. Its top level configures the database `main`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct AuthFile {
+    pub admin_key_file: Option<PathBuf>,
+    mail_hook: Option<String>,
+    mail_hook_secret_file: Option<PathBuf>,
+    issuer: Option<IssuerSettings>,
+    databases: BTreeMap<String, ProviderSettings>,
+}
+
+/// How callers are authenticated.
+#[derive(Clone, Debug)]
+pub struct AuthSettings {
+    /// `--dev` and `demo`: local callers need no key, pages of localhost pass CORS, and mailed tokens are printed.
+    pub dev: bool,
+    /// A cluster admin key to install at startup.
+    pub admin_key_file: Option<PathBuf>,
+    /// By database name.
+    pub providers: BTreeMap<String, ProviderSettings>,
+}
+
+impl AuthFile {
+    /// The providers by database name.
+    pub(super) fn providers(self) -> Result<BTreeMap<String, ProviderSettings>, &'static str> {
+        let AuthFile { mail_hook, mail_hook_secret_file, issuer, mut databases, .. } = self;
+        let main = ProviderSettings { mail_hook, mail_hook_secret_file, issuer };
+        if main != ProviderSettings::default() && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
+            return Err("Both [auth] and [auth.databases.main] configure the database main. Keep one of them.");
+        }
+        Ok(databases)
+    }
+}
+
+/// `[rate_limits]`, each counted per node. 0 turns a limit off.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct RateLimitSettings {
+    /// Invalid tokens from one address.
+    pub failures_per_minute: u32,
+    /// Password and mail requests from one address.
+    pub sign_ins_per_minute: u32,
+    /// The same, for one account.
+    pub account_sign_ins_per_minute: u32,
+    /// Requests without a credential from one address.
+    pub public_requests_per_second: u32,
+    /// Requests of one user.
+    pub user_requests_per_second: u32,
+    /// The cost of an operation without a credential.
+    pub public_cost_max: u64,
+    /// Its duration, in milliseconds.
+    pub public_timeout_ms: u64,
+    /// The share of each admission lane that such operations may hold.
+    pub public_share_percent: u8,
+    /// Password hashes computed at once. Absent: half of the cores.
+    pub hashes_max: Option<u16>,
+    /// Password hashes that may wait; more get 503. Here 0 means that none may.
+    pub hashes_waiting_max: u16,
+    /// IPv6 addresses that share this many leading bits count as one address.
+    pub ipv6_prefix_bits: u8,
+}
+
+impl Default for RateLimitSettings {
+    fn default() -> RateLimitSettings {
+        RateLimitSettings {
+            failures_per_minute: 20,
+            sign_ins_per_minute: 20,
+            account_sign_ins_per_minute: 5,
+            public_requests_per_second: 50,
+            user_requests_per_second: 200,
+            public_cost_max: 10_000,
+            public_timeout_ms: 5_000,
+            public_share_percent: 25,
+            hashes_max: None,
+            hashes_waiting_max: 16,
+            ipv6_prefix_bits: 64,
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! What is known of a request before its caller is: its route and client, with their rate limits and audit events.
+
+use super::response::{Refusal, retry_after};
+use super::route::Route;
+use super::service::HttpService;
+use super::{client_address, cors, host};
+use crate::auth::{Attempt, Rate};
+use poem::Request;
+use poem::http::{StatusCode, header};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use vivarium_schema::auth::{Origin, invalid_token};
+use vivarium_schema::{Code, Session};
+use vivarium_storage::DatabaseId;
+
+/// Headers by which proxies and tunnels reveal themselves.
+const FORWARDING: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
+
+/// One request to a route of the table.
+pub struct RequestContext<'a> {
+    pub service: &'a HttpService,
+    pub route: Route,
+    pub database_name: Arc<str>,
+    pub request_id: &'a str,
+    /// Decides what a caller without a credential may do while there is no key.
+    pub origin: Origin,
+    address: IpAddr,
+    /// From this machine to a name of loopback, with no sign of a proxy.
+    is_direct: bool,
+}
+
+/// A rate limit. All but `User` and `Database` count by client address.
+#[derive(Clone, Copy, Hash)]
+pub enum Limit<'a> {
+    Failures,
+    SignIns,
+    AccountSignIns(DatabaseId, &'a str),
+    Public,
+    User(DatabaseId, &'a str),
+    Database { id: DatabaseId, per_second: u32 },
+}
+
+impl<'a> RequestContext<'a> {
+    /// The context of a request, or `None` if no route matches its path.
+    pub fn of(service: &'a HttpService, request: &Request, request_id: &'a str) -> Option<RequestContext<'a>> {
+        let (route, database_name) = Route::find(request.uri().path())?;
+        let options = service.options();
+        let origin = if options.exposed || !client_address::peer(request).is_loopback() {
+            Origin::Remote
+        } else if !cors::is_cross_origin(request) {
+            Origin::Local
+        } else if options.cors.allows_all() {
+            // Otherwise every website could administer an open database through the developer's browser.
+            Origin::Remote
+        } else {
+            Origin::ForeignPage
+        };
+        let is_direct = origin != Origin::Remote
+            && host::authority(request).is_some_and(|name| host::is_local(host::without_port(name)))
+            && !FORWARDING.iter().any(|name| request.headers().contains_key(*name));
+        let address = client_address::of(request, &options.http, options.rate_limits.ipv6_prefix_bits);
+        Some(RequestContext {
+            service,
+            route,
+            database_name: database_name.into(),
+            request_id,
+            origin,
+            address,
+            is_direct,
+        })
+    }
+
+    /// Whether `--dev` applies to this client.
+    pub fn is_development(&self) -> bool {
+        self.is_direct && self.service.options().dev
+    }
+
+    /// The session of this client without a credential.
+    pub fn anonymous(&self) -> Session {
+        if self.is_development() { Session::development(self.origin) } else { Session::anonymous(self.origin) }
+    }
+
+    /// Logs an `audit` event. `detail` must hold no secret.
+    pub fn audit(&self, event: &'static str, detail: &str) {
+        let (database, address, request_id) = (&*self.database_name, self.address, self.request_id);
+        self.service.attempts().record(Attempt { event, database, address, detail, request_id });
+    }
+
+    /// Counts this request against a limit.
+    ///
+    /// # Errors
+    /// 429 once the limit is reached.
+    pub fn charge(&self, limit: Limit<'_>) -> Result<(), Refusal> {
+        let (address, rate, _) = self.describe(limit);
+        self.service.limiter().take((limit, address), rate, Instant::now()).or_else(|wait| self.throttle(limit, wait))
+    }
+
+    /// Guards work that an invalid token would waste: a signature check, a password hash, a call to the leader.
+    ///
+    /// # Errors
+    /// 429 if the address has sent too many invalid tokens.
+    pub fn check_failures(&self) -> Result<(), Refusal> {
+        let limit = Limit::Failures;
+        let (address, rate, _) = self.describe(limit);
+        self.service.limiter().check((limit, address), rate, Instant::now()).or_else(|wait| self.throttle(limit, wait))
+    }
+
+    /// Counts an invalid token. Only the log gets the reason.
+    pub fn reject_token(&self, reason: &str) -> Refusal {
+        self.audit("token.refused", reason);
+        self.charge(Limit::Failures).err().unwrap_or_else(|| invalid_token().into())
+    }
+
+    /// The address that a limit counts by, its rate, and what it counts.
+    fn describe(&self, limit: Limit<'_>) -> (Option<IpAddr>, Rate, &'static str) {
+        let (limits, address) = (&self.service.options().rate_limits, Some(self.address));
+        match limit {
+            Limit::Failures => {
+                (address, Rate::per_minute(limits.failures_per_minute), "invalid tokens from this address")
+            }
+            Limit::SignIns => (address, Rate::per_minute(limits.sign_ins_per_minute), "attempts from this address"),
+            Limit::AccountSignIns(..) => {
+                (address, Rate::per_minute(limits.account_sign_ins_per_minute), "attempts for this account")
+            }
+            Limit::Public => {
+                (address, Rate::per_second(limits.public_requests_per_second), "requests from this address")
+            }
+            Limit::User(..) => (None, Rate::per_second(limits.user_requests_per_second), "requests of this user"),
+            Limit::Database { per_second, .. } => {
+                (None, Rate::per_second(per_second), "requests for this database's quota")
+            }
+        }
+    }
+
+    /// Refuses a request beyond a limit, unless its client could act as an admin anyway. Quotas hold for all clients.
+    fn throttle(&self, limit: Limit<'_>, wait: Duration) -> Result<(), Refusal> {
+        let is_open = || self.is_direct && matches!(self.service.state().databases().is_closed(), Ok(false));
+        if !matches!(limit, Limit::Database { .. }) && (self.is_development() || is_open()) {
+            return Ok(());
+        }
+        let (.., counted) = self.describe(limit);
+        self.audit("rate-limited", counted);
+        let message = format!("Too many {counted}. Try again later.");
+        Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited, message)
+            .with_header(header::RETRY_AFTER, retry_after(wait)))
+    }
+}

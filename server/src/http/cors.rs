@@ -1,0 +1,78 @@
+//! Cross-origin resource sharing for the routes that apps call. Credentials travel in a header, never in cookies.
+
+use super::host;
+use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use poem::{Request, Response};
+
+const EXPOSED: &str = "Vivarium-Version, Server-Timing, X-Request-Id, Retry-After, ETag, WWW-Authenticate";
+/// Two hours, the longest that Chromium caches a preflight.
+const MAX_AGE_SECONDS: u32 = 7_200;
+
+/// The origins whose pages may call the server.
+#[derive(Clone, Debug)]
+pub struct Cors {
+    /// `http.origins`.
+    pub origins: Vec<String>,
+    /// Also allows every port of localhost.
+    pub localhost: bool,
+}
+
+impl Cors {
+    /// Whether `*` is configured.
+    pub fn allows_all(&self) -> bool {
+        self.origins.iter().any(|origin| origin == "*")
+    }
+
+    /// The request's `Origin`, if it is allowed.
+    pub fn allowed_origin(&self, headers: &HeaderMap) -> Option<HeaderValue> {
+        let value = headers.get(header::ORIGIN)?;
+        let origin = value.to_str().ok()?;
+        let is_localhost = || authority(origin).is_some_and(|name| host::is_local(host::without_port(name)));
+        let is_listed = self.origins.iter().any(|listed| listed.eq_ignore_ascii_case(origin));
+        (is_listed || self.allows_all() || (self.localhost && is_localhost())).then(|| value.clone())
+    }
+
+    /// Lets the allowed origin read a response, whatever its status.
+    pub fn share(&self, origin: Option<HeaderValue>, headers: &mut HeaderMap) {
+        if self.localhost || !self.origins.is_empty() {
+            headers.append(header::VARY, HeaderValue::from_static("Origin"));
+        }
+        if let Some(origin) = origin {
+            headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+            headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static(EXPOSED));
+        }
+    }
+}
+
+/// Whether a browser asks for permission to send a request.
+pub fn is_preflight(request: &Request) -> bool {
+    request.method() == Method::OPTIONS && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
+}
+
+/// Grants the preflight of an allowed origin. All request headers pass, because client libraries add their own.
+pub fn grant(request: &Request) -> Response {
+    let mut response = Response::builder()
+        .status(StatusCode::NO_CONTENT)
+        .header(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, POST")
+        .header(header::ACCESS_CONTROL_MAX_AGE, MAX_AGE_SECONDS)
+        .header(header::VARY, "Access-Control-Request-Headers");
+    for names in request.headers().get_all(header::ACCESS_CONTROL_REQUEST_HEADERS) {
+        response = response.header(header::ACCESS_CONTROL_ALLOW_HEADERS, names);
+    }
+    response.finish()
+}
+
+/// Whether a page of another origin made the request.
+pub fn is_cross_origin(request: &Request) -> bool {
+    let headers = request.headers();
+    let is_own = |origin: &HeaderValue| {
+        let names = origin.to_str().ok().and_then(authority).zip(host::authority(request));
+        names.is_some_and(|(origin, host)| origin.eq_ignore_ascii_case(host))
+    };
+    headers.get("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none")
+        || headers.get(header::ORIGIN).is_some_and(|origin| !is_own(origin))
+}
+
+fn authority(origin: &str) -> Option<&str> {
+    origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://"))
+}

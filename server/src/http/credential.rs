@@ -1,0 +1,100 @@
+//! Reads the identity that a request claims. Nothing is verified here, and no message repeats a credential.
+
+use super::response::Refusal;
+use poem::Request;
+use poem::http::{HeaderMap, HeaderValue};
+use std::collections::BTreeSet;
+use vivarium_schema::auth::{Token, ViewAs};
+
+/// Longer headers are not parsed. Common proxies have the same bound.
+const HEADER_BYTES_MAX: usize = 8 * 1024;
+/// The beginnings of Vivarium's own tokens.
+const PREFIXES: [&str; 3] = ["vivk_", "vivs_", "vivr_"];
+
+/// The content of `Authorization`.
+#[derive(Clone, Copy)]
+pub enum Credential<'a> {
+    Absent,
+    /// One of Vivarium's tokens; `None` if its format or checksum is wrong.
+    Token(Option<Token>),
+    /// Another bearer token, which may be a JWT.
+    Bearer(&'a str),
+    /// Anything else, with a reason for the log.
+    Unsupported(&'static str),
+}
+
+/// Reads the credential.
+///
+/// # Errors
+/// 400 for several `Authorization` headers, or a token in the URL.
+pub fn read(request: &Request) -> Result<Credential<'_>, Refusal> {
+    if request.uri().query().is_some_and(holds_token) {
+        return Err(Refusal::bad_request(
+            "A token in a URL is not accepted, because URLs end up in logs. Replace that token, and send the new one as \
+             Authorization: Bearer TOKEN.",
+        ));
+    }
+    // Client libraries commonly send an empty header while no user is signed in.
+    let Some(value) = single(request.headers(), "authorization")?.filter(|value| !value.is_empty()) else {
+        return Ok(Credential::Absent);
+    };
+    if value.len() > HEADER_BYTES_MAX {
+        return Ok(Credential::Unsupported("the header is longer than 8 KiB"));
+    }
+    let parts = value.to_str().ok().and_then(|text| text.split_once(' '));
+    Ok(match parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token.trim()) {
+        Some(token) if PREFIXES.iter().any(|prefix| token.starts_with(prefix)) => {
+            Credential::Token(Token::parse(token))
+        }
+        Some(token) => Credential::Bearer(token),
+        None => Credential::Unsupported("the header is not of the form Bearer TOKEN"),
+    })
+}
+
+/// Reads `Vivarium-As`, and returns its text too.
+///
+/// # Errors
+/// 400 if it is malformed or repeated.
+pub fn view_as(headers: &HeaderMap) -> Result<Option<(ViewAs, &str)>, Refusal> {
+    let Some(value) = single(headers, "vivarium-as")? else { return Ok(None) };
+    let text = value.to_str().ok().filter(|text| text.len() <= HEADER_BYTES_MAX);
+    text.and_then(parse_view_as)
+        .zip(text)
+        .map(Some)
+        .ok_or_else(|| Refusal::bad_request("Vivarium-As must be role=NAME,NAME or user=ID_OR_LOGIN, percent-encoded."))
+}
+
+fn parse_view_as(text: &str) -> Option<ViewAs> {
+    let decode = |text: &str| percent_decode(text.trim()).filter(|text| !text.is_empty());
+    match text.split_once('=')? {
+        ("role", roles) => roles.split(',').map(decode).collect::<Option<BTreeSet<_>>>().map(ViewAs::Roles),
+        ("user", user) => decode(user).map(ViewAs::User),
+        _ => None,
+    }
+}
+
+/// A proxy and this server could each pick a different one of repeated headers.
+fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a HeaderValue>, Refusal> {
+    let mut values = headers.get_all(name).iter();
+    match (values.next(), values.next()) {
+        (first, None) => Ok(first),
+        _ => Err(Refusal::bad_request(format!("The request has several {name} headers. Send one."))),
+    }
+}
+
+fn holds_token(query: &str) -> bool {
+    let mut parameters = query.split('&').filter_map(|parameter| parameter.split_once('='));
+    parameters.any(|(name, value)| name == "access_token" || name == "authorization" || Token::parse(value).is_some())
+}
+
+/// Unlike form decoding, this keeps `+`, which mail addresses contain.
+fn percent_decode(text: &str) -> Option<String> {
+    let mut parts = text.split('%');
+    let mut bytes = parts.next()?.as_bytes().to_vec();
+    for part in parts {
+        let (digits, rest) = part.split_at_checked(2).filter(|_| !part.starts_with('+'))?;
+        bytes.push(u8::from_str_radix(digits, 16).ok()?);
+        bytes.extend_from_slice(rest.as_bytes());
+    }
+    String::from_utf8(bytes).ok()
+}

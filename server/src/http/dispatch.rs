@@ -1,0 +1,153 @@
+//! The way of a request: host check, route, CORS, guard, handler, and the headers that all responses of a route share.
+
+use super::accept::ResponseMediaType;
+use super::context::RequestContext;
+use super::drain::BodyDrain;
+use super::encoding::{Encoding, encoded};
+use super::graphql::is_get;
+use super::response::{self, Refusal};
+use super::route::Handler;
+use super::service::{HttpService, text};
+use super::{account, admin, backup, bulk, cors, graphql, guard, health, host, playground, response_memory, schema};
+use crate::auth::Caller;
+use poem::http::{HeaderValue, StatusCode, header};
+use poem::{Endpoint, Request, Response};
+use vivarium_schema::Code;
+
+impl Endpoint for HttpService {
+    type Output = Response;
+
+    async fn call(&self, mut request: Request) -> poem::Result<Response> {
+        let body = BodyDrain::of(&mut request);
+        let response = response_memory::attach(dispatch(self, request).await).await;
+        if let Some(body) = body {
+            body.drain(self.options().http.arrival_max()).await;
+        }
+        Ok(response)
+    }
+}
+
+async fn dispatch(service: &HttpService, request: Request) -> Response {
+    // Health probes skip the host check: load balancers probe by address, and the result is not sensitive.
+    match request.uri().path() {
+        "/health/live" => return health::live(),
+        "/health/ready" => return health::ready(service),
+        _ => {}
+    }
+    let request_id = service.request_ids().take(request.header(response::REQUEST_ID));
+    if let Err(refusal) = host::check(&request, &service.options().http.hosts) {
+        return refusal.into_response(ResponseMediaType::Json, &request_id);
+    }
+    let Some(context) = RequestContext::of(service, &request, &request_id) else {
+        return static_file(service, &request);
+    };
+    let (route, cors) = (context.route, &service.options().cors);
+    let origin = cors.allowed_origin(request.headers()).filter(|_| route.is_for_apps());
+    let mut response = if cors::is_preflight(&request) {
+        if origin.is_some() { cors::grant(&request) } else { refuse_preflight(&context) }
+    } else if route.is_get_only() && !is_get(&request) {
+        only_get(&request)
+    } else {
+        respond(&context, request).await
+    };
+    if route.is_for_apps() {
+        cors.share(origin, response.headers_mut());
+    }
+    response
+}
+
+async fn respond(context: &RequestContext<'_>, request: Request) -> Response {
+    let (route, request_id) = (context.route, context.request_id);
+    let encoding = route.is_compressed().then(|| Encoding::choose(request.headers()));
+    let (by_get, has_credential) = (is_get(&request), request.headers().contains_key(header::AUTHORIZATION));
+    let media = if route.handler == Handler::Graphql { graphql::media_type(&request) } else { None };
+    let handled = match guard::admit(context, &request).await {
+        Ok(caller) if route.handler == Handler::Graphql => graphql::handle(context, &caller, request, media).await,
+        // Boxed, so that the future of every operation does not have the size of the largest handler.
+        Ok(caller) => Box::pin(handle(context, caller, request)).await,
+        Err(refusal) => Err(refusal),
+    };
+    let mut response = handled.unwrap_or_else(|refusal| {
+        context.service.counters().refused(refusal.code);
+        tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");
+        refusal.into_response(media.unwrap_or(ResponseMediaType::Json), request_id)
+    });
+    if let Some(encoding) = encoding {
+        response = encoded(encoding, response).await;
+    }
+    let status = response.status();
+    let headers = response.headers_mut();
+    if status == StatusCode::UNAUTHORIZED {
+        let challenge = if has_credential {
+            r#"Bearer realm="vivarium", error="invalid_token""#
+        } else {
+            r#"Bearer realm="vivarium""#
+        };
+        headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+    }
+    if by_get && encoding.is_some() {
+        headers.append(header::VARY, HeaderValue::from_static("Accept-Encoding"));
+        headers.append(header::VARY, HeaderValue::from_static("Authorization, Vivarium-As"));
+    }
+    // A browser may keep a caller's schema for revalidation, but no data that outlasts a sign-out.
+    if has_credential && route.handler == Handler::Schema {
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
+    } else if has_credential || !headers.contains_key(header::CACHE_CONTROL) {
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    }
+    response
+}
+
+async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
+    let (service, request_id) = (context.service, context.request_id);
+    match context.route.handler {
+        Handler::Graphql => unreachable!("`respond` runs operations"),
+        Handler::Schema => schema::handle(service.database(&caller)?, &caller.session, &request).await,
+        Handler::Session => account::session(context, &caller).await,
+        Handler::Account(action) => account::handle(context, &caller, action, request).await,
+        Handler::Admin => admin::handle(context, caller, request).await,
+        Handler::Import => bulk::import(context, caller, request).await,
+        Handler::ImportFile => bulk::upload(context, caller, request).await,
+        Handler::ImportPreview => bulk::read(context, &caller, request).await,
+        Handler::Export => bulk::export(service.database(&caller)?, &request, request_id).await,
+        Handler::Backup => Ok(backup::handle(service, &caller, &request, request_id).await),
+        Handler::Metrics => Ok(health::metrics(service, &request)),
+    }
+}
+
+/// The playground, which is the same for all callers and holds no data.
+fn static_file(service: &HttpService, request: &Request) -> Response {
+    if !is_get(request) {
+        return only_get(request);
+    }
+    let file = match request.uri().path() {
+        "/" => Some(playground::home(service.nonce())),
+        path => path.strip_prefix("/playground/").and_then(|path| playground::below(path, request, || service.nonce())),
+    };
+    let advice = "There is nothing here. Try /graphql, /schema.graphql, /admin/graphql, /health/ready, /metrics, or / in a browser.\n";
+    file.unwrap_or_else(|| text(StatusCode::NOT_FOUND, advice))
+}
+
+fn refuse_preflight(context: &RequestContext<'_>) -> Response {
+    let route = context.route;
+    let cause = if route.is_for_apps() {
+        "This page's origin may not call this server. Allow it with --origin URL (http.origins), or let"
+    } else {
+        "Pages of other origins may not call this route. Let"
+    };
+    let message = format!("{cause} the page's own server pass {} on (Vite: server.proxy).", route.path);
+    let allowed = match route.handler {
+        Handler::Graphql => "GET, HEAD, POST",
+        _ if route.is_get_only() => "GET, HEAD",
+        _ => "POST",
+    };
+    Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message)
+        .with_header(header::ALLOW, HeaderValue::from_static(allowed))
+        .into_response(ResponseMediaType::Json, context.request_id)
+}
+
+fn only_get(request: &Request) -> Response {
+    let mut response = text(StatusCode::METHOD_NOT_ALLOWED, format!("{} only takes GET.\n", request.uri().path()));
+    response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
+    response
+}

@@ -1,0 +1,102 @@
+//! The routing table of everything but health probes and the playground's files.
+//!
+//! Invariant: a handler is reachable only through a row here, and every row names the privilege that it requires.
+
+use crate::auth::Privilege;
+use vivarium_schema::database::MAIN_NAME;
+use vivarium_storage::runtime::mutant;
+
+const ROUTES: [(&str, Privilege, Handler); 17] = [
+    ("/graphql", Privilege::Any, Handler::Graphql),
+    ("/schema.graphql", Privilege::Any, Handler::Schema),
+    ("/auth/session", Privilege::Any, Handler::Session),
+    ("/auth/sign-up", Privilege::Any, Handler::Account(Action::SignUp)),
+    ("/auth/sign-in", Privilege::Any, Handler::Account(Action::SignIn)),
+    ("/auth/refresh", Privilege::Any, Handler::Account(Action::Refresh)),
+    ("/auth/sign-out", Privilege::Any, Handler::Account(Action::SignOut)),
+    ("/auth/password", Privilege::Any, Handler::Account(Action::Password)),
+    ("/auth/mail", Privilege::Any, Handler::Account(Action::Mail)),
+    ("/auth/verify", Privilege::Any, Handler::Account(Action::Verify)),
+    // Each field requires a privilege of its own as well.
+    ("/admin/graphql", Privilege::Operator, Handler::Admin),
+    ("/admin/import", Privilege::Admin, Handler::Import),
+    ("/admin/import/file", Privilege::Admin, Handler::ImportFile),
+    ("/admin/import/read", Privilege::Admin, Handler::ImportPreview),
+    ("/admin/export", Privilege::Admin, Handler::Export),
+    ("/admin/backup", Privilege::Admin, Handler::Backup),
+    ("/metrics", Privilege::Monitor, Handler::Metrics),
+];
+
+/// A row of the table.
+#[derive(Clone, Copy)]
+pub struct Route {
+    /// The path without `/db/{name}`.
+    pub path: &'static str,
+    pub privilege: Privilege,
+    pub handler: Handler,
+}
+
+/// What answers a route.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Handler {
+    Graphql,
+    Schema,
+    Session,
+    Account(Action),
+    Admin,
+    Import,
+    ImportFile,
+    ImportPreview,
+    Export,
+    Backup,
+    Metrics,
+}
+
+/// The `POST /auth/*` routes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    SignUp,
+    SignIn,
+    Refresh,
+    SignOut,
+    Password,
+    Mail,
+    Verify,
+}
+
+impl Route {
+    /// The route of a path, and the name of the database that the path selects.
+    pub fn find(path: &str) -> Option<(Route, &str)> {
+        let (database, below) = match path.strip_prefix("/db/") {
+            Some(rest) => rest.split_at(rest.find('/')?),
+            None => (MAIN_NAME, path),
+        };
+        let &(known, privilege, handler) = ROUTES.iter().find(|(known, ..)| *known == below)?;
+        let privilege = if handler == Handler::Export && mutant("acc-31") { Privilege::Any } else { privilege };
+        // Metrics describe the node, not a database.
+        (handler != Handler::Metrics || path == known).then_some((Route { path: known, privilege, handler }, database))
+    }
+
+    /// Whether apps call it, so that CORS applies.
+    pub fn is_for_apps(self) -> bool {
+        self.privilege == Privilege::Any
+    }
+
+    /// Whether it takes only GET and HEAD. The other handlers check the method themselves.
+    pub fn is_get_only(self) -> bool {
+        matches!(
+            self.handler,
+            Handler::Schema | Handler::Session | Handler::Export | Handler::Backup | Handler::Metrics
+        )
+    }
+
+    /// Whether responses are compressed. Those of `/auth` are not: their length could reveal a token.
+    pub fn is_compressed(self) -> bool {
+        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Admin)
+    }
+
+    /// Whether `Vivarium-As` applies.
+    pub fn takes_view_as(self) -> bool {
+        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Session)
+    }
+}

@@ -1,0 +1,103 @@
+//! Tokens of an outside issuer, from a JWKS file to a rule.
+
+use crate::app::*;
+use crate::harness::TestDir;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
+use ring::hmac;
+use ring::signature::{Ed25519KeyPair, KeyPair};
+use serde_json::{Value, json};
+
+const REPORTS: &str = r#"
+type Report @collection @access(to: [READ], role: "analyst", where: { org: { eq: "$jwt.org" } }) { id: ID! org: String! }
+"#;
+
+fn key(seed: u8) -> Ed25519KeyPair {
+    Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
+}
+
+fn start(limits: &str) -> App {
+    let dir = TestDir::new();
+    let jwk = json!({ "kty": "OKP", "crv": "Ed25519", "kid": "one", "x": BASE64.encode(key(1).public_key()) });
+    let keys = dir.write("jwks.json", &json!({ "keys": [jwk] }).to_string());
+    let issuer = format!("[auth.issuer]\nissuer = \"issuer\"\naudience = \"app\"\nkeys = {keys:?}\nroles = \"roles\"");
+    App::start_in(dir, REPORTS, &format!("{limits}\n{issuer}"))
+}
+
+/// A valid header and claims with these changes, where null removes a member.
+fn unsigned(header: Value, claims: Value) -> String {
+    let now = jiff::Timestamp::now().as_second();
+    let valid = json!({ "iss": "issuer", "aud": "app", "sub": "ada", "iat": now - 5, "exp": now + 600, "org": "a", "roles": ["analyst", "admin"] });
+    let parts = [(json!({ "alg": "EdDSA", "kid": "one" }), header), (valid, claims)].map(|(mut part, changes)| {
+        let members = part.as_object_mut().unwrap();
+        members.extend(changes.as_object().unwrap().clone());
+        members.retain(|_, value| !value.is_null());
+        BASE64.encode(part.to_string())
+    });
+    parts.join(".")
+}
+
+fn signed(seed: u8, header: Value, claims: Value) -> String {
+    let text = unsigned(header, claims);
+    format!("{text}.{}", BASE64.encode(key(seed).sign(text.as_bytes())))
+}
+
+#[test]
+fn claims_reach_the_rules_of_one_database() {
+    let (app, jwt) = (start(UNLIMITED), signed(1, json!({}), json!({})));
+    for org in ["a", "b"] {
+        let create = format!("mutation {{ createReport(data: {{ org: {org:?} }}) {{ report {{ id }} }} }}");
+        data(&app.post("/graphql", Some(&app.admin), &query(&create)));
+    }
+    let reports = |jwt: &str| app.post("/graphql", Some(jwt), &query("{ reports { nodes { org } } }"));
+    assert_eq!(data(&reports(&jwt))["reports"]["nodes"], json!([{ "org": "a" }]));
+    assert_eq!(data(&reports(&signed(1, json!({}), json!({ "org": null }))))["reports"]["nodes"], json!([]));
+    refused(&app.get("/admin/backup", Some(&jwt)), 403, "FORBIDDEN");
+    app.administer("", r#"mutation { createDatabase(name: "other") { name } }"#);
+    unauthenticated(&app.get("/db/other/auth/session", Some(&jwt)));
+    assert_eq!(app.post("/auth/sign-out", Some(&jwt), &json!({})).status, 200);
+    unauthenticated(&reports(&jwt));
+}
+
+#[test]
+fn forged_and_unfit_tokens_get_one_answer() {
+    let (app, now) = (start(UNLIMITED), jiff::Timestamp::now().as_second());
+    let confused = unsigned(json!({ "alg": "HS256" }), json!({}));
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key(1).public_key().as_ref()), confused.as_bytes());
+    let key_server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let forged = [
+        format!("{}.", unsigned(json!({ "alg": "none" }), json!({}))),
+        format!("{confused}.{}", BASE64.encode(tag)),
+        signed(2, json!({}), json!({})),
+        signed(2, json!({ "kid": "two", "jku": format!("https://{}/", key_server.local_addr().unwrap()) }), json!({})),
+        signed(1, json!({ "kid": "two" }), json!({})),
+        signed(1, json!({ "crit": ["x"], "x": 1 }), json!({})),
+    ];
+    let unfit = [
+        json!({ "exp": null }),
+        json!({ "exp": (now + 600).to_string() }),
+        json!({ "exp": now - 60 }),
+        json!({ "exp": now + 25 * 3_600 }),
+        json!({ "nbf": now + 300 }),
+        json!({ "aud": "other" }),
+        json!({ "iss": "other" }),
+        json!({ "sub": null }),
+        json!({ "padding": "x".repeat(9 * 1024) }),
+    ];
+    for jwt in forged.into_iter().chain(unfit.map(|claims| signed(1, json!({}), claims))) {
+        assert_eq!(
+            unauthenticated(&app.get("/auth/session", Some(&jwt))),
+            vivarium_schema::auth::invalid_token().message
+        );
+    }
+    key_server.set_nonblocking(true).unwrap();
+    assert!(key_server.accept().is_err(), "jku was followed");
+}
+
+#[test]
+fn after_too_many_failures_only_known_tokens_pass() {
+    let app = start("rate_limits.failures_per_minute = 1");
+    let [known, forged, new] =
+        [(1, "ada"), (2, "ada"), (1, "bob")].map(|(seed, sub)| signed(seed, json!({}), json!({ "sub": sub })));
+    let statuses = [&known, &forged, &forged, &new, &known].map(|jwt| app.get("/auth/session", Some(jwt)).status);
+    assert_eq!(statuses, [200, 401, 429, 429, 200]);
+}

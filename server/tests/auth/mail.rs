@@ -1,0 +1,123 @@
+//! Mailed tokens through a hook, and the absence of all secrets from logs and files.
+
+use crate::app::*;
+use crate::harness::cluster::until;
+use crate::harness::{TestDir, files, vivarium};
+use ring::hmac;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+
+const SECRET: &str = "marked-hook-secret-0123456789abcdef";
+
+/// A server whose accounts need verification, and its hook.
+fn start(filter: &str) -> (App, TcpListener) {
+    let (dir, hook) = (TestDir::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    hook.set_nonblocking(true).unwrap();
+    let (address, secret) = (hook.local_addr().unwrap(), dir.write("secret", &format!("{SECRET}\n")));
+    let config = format!(
+        "log.filter = {filter:?}\n{UNLIMITED}[auth]\nmail_hook = \"http://{address}/mail\"\nmail_hook_secret_file = {secret:?}"
+    );
+    let schema = SCHEMA.replace("@account(", "@account(verified: \"verifiedAt\", ");
+    (App::start_in(dir, &schema, &config), hook)
+}
+
+/// Checks the next call of the hook, answers it with `status`, and returns its token.
+fn receive(hook: &TcpListener, kind: &str, status: u16) -> String {
+    let (stream, _) = until("the hook is called", || hook.accept().ok());
+    stream.set_nonblocking(false).unwrap();
+    let mut reader = BufReader::new(&stream);
+    let lines = reader.by_ref().lines().skip(1).map(Result::unwrap);
+    let headers: BTreeMap<_, _> = lines
+        .map_while(|line| line.split_once(": ").map(|(name, value)| (name.to_lowercase(), value.to_owned())))
+        .collect();
+    let mut body = String::new();
+    reader.take(headers["content-length"].parse().unwrap()).read_to_string(&mut body).unwrap();
+    (&stream)
+        .write_all(format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n").as_bytes())
+        .unwrap();
+
+    let (time, signature) = headers["vivarium-signature"].strip_prefix("t=").unwrap().split_once(",v1=").unwrap();
+    let expected =
+        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes()), format!("{time}.{body}").as_bytes());
+    assert_eq!(signature, expected.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+    let mail: Value = serde_json::from_str(&body).unwrap();
+    assert_eq!(["database", "to", "kind"].map(|name| mail[name].clone()), ["main", ADA, kind]);
+    mail["token"].as_str().unwrap().to_owned()
+}
+
+/// A backup, followed by the contents of all its zstd frames.
+fn decompressed(backup: &[u8]) -> String {
+    let mut all = backup.to_vec();
+    for rest in (0..backup.len()).map(|at| &backup[at..]).filter(|rest| rest.starts_with(b"\x28\xb5\x2f\xfd")) {
+        zstd::Decoder::new(rest).unwrap().single_frame().read_to_end(&mut all).unwrap();
+    }
+    String::from_utf8_lossy(&all).into_owned()
+}
+
+#[test]
+fn mailed_tokens_verify_and_reset_once_and_reveal_no_address() {
+    let (app, hook) = start("info");
+    let post = |route: &str, body: &Value| app.post(&format!("/auth/{route}"), None, body);
+    let accepted = |route, body| {
+        let reply = post(route, &body);
+        assert_eq!((reply.status, reply.text()), (202, "{}"));
+    };
+    accepted("sign-up", login(ADA, PASSWORD));
+    let mailed = receive(&hook, "VERIFY", 500);
+    assert_eq!(receive(&hook, "VERIFY", 200), mailed, "a failed call is repeated");
+    refused(&post("sign-in", &login(ADA, PASSWORD)), 403, "FORBIDDEN");
+    unauthenticated(&app.get("/auth/session", Some(&mailed)));
+    unauthenticated(&post("password", &json!({ "token": mailed, "new": PASSWORD })));
+    assert_eq!(post("verify", &json!({ "token": mailed })).status, 200);
+    unauthenticated(&post("verify", &json!({ "token": mailed })));
+    let session = token(&post("sign-in", &login(ADA, PASSWORD)));
+
+    for email in ["eve@example.com", ADA] {
+        accepted("mail", json!({ "email": email, "kind": "RESET" }));
+    }
+    let reset = json!({ "token": receive(&hook, "RESET", 200), "new": "another password" });
+    token(&post("password", &reset));
+    unauthenticated(&post("password", &reset));
+    unauthenticated(&app.get("/auth/session", Some(&session)));
+    accepted("sign-up", login(ADA, "a third password"));
+    token(&post("sign-in", &login(ADA, "another password")));
+}
+
+#[test]
+fn no_secret_reaches_the_log_the_data_folder_or_a_backup() {
+    let (app, hook) = start("trace");
+    app.post("/auth/sign-up", None, &login(ADA, PASSWORD));
+    let mailed = receive(&hook, "VERIFY", 200);
+    app.post("/auth/verify", None, &json!({ "token": mailed }));
+    let session = token(&app.post("/auth/sign-in", None, &login(ADA, PASSWORD)));
+    let key = create_key(&app, "", Some(&app.admin), r#"name: "ci", roles: ["admin"]"#);
+    data(&app.post("/graphql", Some(&session), &query(ADD_TODO)));
+    // Secrets in the wrong places.
+    app.post("/auth/sign-in", None, &login(PASSWORD, PASSWORD));
+    app.post("/auth/sign-in", None, &json!(PASSWORD));
+    app.get(&format!("/graphql?access_token={key}"), None);
+    app.get("/metrics", Some(&format!("{key}x")));
+    app.get("/metrics", Some(PASSWORD));
+
+    let backup = app.dir.text("backup");
+    let made = vivarium()
+        .args(["backup", "--url", &app.url, "--out", &backup])
+        .env("VIVARIUM_KEY", &app.admin)
+        .output()
+        .unwrap();
+    assert!(made.status.success(), "{made:?}");
+    let (_, log) = app.server.stop();
+    assert!(log.contains("TRACE") && log.contains("sign-in.failed") && !log.contains("$argon2"));
+    let read = |path| String::from_utf8_lossy(&std::fs::read(path).unwrap()).into_owned();
+    let stored: String = files(&app.dir.path("data")).into_iter().map(read).collect();
+    let backup = decompressed(&std::fs::read(backup).unwrap());
+    assert!(stored.contains("$argon2id$") && backup.contains("$argon2id$"), "the search sees stored values");
+    for (place, text) in [("log", log), ("data folder", stored), ("backup", backup)] {
+        for secret in [PASSWORD, SECRET, &mailed, &session, &key, &app.admin] {
+            // A part suffices, since dumps break lines.
+            assert!(!text.contains(&secret[5..13]), "the {place} holds {secret}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Open databases, the first key, and the conditions for serving other machines.
+
+use crate::app::*;
+use crate::harness::{Server, TestDir, fail};
+use std::os::unix::fs::PermissionsExt;
+
+#[test]
+fn an_open_database_says_so_until_its_first_key() {
+    let dir = TestDir::new();
+    let server = dir.serve();
+    assert!(server.await_log("the database is open").contains("vivarium key create"));
+    let through_proxy = || server.call("/metrics", None, &[("authorization", "Basic YTpi")], None);
+    assert_eq!(through_proxy().status, 200);
+    first_key(&server);
+    unauthenticated(&through_proxy());
+    server.kill();
+    let server = dir.serve();
+    unauthenticated(&server.get("/metrics", None));
+    assert!(!server.stop().1.contains("the database is open"));
+}
+
+#[test]
+fn serving_other_machines_lists_what_is_missing() {
+    let dir = TestDir::new();
+    let (data, schema, key) = (dir.text("data"), dir.write("schema.graphql", SCHEMA), dir.text("key"));
+    let exposed = ["--data", &data, "--schema", &schema, "--listen", "0.0.0.0:0"];
+    let start = |more: &[&str]| Server::try_start("serve", &[&exposed, more].concat());
+    let (status, words) = start(&["--dev"]).err().unwrap();
+    for advice in ["--tls-certificate", "--behind-proxy", "--host", "--dev", "vivarium key create"] {
+        assert!(status.code() == Some(2) && words.contains(advice), "{words}");
+    }
+    assert!(!dir.path("data").exists());
+    let (status, words) = start(&["--behind-proxy", "--host", "db.example"]).err().unwrap();
+    assert!(status.code() == Some(2) && words.contains("an admin key") && !words.contains("--host"), "{words}");
+    let server = start(&["--behind-proxy", "--host", "db.example", "--admin-key-file", &key]).unwrap();
+    unauthenticated(&server.call("/metrics", None, &[("host", "db.example")], None));
+}
+
+#[test]
+fn the_admin_key_file_is_private_and_replaces_a_lost_key() {
+    let App { server, admin: lost, dir } = App::start("");
+    assert_eq!(dir.path("key").metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    server.stop();
+    std::fs::remove_file(dir.path("key")).unwrap();
+    let App { server, admin, dir } = App::start_in(dir, SCHEMA, "");
+    server.stop();
+    dir.write("key", &lost);
+    let app = App::start_in(dir, SCHEMA, "");
+    app.await_log("is not restored");
+    assert_eq!([lost, admin].map(|key| app.get("/metrics", Some(&key)).status), [401, 200]);
+}
+
+#[test]
+fn unsafe_or_incomplete_settings_are_refused() {
+    let dir = TestDir::new();
+    let junk = dir.write("junk", "junk");
+    for (config, advice) in [
+        ("http.origins = [\"https://app.example/\"]".to_owned(), "without a path"),
+        (format!("http.tls.key = {junk:?}"), "two files"),
+        (format!("http.tls = {{ key = {junk:?}, certificate = {junk:?} }}"), "no PEM certificate"),
+        (format!("auth.admin_key_file = {junk:?}"), "holds no API key"),
+        ("auth.databases.shop.mail_hook = \"https://app.example\"".to_owned(), "mail_hook_secret_file"),
+        (format!("auth = {{ mail_hook = \"http://app.example\", mail_hook_secret_file = {junk:?} }}"), "https URL"),
+        (format!("auth = {{ mail_hook = \"https://app.example\", mail_hook_secret_file = {junk:?} }}"), "32 bytes"),
+    ] {
+        let config = dir.write("vivarium.toml", &config);
+        let words = fail(2, &["serve", "--listen", "127.0.0.1:0", "--data", &dir.text("data"), "--config", &config]);
+        assert!(words.contains(advice), "{words}");
+    }
+}
