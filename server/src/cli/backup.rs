@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use vivarium_consensus::{Error, Node, recover};
 use vivarium_storage::{DataFolder, Error as Storage};
 
-/// Copy a running server, or a folder that none has open, to one file.
+/// Back up a running server, or a stopped server's data folder, to one file.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Backup {
@@ -23,24 +23,24 @@ pub struct Backup {
     command: Option<Command>,
     #[command(flatten)]
     server: ServerArgs,
-    /// Copy this data folder, which no server has open, and not a server
+    /// Back up this data folder instead of a running server
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// The file that the backup is to be; `-` for standard output [default: standard output, when it is no terminal]
+    /// The output file; `-` for standard output [default: standard output, unless it is a terminal]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Say nothing when all went well
+    /// Print nothing on success
     #[arg(long)]
     quiet: bool,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Read a whole backup, and say what is in it
+    /// Verify a backup and list its contents
     Verify(Verify),
 }
 
-/// Read a whole backup, and say what is in it.
+/// Verify a backup and list its contents.
 #[derive(Args)]
 struct Verify {
     /// The backup; `-` for standard input
@@ -48,7 +48,7 @@ struct Verify {
     /// Print JSON
     #[arg(long)]
     json: bool,
-    /// Print nothing when it is whole
+    /// Print nothing if the backup is intact
     #[arg(long, conflicts_with = "json")]
     quiet: bool,
 }

@@ -18,7 +18,7 @@ use vivarium_storage::{DataFolder, Error as Storage, Store};
 /// The retry interval while the copy repairs itself.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Verify a data folder that no server has open: every checksum, every index.
+/// Verify every checksum and index in a stopped server's data folder.
 #[derive(Args)]
 pub struct Check {
     /// The data folder

@@ -19,7 +19,7 @@ pub struct Explain {
     /// Its variables, as JSON
     #[arg(long, value_name = "JSON")]
     variables: Option<String>,
-    /// Which operation, when the file has several
+    /// The operation to explain, if the file has several
     #[arg(long, value_name = "NAME")]
     operation_name: Option<String>,
 }

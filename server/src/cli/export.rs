@@ -19,18 +19,18 @@ use vivarium_schema::database::bulk::in_import_order;
 /// The size of the download buffer.
 const PART_BYTES: usize = 256 << 10;
 
-/// Write records to files, one record a line, as `import` reads them.
+/// Export records as JSON lines or CSV, in the form that `import` reads.
 #[derive(Args)]
 pub struct Export {
     #[command(flatten)]
     server: ServerArgs,
-    /// One collection, by its type name
+    /// Export the collection with this type name
     #[arg(long, value_name = "NAME", conflicts_with = "all", required_unless_present = "all")]
     collection: Option<String>,
-    /// All collections, a file each, into the folder --out
+    /// Export each collection to its own file in the folder --out
     #[arg(long, requires = "out")]
     all: bool,
-    /// Where to: a file, or with --all a folder [default: standard output]
+    /// The output file, or with --all the output folder [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
     /// Write comma-separated values under a header row, for spreadsheets

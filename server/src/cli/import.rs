@@ -19,7 +19,7 @@ use vivarium_schema::{Catalog, sdl};
 pub struct Import {
     #[command(flatten)]
     server: ServerArgs,
-    /// The collection's type name; otherwise each file's own name says it (Artist.jsonl)
+    /// The collection's type name [default: from the file name, as in Artist.jsonl]
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
     /// Files, in any order; - reads standard input
@@ -27,25 +27,25 @@ pub struct Import {
     files: Vec<PathBuf>,
     #[command(flatten)]
     read: ReadOptions,
-    /// What becomes of records that are there under the same unique key, with other values [default: the line is refused]
+    /// What to do if a record with the same unique key has different values [default: reject the line]
     #[arg(long, value_name = "WHAT")]
     on_conflict: Option<Conflict>,
-    /// Collect lines that do not fit in FILE.rejects.jsonl and go on
+    /// Write rejected lines to FILE.rejects.jsonl and continue
     #[arg(long)]
     keep_going: bool,
-    /// Names where the files come from, in place of their path: under another label the same lines are other records
+    /// Identify the files by this label instead of their path; under a new label, lines without a unique key are imported again
     #[arg(long, default_value = "", hide_default_value = true)]
     label: String,
-    /// Print what was done as JSON, one line a file
+    /// Print a JSON summary, one line per file
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Conflict {
-    /// They stay as they are
+    /// Keep the existing record
     Ignore,
-    /// They get the values of the line
+    /// Update the record from the line
     Update,
 }
 

@@ -5,10 +5,10 @@ use clap::{Args, Command};
 use clap_complete::Shell;
 use std::path::PathBuf;
 
-/// Print what lets a shell complete commands and options.
+/// Print a shell completion script.
 #[derive(Args)]
 pub struct Completion {
-    /// For this shell
+    /// The shell
     shell: Shell,
 }
 

@@ -38,31 +38,31 @@ const EXIT_CODES: &str = "Exit codes: 0 done, 1 damage or differences found, 2 w
 enum Command {
     /// Serve a data folder
     Serve(serve::Serve),
-    /// Serve a small shop to try things on, in a folder of its own
+    /// Serve sample data from a separate data folder
     Demo(demo::Demo),
-    /// Form a cluster, look at it, and change it
+    /// Create, inspect and change a cluster
     #[command(subcommand)]
     Cluster(cluster::Cluster),
-    /// Look at and change the schema of a server
+    /// Inspect and change the schema of a database
     #[command(subcommand)]
     Schema(schema::Schema),
-    /// Run an operation and print its answer
+    /// Run a GraphQL operation and print its result
     Query(query::Query),
     /// Create records from files: CSV, JSON lines, JSON arrays
     Import(import::Import),
-    /// Write records to files, one record a line, as `import` reads them
+    /// Export records as JSON lines or CSV, in the form that `import` reads
     Export(export::Export),
-    /// Copy a running server, or a folder that none has open, to one file
+    /// Back up a running server, or a stopped server's data folder, to one file
     Backup(backup::Backup),
-    /// Make a new data folder of a backup
+    /// Restore a backup into a new data folder
     Restore(restore::Restore),
-    /// Verify a data folder that no server has open: every checksum, every index
+    /// Verify every checksum and index in a stopped server's data folder
     Check(check::Check),
     /// Show how an operation would be executed
     Explain(explain::Explain),
-    /// Show what a server's node knows of itself
+    /// Show the status of a node
     Status(status::Status),
-    /// Print what lets a shell complete commands and options
+    /// Print a shell completion script
     Completion(manual::Completion),
     /// Print the manual page, or write one for each command
     Man(manual::Manual),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::io::Read;
 use std::path::Path;
 
-/// Run an operation and print its answer.
+/// Run a GraphQL operation and print its result.
 #[derive(Args)]
 pub struct Query {
     #[command(flatten)]
@@ -20,10 +20,10 @@ pub struct Query {
     /// Its variables, as JSON, or a file that holds them
     #[arg(long, value_name = "JSON")]
     variables: Option<String>,
-    /// Which operation, when there are several
+    /// The operation to run, if there are several
     #[arg(long, value_name = "NAME")]
     operation_name: Option<String>,
-    /// Print the whole answer as one line, errors and extensions included
+    /// Print the whole response as one line of JSON, errors and extensions included
     #[arg(long)]
     json: bool,
 }

@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 use vivarium_consensus::{Error, restore};
 use vivarium_storage::{Error as Storage, Result as StorageResult};
 
-/// Make a new data folder of a backup.
+/// Restore a backup into a new data folder.
 #[derive(Args)]
 pub struct Restore {
     /// The backup; `-` for standard input
     file: PathBuf,
-    /// The data folder to make: a new name, or an empty folder
+    /// The data folder to create: a new path or an empty folder
     #[arg(long, value_name = "DIR", default_value = super::serve::DATA_DEFAULT)]
     data: PathBuf,
-    /// Say nothing when all went well
+    /// Print nothing on success
     #[arg(long)]
     quiet: bool,
 }

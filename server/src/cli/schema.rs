@@ -12,14 +12,14 @@ use serde_json::json;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// Look at and change the schema of a server.
+/// Inspect and change the schema of a database.
 #[derive(Subcommand)]
 pub enum Schema {
-    /// Print the schema that is applied
+    /// Print the current schema
     Print(Print),
-    /// Say what applying a file would change
+    /// Show what applying a schema file would change
     Diff(Diff),
-    /// Make a file the schema
+    /// Apply a schema file
     Apply(Apply),
     /// List the schemas applied so far, newest first
     History(History),
@@ -31,7 +31,7 @@ pub enum Schema {
 pub struct Print {
     #[command(flatten)]
     server: ServerArgs,
-    /// Print the API that is generated from it instead
+    /// Print the generated API instead
     #[arg(long)]
     api: bool,
 }
@@ -56,16 +56,16 @@ pub struct Apply {
     server: ServerArgs,
     /// The schema; - reads standard input
     file: PathBuf,
-    /// Do everything but keep it
+    /// Validate the change without applying it
     #[arg(long)]
     dry_run: bool,
-    /// Also make the changes at this place that break clients or lose data, as in "Review.text"; may be repeated
+    /// Allow breaking changes and data loss at this schema coordinate, such as "Review.text"; may be repeated
     #[arg(long, value_name = "COORDINATE")]
     accept: Vec<String>,
-    /// Also make all changes that break clients or lose data
+    /// Allow all breaking changes and data loss
     #[arg(long)]
     force: bool,
-    /// Refuse when the schema is at another version than this
+    /// Fail unless the schema is at this version
     #[arg(long, value_name = "VERSION")]
     expected_version: Option<u32>,
     /// Print JSON
@@ -77,7 +77,7 @@ pub struct Apply {
 pub struct History {
     #[command(flatten)]
     server: ServerArgs,
-    /// How many
+    /// The maximum number of versions
     #[arg(long, default_value_t = 20)]
     limit: u32,
     /// Print JSON, with the SDL of each
@@ -238,7 +238,7 @@ fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> Failure {
             format!("{}\nTo accept all, whatever they are: --force", changes::refusal(&changes))
         }
         ChangeResult::VersionMismatch { expected, found } => format!(
-            "The schema is at version {found}, not {expected}: somebody else changed it. Look at `vivarium schema diff` again."
+            "The schema is at version {found}, not {expected}: another client changed it. Run `vivarium schema diff` again."
         ),
         ChangeResult::SchemaDiff { .. } | ChangeResult::AppliedSchema { .. } => {
             "The server answered another question than the one that was asked.".to_owned()

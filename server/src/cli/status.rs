@@ -1,4 +1,4 @@
-//! `vivarium status`: what a server's node knows of itself.
+//! `vivarium status`: the status of a node.
 
 use super::server_args::ServerArgs;
 use crate::client::Client;
@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-/// Show what a server's node knows of itself.
+/// Show the status of a node.
 #[derive(Args)]
 pub struct Status {
     #[command(flatten)]

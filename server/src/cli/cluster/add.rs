@@ -15,13 +15,13 @@ use vivarium_consensus::NODES_MAX;
 /// Print the join token and the commands that add a node to a server's cluster.
 #[derive(Args)]
 pub struct Add {
-    /// Where the new node will listen for the others, as HOST:PORT
+    /// The new node's address for peer connections, as HOST:PORT
     #[arg(value_name = "HOST:PORT")]
     address: Option<String>,
     /// The new node's data folder [default: ./node-N]
     #[arg(long, value_name = "DIR")]
     folder: Option<PathBuf>,
-    /// Where the others will reach the new node, as HOST:PORT [default: where it listens for them]
+    /// The address that peers connect to, as HOST:PORT [default: the listening address]
     #[arg(long, value_name = "ADDRESS")]
     advertise: Option<String>,
     #[command(flatten)]

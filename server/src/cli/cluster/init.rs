@@ -12,16 +12,16 @@ use vivarium_storage::runtime::Runtime;
 /// The first node's default cluster address.
 const LISTEN: &str = "127.0.0.1:4100";
 
-/// Make a folder the first node of a cluster, and print what others need to join.
+/// Initialize a data folder as the first node of a cluster, and print the join token.
 #[derive(Args)]
 pub struct Init {
-    /// The data folder: a new one, or that of a node that was alone until now
+    /// The data folder: a new one, or that of a standalone node
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: PathBuf,
-    /// Where this node will listen for the others, as HOST:PORT [default: 127.0.0.1:4100]
+    /// This node's address for peer connections, as HOST:PORT [default: 127.0.0.1:4100]
     #[arg(long, env = "VIVARIUM_CLUSTER_LISTEN", value_name = "ADDRESS")]
     cluster_listen: Option<String>,
-    /// Where the others will reach it, as HOST:PORT [default: where it listens for them]
+    /// The address that peers connect to, as HOST:PORT [default: the listening address]
     #[arg(long, env = "VIVARIUM_ADVERTISE", value_name = "ADDRESS")]
     advertise: Option<String>,
     #[command(flatten)]

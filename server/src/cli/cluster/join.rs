@@ -14,27 +14,27 @@ use vivarium_storage::runtime::{Runtime, now};
 /// The join timeout: the member forwards to its leader, which may have to be elected first.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Make a new folder a node of a cluster that is there.
+/// Join an existing cluster with a new data folder.
 #[derive(Args)]
 pub struct Join {
     /// The node's data folder: a new or empty one
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: PathBuf,
-    /// Where this node will listen for the others, as HOST:PORT
+    /// This node's address for peer connections, as HOST:PORT
     #[arg(long, env = "VIVARIUM_CLUSTER_LISTEN", value_name = "ADDRESS")]
     cluster_listen: String,
-    /// Where the others reach it, as HOST:PORT [default: where it listens for them]
+    /// The address that peers connect to, as HOST:PORT [default: the listening address]
     #[arg(long, env = "VIVARIUM_ADVERTISE", value_name = "ADDRESS")]
     advertise: Option<String>,
     #[command(flatten)]
     tls: config::PeerTlsFiles,
-    /// Any node of the cluster: the address that it listens on for other nodes
+    /// The peer address of any existing node
     #[arg(long, value_name = "HOST:PORT")]
     member: String,
     /// The cluster's join token, which `vivarium cluster init` printed
     #[arg(long, env = "VIVARIUM_TOKEN", value_name = "TOKEN", hide_env_values = true)]
     token: Option<String>,
-    /// A file that holds the join token, so that no list of processes shows it
+    /// A file that holds the join token, which keeps it out of the process list
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
     token_file: Option<PathBuf>,
 }

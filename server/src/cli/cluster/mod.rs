@@ -17,24 +17,24 @@ use clap::Subcommand;
 use std::path::Path;
 use vivarium_consensus::Error;
 
-/// Form a cluster, look at it, and change it.
+/// Create, inspect and change a cluster.
 #[derive(Subcommand)]
 pub enum Cluster {
-    /// Make a folder the first node of a cluster, and print what others need to join
+    /// Initialize a data folder as the first node of a cluster, and print the join token
     Init(init::Init),
-    /// Make a new folder a node of a cluster that is there
+    /// Join an existing cluster with a new data folder
     Join(join::Join),
     /// Print the join token and the commands that add a node to a server's cluster
     Add(add::Add),
     /// Show the nodes of a server's cluster
     Status(status::Status),
-    /// Let a node leave the cluster for good
+    /// Remove a node from the cluster permanently
     Remove(remove::Remove),
-    /// Have another node lead
+    /// Transfer leadership to another node
     TransferLeader(transfer::Transfer),
-    /// Print what others need to join the cluster of a folder
+    /// Print the join token of a data folder's cluster
     Token(token::Token),
-    /// After the majority was lost for good: make one survivor the only voter of its cluster
+    /// Recover from permanent quorum loss by making one surviving node the only voter
     Recover(recover::Recover),
 }
 

@@ -7,14 +7,14 @@ use clap::Args;
 use std::path::PathBuf;
 use vivarium_consensus::{RecoveryReport, recover};
 
-/// After the majority was lost for good: make one survivor the only voter of its cluster. Also lets a node that is alone go on
-/// without its damaged log.
+/// Recover from permanent quorum loss by making one surviving node the only voter. Also recovers a standalone node
+/// with a corrupt log.
 #[derive(Args)]
 pub struct Recover {
     /// The survivor's data folder, which no server has open
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: PathBuf,
-    /// Do it; without this it is only said what would happen
+    /// Perform the recovery; without this option, only report what it would do
     #[arg(long)]
     force: bool,
     /// Print JSON

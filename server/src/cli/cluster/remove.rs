@@ -7,7 +7,7 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
 
-/// Let a node leave the cluster for good.
+/// Remove a node from the cluster permanently.
 #[derive(Args)]
 pub struct Remove {
     /// The node's number, as `vivarium cluster status` shows it

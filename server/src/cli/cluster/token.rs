@@ -5,7 +5,7 @@ use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use std::path::PathBuf;
 
-/// Print what others need to join the cluster of a folder.
+/// Print the join token of a data folder's cluster.
 #[derive(Args)]
 pub struct Token {
     /// The data folder of any node; a server may have it open

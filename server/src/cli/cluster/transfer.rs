@@ -7,10 +7,10 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
 
-/// Have another node lead.
+/// Transfer leadership to another node.
 #[derive(Args)]
 pub struct Transfer {
-    /// The node that is to lead [default: the one that is closest behind]
+    /// The new leader [default: the most up-to-date voter]
     #[arg(value_name = "NODE")]
     node: Option<u64>,
     #[command(flatten)]

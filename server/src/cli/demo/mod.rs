@@ -33,10 +33,10 @@ const RECORDS: &[(&str, &str)] = &[
     ("Review", include_str!("../../../../examples/shop/Review.jsonl")),
 ];
 
-/// Serve a small shop to try things on, in a folder of its own.
+/// Serve sample data from a separate data folder.
 #[derive(Args)]
 #[command(
-    mut_arg("data", |data| data.help("The data folder; created when it is not there [default: ./vivarium-demo, with --nodes \
+    mut_arg("data", |data| data.help("The data folder; created if missing [default: ./vivarium-demo, with --nodes \
                                       ./vivarium-demo-cluster]")),
     mut_arg("schema", |schema| schema.hide(true)),
     mut_arg("accept", |accept| accept.hide(true))
@@ -44,7 +44,7 @@ const RECORDS: &[(&str, &str)] = &[
 pub struct Demo {
     #[command(flatten)]
     flags: Flags,
-    /// Start so many nodes, each a process of its own, with ports from that of --listen on
+    /// Start this many nodes as separate processes, on consecutive ports from that of --listen
     #[arg(long, value_name = "NODES", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: u16,
 }
