@@ -5,11 +5,12 @@
 use super::big_int::BigInt;
 use super::mutation::RefusedChange;
 use super::status::Role;
-use super::unexpected_of_node;
+use super::{database_of, refused, session_of, unexpected_of_node};
 use crate::state::AppState;
 use async_graphql::{Context, Enum, SimpleObject, Union};
 use std::time::Duration;
 use vivarium_consensus::{self as consensus, Error as NodeError, Node};
+use vivarium_schema::auth::Scope;
 use vivarium_storage::runtime::{Instant, now};
 
 /// Timeout of a membership change: enough for several elections and for a learner to catch up.
@@ -165,7 +166,18 @@ pub struct TransferredLeadership {
 
 /// Removes a node permanently.
 pub(super) async fn remove_member(context: &Context<'_>, number: u64) -> async_graphql::Result<RemoveMemberResult> {
-    let node = context.data::<AppState>()?.node();
+    let state = context.data::<AppState>()?;
+    let node = state.node();
+    let is_member =
+        node.members().map_err(|error| unexpected_of_node(&error))?.iter().any(|member| member.node == number);
+    // The row comes first: a node that has removed itself cannot commit any more.
+    if is_member && state.databases().is_closed().map_err(refused)? {
+        let detail = format!("requested for node {number}");
+        database_of(context)?
+            .record_audit(session_of(context)?, Scope::Cluster, "member.remove", &detail)
+            .await
+            .map_err(refused)?;
+    }
     match node.remove_member(number, deadline()).await {
         Ok(()) => {
             let voters = node.status().voters.into_iter().map(BigInt).collect();

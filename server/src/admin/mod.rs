@@ -1,22 +1,31 @@
 //! The control plane: a static, typed GraphQL schema for administering a database.
 //!
-//! Expected failures are union members that carry source locations; unexpected ones are GraphQL errors.
+//! Refused schema and membership changes are union members; other failures are GraphQL errors with a code.
 
+mod audit;
 mod big_int;
 mod cluster;
 mod collections;
 mod cost;
+mod databases;
+mod grants;
+mod keys;
+mod member_audit;
 mod mutation;
+mod privileges;
 mod query;
 mod status;
+mod users;
 
+pub use member_audit::audit_members;
+
+use crate::auth::Caller;
 use crate::query_stats::QueryStats;
 use crate::state::AppState;
-use async_graphql::{Context, EmptySubscription, Error, ErrorExtensions, Schema};
-use mutation::Mutation;
-use query::Query;
+use async_graphql::{Context, EmptySubscription, Error, ErrorExtensions, MergedObject, Schema};
 use std::sync::Arc;
-use vivarium_schema::{Code, Database, database};
+use vivarium_schema::auth::Scope;
+use vivarium_schema::{Abort, Code, Database, Session, database};
 
 /// The introspection query of graphql-js is 15 deep; nothing else that this schema can be asked comes near it.
 const DEPTH_MAX: usize = 20;
@@ -24,13 +33,31 @@ const DEPTH_MAX: usize = 20;
 const COMPLEXITY_MAX: usize = 1_000;
 const DIRECTIVES_MAX: usize = 20;
 const RECURSION_MAX: usize = 32;
+/// The most users or audit rows in one response.
+const PAGE_MAX: usize = 500;
+
+/// Inspects the database and its cluster.
+#[derive(Default, MergedObject)]
+pub struct Query(
+    query::CoreQuery,
+    keys::KeyQuery,
+    users::UserQuery,
+    grants::GrantQuery,
+    audit::AuditQuery,
+    databases::DatabaseQuery,
+);
+
+/// Changes the database and its cluster.
+#[derive(Default, MergedObject)]
+pub struct Mutation(mutation::CoreMutation, keys::KeyMutation, users::UserMutation, databases::DatabaseMutation);
 
 /// The executable control plane.
 pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;
 
 /// Builds the control plane over a server's state and query statistics.
 pub fn schema(state: AppState, operations: Arc<QueryStats>) -> AdminSchema {
-    Schema::build(Query, Mutation, EmptySubscription)
+    Schema::build(Query::default(), Mutation::default(), EmptySubscription)
+        .extension(privileges::PrivilegeCheck)
         .data(state)
         .data(operations)
         .limit_depth(DEPTH_MAX)
@@ -40,16 +67,32 @@ pub fn schema(state: AppState, operations: Arc<QueryStats>) -> AdminSchema {
         .finish()
 }
 
-/// The database; an error while the node has not caught up with its cluster.
+/// The request's database; an error while the node has not caught up with its cluster.
 fn database_of<'a>(context: &Context<'a>) -> async_graphql::Result<&'a Database> {
     let state = context.data::<AppState>()?;
-    state.database().ok_or_else(|| {
+    context.data::<Caller>()?.database.as_ref().ok_or_else(|| {
         let reason = state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
         coded(
             format!("This node cannot answer yet: {reason}. Ask another node, or this one again later."),
             Code::Unavailable,
         )
     })
+}
+
+fn session_of<'a>(context: &Context<'a>) -> async_graphql::Result<&'a Session> {
+    Ok(&context.data::<Caller>()?.session)
+}
+
+/// The scope that a field's `cluster` argument selects.
+fn scope(cluster: bool) -> Scope {
+    if cluster { Scope::Cluster } else { Scope::Database }
+}
+
+fn refused(abort: Abort) -> Error {
+    match abort {
+        Abort::Failed(failure) => coded(failure.message, failure.code),
+        Abort::Consensus(error) => unexpected_of_node(&error),
+    }
 }
 
 /// Converts a failure that has no union member: the node is unavailable or corrupt.
@@ -98,7 +141,7 @@ mod tests {
 
     #[test]
     fn the_schema_is_as_recorded() {
-        let schema = Schema::build(Query, Mutation, EmptySubscription).finish();
+        let schema = Schema::build(Query::default(), Mutation::default(), EmptySubscription).finish();
         insta::assert_snapshot!("admin", schema.sdl());
     }
 }

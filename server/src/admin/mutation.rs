@@ -6,16 +6,17 @@ use super::big_int::BigInt;
 use super::cluster::{self, RemoveMemberResult, TransferLeadershipResult};
 use super::collections::Size;
 use super::{database_of, unexpected};
+use crate::auth::Caller;
 use crate::terminal::sentence;
 use async_graphql::{Context, Enum, Object, SimpleObject, Union};
 use vivarium_schema::database::{self, ApplyOptions};
 use vivarium_schema::sdl;
 
-/// Changes to the database as a whole, and to its cluster.
-pub struct Mutation;
+#[derive(Default)]
+pub struct CoreMutation;
 
 #[Object]
-impl Mutation {
+impl CoreMutation {
     /// Applies a schema: the whole SDL as it should be from now on.
     async fn apply_schema(
         &self,
@@ -31,7 +32,8 @@ impl Mutation {
         #[graphql(desc = "Refuse when the schema is at another version.")] expected_version: Option<u32>,
     ) -> async_graphql::Result<ApplySchemaResult> {
         let database = database_of(context)?;
-        let options = ApplyOptions { dry_run, force, accept, expected_version, ..ApplyOptions::default() };
+        let actor = context.data::<Caller>()?.principal.name.clone();
+        let options = ApplyOptions { dry_run, force, accept, expected_version, only_newer: false, actor };
         match database.apply_schema(&sdl, options).await {
             Ok(applied) => Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied))),
             Err(database::Error::Schema(errors)) => Ok(ApplySchemaResult::Invalid(InvalidSchema::from(errors))),

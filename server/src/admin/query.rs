@@ -6,25 +6,25 @@ use super::collections::{Collection, Index};
 use super::cost::OperationCost;
 use super::mutation::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
 use super::status::{Status, Verification};
-use super::{database_of, unexpected};
+use super::{database_of, session_of, unexpected};
 use crate::query_stats::QueryStats;
 use crate::state::AppState;
 use async_graphql::{Context, Json, Object, SimpleObject, Union};
 use serde::Deserialize;
 use std::sync::Arc;
+use vivarium_schema::Request;
 use vivarium_schema::database::{self, SchemaVersion};
-use vivarium_schema::{Request, Session};
 
 /// The most schema versions in one response.
 const HISTORY_MAX: usize = 100;
 /// The most operations in one response.
 const OPERATIONS_MAX: usize = 100;
 
-/// Looks at the database as a whole.
-pub struct Query;
+#[derive(Default)]
+pub struct CoreQuery;
 
 #[Object]
-impl Query {
+impl CoreQuery {
     /// The schema that is applied.
     async fn schema(&self, context: &Context<'_>) -> async_graphql::Result<DeclaredSchema> {
         let (sdl, version) = database_of(context)?.schema().await.map_err(|error| unexpected(&error))?;
@@ -113,7 +113,7 @@ impl Query {
             variables: variables.map(|Json(variables)| variables.to_string()),
             ..Request::default()
         };
-        match database_of(context)?.explain(request, &Session::admin()).await {
+        match database_of(context)?.explain(request, session_of(context)?).await {
             Ok(plan) => Ok(ExplainResult::Plan(Explanation { plan })),
             Err(response) => {
                 let refused: RefusedBody = serde_json::from_slice(&response.body)?;
