@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
 /// The file that holds the key's token.
@@ -25,11 +24,6 @@ pub fn read(path: &Path) -> io::Result<String> {
 pub fn write(path: &Path, line: &str) -> io::Result<()> {
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut file = tempfile::NamedTempFile::new_in(dir)?;
-    // After `sudo vivarium key create`, the server's own account must be able to read the file.
-    if rustix::process::geteuid().is_root() {
-        let owner = dir.metadata()?;
-        fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
-    }
     writeln!(file, "{line}")?;
     file.as_file().sync_all()?;
     file.persist(path)?;

@@ -13,6 +13,7 @@ mod disk_space;
 mod http;
 mod https;
 mod import;
+mod local_servers;
 mod logging;
 mod metrics;
 mod query_stats;

@@ -7,6 +7,7 @@ use crate::auth::Providers;
 use crate::config::Settings;
 use crate::disk_space;
 use crate::http::{self, BindError, HttpService, Listener, ServiceOptions, Tls};
+use crate::local_servers::{self, Registration};
 use crate::resources::Resources;
 use crate::schema_file::{self, SchemaFile, StartError};
 use crate::shutdown::ShutdownSignal;
@@ -24,11 +25,8 @@ use tokio::time::Instant;
 use vivarium_consensus::{Node, NodeOptions};
 use vivarium_schema::Database;
 use vivarium_schema::database;
+use vivarium_storage::DataFolder;
 use vivarium_storage::runtime::Threads;
-use vivarium_storage::{DataFolder, DatabaseId};
-
-/// The main database.
-pub const DATABASE: DatabaseId = database::MAIN;
 
 /// The retry interval for opening the database while there is no leader: a fraction of an election.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -132,7 +130,9 @@ async fn serve_node(
     tasks.spawn(service.clone().maintain());
     tasks.spawn(disk_space::watch(settings.data.clone(), service.metrics()));
     tasks.spawn(supervise(state.node().clone(), ShutdownSignal::install(settings.until_input_ends)?, stop.clone()));
-    let shutdown_requested = shutdown_requested(stopping.clone(), service.clone());
+    tasks.spawn(admin::audit_members(state.clone()));
+    let registration = local_servers::register(address, &settings.data);
+    let shutdown_requested = shutdown_requested(stopping.clone(), service.clone(), registration);
     let server = tokio::spawn(http::serve(listener, service, shutdown_requested, settings.http.drain_max()));
 
     // A cluster node announces itself now, even if it still waits for peers. A standalone node first completes the
@@ -379,8 +379,14 @@ async fn supervise(node: Node, mut signals: ShutdownSignal, stop: watch::Sender<
     std::process::exit(EXIT_AT_ONCE);
 }
 
-async fn shutdown_requested(mut stopping: watch::Receiver<Option<StopReason>>, service: HttpService) {
+async fn shutdown_requested(
+    mut stopping: watch::Receiver<Option<StopReason>>,
+    service: HttpService,
+    registration: Option<Registration>,
+) {
     // A dropped sender also means shutdown.
     let _ = stopping.wait_for(Option::is_some).await;
+    // Before the address is released to other programs.
+    drop(registration);
     service.stop();
 }

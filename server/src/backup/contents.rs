@@ -1,15 +1,15 @@
 //! Summarizes a backup by reading all of it.
 
 use super::{DecodeError, Header};
+use crate::terminal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
+use vivarium_schema::auth::KeyInfo;
+use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
 use vivarium_storage::engine::{Chunk, Chunks, catalog_key};
-use vivarium_storage::{CollectionId, Space, Version};
-
-/// Bytes of a document's key before its id: the database and the collection.
-const COLLECTION_BYTES: usize = 8;
+use vivarium_storage::{CollectionId, DatabaseId, Space, Version};
 
 /// A backup's summary. Counts come from the data, not from the header.
 #[derive(Debug, Serialize)]
@@ -24,7 +24,11 @@ pub struct Contents {
     /// The snapshot version: later commits are not included.
     #[serde(serialize_with = "as_text")]
     pub version: Version,
-    /// Record counts, sorted by collection name.
+    /// The database's name, in a backup of a single database.
+    pub database: Option<String>,
+    /// The API keys that a restore brings back.
+    pub keys: Vec<KeySummary>,
+    /// Record counts, sorted by database and collection name.
     pub collections: Vec<CollectionCount>,
     /// All records.
     pub records: u64,
@@ -35,23 +39,38 @@ pub struct Contents {
 /// The record count of one collection.
 #[derive(Debug, Serialize)]
 pub struct CollectionCount {
+    /// Its database.
+    pub database: String,
     /// Its type name.
     pub name: String,
     /// How many records it has.
     pub records: u64,
 }
 
+/// An API key in a backup.
+#[derive(Debug, Serialize)]
+pub struct KeySummary {
+    /// Its name.
+    pub name: String,
+    /// Its database; `None` for a cluster key.
+    pub database: Option<String>,
+    /// Its roles.
+    pub roles: Vec<String>,
+}
+
 /// Builds a summary from a stream of chunks.
 pub struct ContentsBuilder {
     head: Header,
     chunks: Chunks,
-    catalog: CatalogNames,
-    records: BTreeMap<CollectionId, u64>,
+    catalogs: BTreeMap<DatabaseId, CatalogNames>,
+    databases: BTreeMap<DatabaseId, DatabaseInfo>,
+    keys: Vec<KeyInfo>,
+    records: BTreeMap<(DatabaseId, CollectionId), u64>,
     bytes: u64,
 }
 
 /// The subset of a catalog that every release writes the same way.
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 struct CatalogNames {
     collections: Vec<NamedCollection>,
 }
@@ -69,28 +88,43 @@ impl Contents {
         ContentsBuilder {
             head,
             chunks,
-            catalog: CatalogNames::default(),
+            catalogs: BTreeMap::new(),
+            databases: BTreeMap::new(),
+            keys: Vec::new(),
             records: BTreeMap::new(),
             bytes: bytes as u64,
         }
     }
     /// A line for each collection.
     pub fn table(&self) -> String {
-        let width = self.collections.iter().map(|each| each.name.len()).max().unwrap_or_default();
+        let label = |each: &CollectionCount| match each.database.as_str() {
+            MAIN_NAME => each.name.clone(),
+            database => format!("{database}/{}", each.name),
+        };
+        let width = self.collections.iter().map(|each| label(each).len()).max().unwrap_or_default();
         let mut table = String::new();
-        for CollectionCount { name, records } in &self.collections {
+        for collection in &self.collections {
+            let (name, records) = (label(collection), collection.records);
             writeln!(table, "{name:<width$}  {records:>12}").expect("a string takes everything");
         }
         table
+    }
+    /// A table of the keys.
+    pub fn key_table(&self) -> String {
+        let row = |KeySummary { name, database, roles }: &KeySummary| {
+            [name.clone(), database.as_deref().unwrap_or("(cluster)").to_owned(), roles.join(",")]
+        };
+        terminal::table(["key", "database", "roles"], self.keys.iter().map(row))
     }
     /// The record count and snapshot time, as a sentence fragment.
     pub fn summary(&self) -> String {
         let (records, collections) = (self.records, self.collections.len());
         let of = if collections == 1 { "1 collection".to_owned() } else { format!("{collections} collections") };
         let records = if records == 1 { "1 record".to_owned() } else { format!("{records} records") };
+        let scope = self.database.as_ref().map(|name| format!(" in the database {name}")).unwrap_or_default();
         match self.version {
             Version(0) => "Nothing: the database is new".to_owned(),
-            version => format!("{records} of {of}, as of {}", time(version)),
+            version => format!("{records} of {of}{scope}, as of {}", time(version)),
         }
     }
 }
@@ -113,9 +147,13 @@ impl ContentsBuilder {
                     }
                 }
                 Some(Space::Meta) => {
-                    let key = catalog_key(crate::serve::DATABASE);
-                    if let Some((_, catalog)) = rows.cells().find(|(found, _)| **found == *key) {
-                        self.catalog = serde_json::from_slice(catalog).map_err(|error| damaged(&error))?;
+                    for (key, value) in rows.cells() {
+                        if let Some(database) = number(key, 1).map(DatabaseId).filter(|id| *catalog_key(*id) == *key) {
+                            self.catalogs
+                                .insert(database, serde_json::from_slice(value).map_err(|error| damaged(&error))?);
+                        }
+                        self.databases.extend(DatabaseInfo::from_cell(key, value).map(|info| (info.id, info)));
+                        self.keys.extend(KeyInfo::from_cell(key, value).filter(|key| !key.rotated));
                     }
                 }
                 _ => {}
@@ -132,13 +170,25 @@ impl ContentsBuilder {
         let Some(position) = self.chunks.position().filter(|_| self.chunks.is_complete()) else {
             return Err(DecodeError::Truncated { bytes: self.bytes });
         };
-        let counted = |collection: &NamedCollection| CollectionCount {
-            name: collection.name.clone(),
-            records: self.records.get(&collection.id).copied().unwrap_or_default(),
+        let mut collections = Vec::new();
+        for (database, catalog) in &self.catalogs {
+            collections.extend(catalog.collections.iter().map(|collection| CollectionCount {
+                database: self.database_name(*database),
+                name: collection.name.clone(),
+                records: self.records.get(&(*database, collection.id)).copied().unwrap_or_default(),
+            }));
+        }
+        collections.sort_by(|one, other| (&one.database, &one.name).cmp(&(&other.database, &other.name)));
+        let summary = |key: &KeyInfo| KeySummary {
+            name: key.name.clone(),
+            database: key.database.map(|id| self.database_name(id)),
+            roles: key.roles.iter().cloned().collect(),
         };
-        let mut collections: Vec<CollectionCount> = self.catalog.collections.iter().map(counted).collect();
-        collections.sort_by(|one, other| one.name.cmp(&other.name));
+        let mut keys: Vec<KeySummary> = self.keys.iter().map(summary).collect();
+        keys.sort_by(|one, other| (&one.database, &one.name).cmp(&(&other.database, &other.name)));
         Ok(Contents {
+            database: self.head.get("database").parse().ok().map(|id| self.database_name(DatabaseId(id))),
+            keys,
             made: self.head.get("made").to_owned(),
             release: self.head.get("release").to_owned(),
             cluster: self.head.get("cluster").to_owned(),
@@ -148,6 +198,15 @@ impl ContentsBuilder {
             bytes: self.bytes,
         })
     }
+
+    fn database_name(&self, id: DatabaseId) -> String {
+        match self.databases.get(&id) {
+            Some(info) if info.dropped_at.is_some() => format!("{} (dropped)", info.name),
+            Some(info) => info.name.clone(),
+            None if id == MAIN => MAIN_NAME.to_owned(),
+            None => format!("#{}", id.0),
+        }
+    }
 }
 
 /// Versions are strings in JSON, because some parsers lose digits of large numbers.
@@ -155,10 +214,13 @@ fn as_text<S: serde::Serializer>(version: &Version, serializer: S) -> Result<S::
     serializer.collect_str(&version.0)
 }
 
-/// The collection that a document's key names.
-fn collection(key: &[u8]) -> Option<CollectionId> {
-    let collection = key.get(COLLECTION_BYTES / 2..COLLECTION_BYTES)?;
-    Some(CollectionId(u32::from_be_bytes(collection.try_into().ok()?)))
+/// The database and collection that a document's key begins with.
+fn collection(key: &[u8]) -> Option<(DatabaseId, CollectionId)> {
+    Some((DatabaseId(number(key, 0)?), CollectionId(number(key, size_of::<u32>())?)))
+}
+
+fn number(key: &[u8], at: usize) -> Option<u32> {
+    Some(u32::from_be_bytes(*key.get(at..)?.first_chunk()?))
 }
 
 /// Formats a version as a timestamp.

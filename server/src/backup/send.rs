@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Semaphore, mpsc};
 use vivarium_consensus::Node;
-use vivarium_storage::runtime;
+use vivarium_storage::{DatabaseId, runtime};
 
 /// Concurrent backups: each pins its snapshot's files on disk.
 const BACKUPS_MAX: usize = 2;
@@ -40,6 +40,8 @@ const TIMEOUTS: Timeouts = Timeouts {
 };
 
 static TURNS: Semaphore = Semaphore::const_new(BACKUPS_MAX);
+/// Separate, so that the admins of single databases cannot block a backup of the cluster.
+static SINGLE_DATABASE_TURNS: Semaphore = Semaphore::const_new(BACKUPS_MAX);
 
 /// Why no backup is sent.
 #[derive(Debug, thiserror::Error)]
@@ -55,15 +57,17 @@ pub enum BackupRefusal {
 }
 
 /// Streams a backup of every commit acknowledged so far. An error truncates the stream, which the decoder detects.
-/// `is_stopping` reports a server shutdown.
+/// `only` selects one database; `is_stopping` reports a server shutdown.
 ///
 /// # Errors
 /// [`BackupRefusal`].
 pub async fn send(
     node: &Node,
+    only: Option<DatabaseId>,
     is_stopping: impl Fn() -> bool + Send + 'static,
 ) -> Result<impl Stream<Item = io::Result<Bytes>> + Send + 'static, BackupRefusal> {
-    let turn = TURNS.try_acquire().map_err(|_| BackupRefusal::Busy)?;
+    let turns = if only.is_some() { &SINGLE_DATABASE_TURNS } else { &TURNS };
+    let turn = turns.try_acquire().map_err(|_| BackupRefusal::Busy)?;
     let snapshot = snapshot(node).await.map_err(BackupRefusal::Unavailable)?;
     let version = snapshot.version();
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);
@@ -80,7 +84,7 @@ pub async fn send(
     runtime::thread("backup", move || {
         lower_priority();
         let _turn = turn;
-        let backup = BackupStream::begin(&backup_sender.node, snapshot).map_err(|error| error.to_string());
+        let backup = BackupStream::begin(&backup_sender.node, snapshot, only).map_err(|error| error.to_string());
         match backup.and_then(|backup| backup_sender.send(backup)) {
             Ok(bytes) => {
                 ended.store(true, Ordering::Release);
@@ -200,7 +204,7 @@ mod tests {
             runtime: Handle::current(),
         };
         runtime::thread("backup", move || {
-            let backup = BackupStream::begin(&backup_sender.node, snapshot).unwrap();
+            let backup = BackupStream::begin(&backup_sender.node, snapshot, None).unwrap();
             ended.send(backup_sender.send(backup).unwrap_err()).unwrap();
         });
         let reason = end.await.unwrap();
@@ -225,9 +229,9 @@ mod tests {
     async fn a_backup_that_breaks_off_ends_in_an_error_and_more_than_two_are_refused() {
         let dir = tempfile::tempdir().unwrap();
         let node = node(dir.path()).await;
-        let mut first = Box::pin(send(&node, || false).await.unwrap());
-        let second = send(&node, || true).await.unwrap();
-        assert!(matches!(send(&node, || false).await, Err(BackupRefusal::Busy)));
+        let mut first = Box::pin(send(&node, None, || false).await.unwrap());
+        let second = send(&node, None, || true).await.unwrap();
+        assert!(matches!(send(&node, None, || false).await, Err(BackupRefusal::Busy)));
         let pieces: Vec<_> = second.collect().await;
         assert!(pieces.last().is_some_and(Result::is_err), "the client sees the truncation");
         while let Some(piece) = first.next().await {

@@ -7,8 +7,9 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node};
+use vivarium_schema::database::backup_filter;
 use vivarium_storage::engine::Export;
-use vivarium_storage::{Snapshot, runtime};
+use vivarium_storage::{DatabaseId, Snapshot, runtime};
 
 /// Timeout of the initial linearizable read: longer than an election.
 const BEGIN_TIME_MAX: Duration = Duration::from_secs(10);
@@ -31,11 +32,11 @@ pub async fn snapshot(node: &Node) -> vivarium_consensus::Result<Arc<Snapshot>> 
 }
 
 impl BackupStream {
-    /// Starts a backup of `snapshot`.
+    /// Starts a backup of `snapshot`: of the database `only`, or else of all. Sessions are left out.
     ///
     /// # Errors
     /// When the compressor cannot allocate.
-    pub fn begin(node: &Node, snapshot: Arc<Snapshot>) -> io::Result<BackupStream> {
+    pub fn begin(node: &Node, snapshot: Arc<Snapshot>, only: Option<DatabaseId>) -> io::Result<BackupStream> {
         let made = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
         let made = jiff::Timestamp::from_microsecond(made).unwrap_or(jiff::Timestamp::MAX);
         let said = [
@@ -43,9 +44,10 @@ impl BackupStream {
             ("made", made.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()),
             ("release", env!("CARGO_PKG_VERSION").to_owned()),
         ];
-        let said: BTreeMap<String, String> = said.map(|(name, value)| (name.to_owned(), value)).into();
+        let mut said: BTreeMap<String, String> = said.map(|(name, value)| (name.to_owned(), value)).into();
+        said.extend(only.map(|database| ("database".to_owned(), database.0.to_string())));
         let (head, encoder) = Encoder::begin(&Header(said))?;
-        Ok(BackupStream { export: snapshot.export_newest(), encoder, head: Some(head) })
+        Ok(BackupStream { export: snapshot.export_newest().retain(backup_filter(only)), encoder, head: Some(head) })
     }
     /// Adapts the stream to `Read`.
     pub fn reader(self) -> impl Read {

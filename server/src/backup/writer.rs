@@ -1,5 +1,6 @@
 //! The destination of a backup: an atomically replaced file, or standard output.
 
+use super::encryption::{Recipients, Sink};
 use crate::atomic_file::AtomicFile;
 use crate::terminal::{Exit, Failure};
 use std::fs::OpenOptions;
@@ -8,7 +9,7 @@ use std::path::Path;
 
 /// Writes a backup to its destination.
 pub struct BackupWriter {
-    to: BufWriter<Box<dyn Write>>,
+    to: Sink<BufWriter<Box<dyn Write>>>,
     name: String,
     file: Option<AtomicFile>,
 }
@@ -18,33 +19,22 @@ impl BackupWriter {
     ///
     /// # Errors
     /// When the file cannot be created, or standard output is a terminal.
-    pub fn open(out: Option<&Path>) -> Result<BackupWriter, Failure> {
-        match out {
-            Some(path) if path != Path::new("-") => BackupWriter::open_file(path),
+    pub fn open(out: Option<&Path>, recipients: Recipients) -> Result<BackupWriter, Failure> {
+        let (name, (to, file)) = match out {
+            Some(path) if path != Path::new("-") => (path, open_file(path)?),
             None if io::stdout().is_terminal() => {
                 let message = "Say where the backup goes: --out FILE, or --out - for standard output.";
-                Err(Failure::new(Exit::Usage, message))
+                return Err(Failure::new(Exit::Usage, message));
             }
-            _ => Ok(BackupWriter {
-                to: BufWriter::new(Box::new(io::stdout())),
-                name: "standard output".to_owned(),
-                file: None,
-            }),
-        }
+            _ => (Path::new("standard output"), (Box::new(io::stdout()) as Box<dyn Write>, None)),
+        };
+        let to = recipients.sink(BufWriter::new(to)).map_err(|error| Failure::file("write", name, &error))?;
+        Ok(BackupWriter { to, name: name.display().to_string(), file })
     }
 
-    fn open_file(path: &Path) -> Result<BackupWriter, Failure> {
-        let failed = |error: io::Error| Failure::file("write", path, &error);
-        let name = path.display().to_string();
-        // Devices and pipes are written directly under the given path: a pipe's path cannot be canonicalized.
-        if path.exists() && !path.is_file() && !path.is_dir() {
-            let device = OpenOptions::new().write(true).open(path).map_err(failed)?;
-            return Ok(BackupWriter { to: BufWriter::new(Box::new(device)), name, file: None });
-        }
-        // Owner only: a backup contains hidden fields.
-        let unfinished = AtomicFile::begin(path, 0o600)?;
-        let to = BufWriter::new(Box::new(unfinished.file().try_clone().map_err(failed)?) as Box<dyn Write>);
-        Ok(BackupWriter { to, name, file: Some(unfinished) })
+    /// Whether the backup is encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        matches!(self.to, Sink::Encrypted(_))
     }
 
     /// Appends bytes.
@@ -61,7 +51,7 @@ impl BackupWriter {
     /// As [`BackupWriter::take`].
     pub fn end(mut self) -> Result<(), Failure> {
         let failure_note = self.failure_note();
-        let ended = self.to.flush().and_then(|()| self.file.take().map_or(Ok(()), AtomicFile::finish));
+        let ended = self.to.finish().and_then(|()| self.file.take().map_or(Ok(()), AtomicFile::finish));
         ended.map_err(|error| failure(&self.name, failure_note, &error))
     }
 
@@ -80,6 +70,17 @@ impl BackupWriter {
             }
         }
     }
+}
+
+fn open_file(path: &Path) -> Result<(Box<dyn Write>, Option<AtomicFile>), Failure> {
+    let failed = |error: io::Error| Failure::file("write", path, &error);
+    // Devices and pipes are written directly under the given path: a pipe's path cannot be canonicalized.
+    if path.exists() && !path.is_file() && !path.is_dir() {
+        return Ok((Box::new(OpenOptions::new().write(true).open(path).map_err(failed)?), None));
+    }
+    // Owner only: a backup contains hidden fields and password hashes.
+    let unfinished = AtomicFile::begin(path, 0o600)?;
+    Ok((Box::new(unfinished.file().try_clone().map_err(failed)?), Some(unfinished)))
 }
 
 fn failure(name: &str, failure_note: &str, error: &io::Error) -> Failure {

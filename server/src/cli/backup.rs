@@ -1,8 +1,7 @@
 //! `vivarium backup` and `vivarium backup verify`.
 
 use super::server_args::ServerArgs;
-use crate::backup::{BackupStream, BackupWriter, Contents, DecodeError, Decoder};
-use crate::client::Client;
+use crate::backup::{BackupStream, BackupWriter, Contents, DecodeError, Decoder, Identities, Recipients};
 use crate::config::{Flags, Settings};
 use crate::decompress::decompress;
 use crate::serve::folder_failure;
@@ -13,11 +12,13 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use vivarium_consensus::{Error, Node, recover};
-use vivarium_storage::{DataFolder, Error as Storage};
+use vivarium_schema::database::Databases;
+use vivarium_storage::{DataFolder, DatabaseId, Error as Storage};
 
 /// Back up a running server, or a stopped server's data folder, to one file.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
+#[command(mut_arg("database", |database| database.help("Back up only this database [default: all that the key may manage]")))]
 pub struct Backup {
     #[command(subcommand)]
     command: Option<Command>,
@@ -29,6 +30,12 @@ pub struct Backup {
     /// The output file; `-` for standard output [default: standard output, unless it is a terminal]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    /// Encrypt the backup to this age public key; may be repeated
+    #[arg(long, value_name = "KEY")]
+    recipient: Vec<String>,
+    /// Encrypt the backup to the age public keys in this file, one per line; may be repeated
+    #[arg(long, value_name = "FILE")]
+    recipients_file: Vec<PathBuf>,
     /// Print nothing on success
     #[arg(long)]
     quiet: bool,
@@ -43,14 +50,24 @@ enum Command {
 /// Verify a backup and list its contents.
 #[derive(Args)]
 struct Verify {
-    /// The backup; `-` for standard input
-    file: PathBuf,
+    #[command(flatten)]
+    input: BackupInput,
     /// Print JSON
     #[arg(long)]
     json: bool,
     /// Print nothing if the backup is intact
     #[arg(long, conflicts_with = "json")]
     quiet: bool,
+}
+
+/// The arguments that name a backup to read.
+#[derive(Args)]
+pub(super) struct BackupInput {
+    /// The backup; `-` for standard input
+    pub file: PathBuf,
+    /// Decrypt the backup with this age identity file; may be repeated
+    #[arg(long, value_name = "FILE")]
+    identity: Vec<PathBuf>,
 }
 
 /// The size of each cache: small, because everything is read only once.
@@ -67,11 +84,12 @@ impl Backup {
         if let Some(Command::Verify(verify)) = self.command {
             return verify.run();
         }
-        let writer = BackupWriter::open(self.out.as_deref())?;
+        let recipients = Recipients::load(&self.recipient, &self.recipients_file)?;
+        let writer = BackupWriter::open(self.out.as_deref(), recipients)?;
         let made = match &self.data {
-            Some(folder) => back_up_folder(folder, writer)?,
+            Some(folder) => back_up_folder(folder, self.server.database.as_deref(), writer)?,
             None => {
-                let client = Client::new(&self.server.url)?;
+                let client = self.server.client()?;
                 let copy = client.download("/admin/backup")?;
                 save(copy, writer, |fault, failure_note| {
                     let message = format!(
@@ -90,7 +108,7 @@ impl Backup {
 }
 
 /// Opens a folder as a server would, and copies it. Returns what was copied, as a sentence.
-fn back_up_folder(folder: &Path, writer: BackupWriter) -> Result<String, Failure> {
+fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -> Result<String, Failure> {
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
     if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
@@ -113,21 +131,32 @@ fn back_up_folder(folder: &Path, writer: BackupWriter) -> Result<String, Failure
             ),
             error => folder_failure(folder, error),
         })?;
-        let store = node.store().map_err(|error| folder_failure(folder, &error))?;
-        let copy = BackupStream::begin(&node, store.snapshot());
-        drop(store);
-        let copy = copy.map_err(|error| Failure::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
-        let kept = save(copy.reader(), writer, |fault, failure_note| {
-            let message = format!(
-                "{} cannot be copied: {fault}. `vivarium check` says what is damaged. {failure_note}",
-                folder.display()
-            );
-            Failure::new(Exit::Folder, message)
-        });
+        let only = database.map(|name| find_database(&node, &settings, name)).transpose();
+        let kept = only.and_then(|only| back_up_node(&node, folder, only, writer));
         let closed = node.close().await;
         let made = kept?;
         closed.map_err(|error| folder_failure(folder, &error))?;
         Ok(made)
+    })
+}
+
+fn find_database(node: &Node, settings: &Settings, name: &str) -> Result<DatabaseId, Failure> {
+    let databases = Databases::new(node.clone(), settings.limits.clone()).list_local();
+    let databases = databases.map_err(|abort| Failure::new(Exit::Folder, abort.into_failure().message))?;
+    let found = databases.iter().find(|info| info.name == name && info.dropped_at.is_none());
+    found.map(|info| info.id).ok_or_else(|| Failure::new(Exit::Usage, format!("The folder has no database {name}.")))
+}
+
+fn back_up_node(node: &Node, folder: &Path, only: Option<DatabaseId>, writer: BackupWriter) -> Result<String, Failure> {
+    let snapshot = node.store().map_err(|error| folder_failure(folder, &error))?.snapshot();
+    let copy = BackupStream::begin(node, snapshot, only);
+    let copy = copy.map_err(|error| Failure::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
+    save(copy.reader(), writer, |fault, failure_note| {
+        let message = format!(
+            "{} cannot be copied: {fault}. `vivarium check` says what is damaged. {failure_note}",
+            folder.display()
+        );
+        Failure::new(Exit::Folder, message)
     })
 }
 
@@ -156,8 +185,9 @@ fn save(
     let failure_note = writer.failure_note();
     let contents = read(copy, |raw| writer.take(raw), |fault| failure(fault, failure_note))?;
     let name = writer.name().to_owned();
+    let encrypted = if writer.is_encrypted() { ", encrypted with age" } else { "" };
     writer.end()?;
-    Ok(format!("{}, {} bytes to {name}.", contents.summary(), contents.bytes))
+    Ok(format!("{}, {} bytes to {name}{encrypted}.", contents.summary(), contents.bytes))
 }
 
 /// Reads a whole backup and passes its raw bytes to a callback.
@@ -178,7 +208,7 @@ fn read(
 
 impl Verify {
     fn run(self) -> Result<(), Failure> {
-        let contents = read(open(&self.file)?, |_| Ok(()), |fault| unusable(&self.file, &fault))?;
+        let contents = read(self.input.open()?, |_| Ok(()), |fault| unusable(&self.input.file, &fault))?;
         if self.quiet {
             return Ok(());
         }
@@ -187,13 +217,17 @@ impl Verify {
         }
         output::print_info(&format!(
             "{} is whole: {}. Made {} by release {}, {} bytes.",
-            self.file.display(),
+            self.input.file.display(),
             contents.summary(),
             contents.made,
             contents.release,
             contents.bytes
         ));
-        output::data(&contents.table())
+        output::data(&contents.table())?;
+        if !contents.keys.is_empty() {
+            output::print_info(&format!("\n{}", contents.key_table()));
+        }
+        Ok(())
     }
 }
 
@@ -213,21 +247,28 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
     runtime.map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))
 }
 
-/// Opens a possibly compressed backup; `-` is standard input.
-pub(super) fn open(path: &Path) -> Result<Box<dyn Read + Send>, Failure> {
-    let failed = |error: io::Error| Failure::file("read", path, &error);
-    let bytes: Box<dyn Read + Send> =
-        if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(failed)?) };
-    decompress(bytes).map_err(failed)
+impl BackupInput {
+    /// Opens the backup, decrypting and decompressing it as needed.
+    pub fn open(&self) -> Result<Box<dyn Read + Send>, Failure> {
+        let path = &self.file;
+        let identities = Identities::load(&self.identity)?;
+        let failed = |error: io::Error| Failure::file("read", path, &error);
+        let bytes: Box<dyn Read + Send> =
+            if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(failed)?) };
+        let plain = identities.decrypt(bytes).map_err(|fault| unusable(path, &fault))?;
+        decompress(plain).map_err(|error| unusable(path, &DecodeError::of_read(error, 0, 0)))
+    }
 }
 
 /// The failure for a file that is not an intact backup.
 pub(super) fn unusable(path: &Path, fault: &DecodeError) -> Failure {
     let exit = match fault {
         DecodeError::Truncated { .. } | DecodeError::Damaged { .. } => Exit::Found,
-        DecodeError::Foreign | DecodeError::Wrapped { .. } | DecodeError::Newer(_) | DecodeError::Unreadable(_) => {
-            Exit::File
-        }
+        DecodeError::Foreign
+        | DecodeError::Encrypted(_)
+        | DecodeError::Wrapped { .. }
+        | DecodeError::Newer(_)
+        | DecodeError::Unreadable(_) => Exit::File,
     };
     Failure::new(exit, format!("{} cannot be used: {fault}.", path.display()))
 }

@@ -4,14 +4,15 @@
 //! modified.
 
 use crate::config::{Flags, Settings};
-use crate::serve::{DATABASE, database_failure, folder_failure};
+use crate::serve::{database_failure, folder_failure};
 use crate::terminal::{Exit, Failure, output, sentence};
 use clap::Args;
 use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Error, Node, NodeOptions, inspect};
-use vivarium_schema::database::{self, VerifyReport};
+use vivarium_schema::database::{self, Databases, MAIN, VerifyReport};
+use vivarium_schema::plan::Limits;
 use vivarium_storage::engine::Verification;
 use vivarium_storage::{DataFolder, Error as Storage, Store};
 
@@ -142,7 +143,7 @@ impl Check {
         };
         let tables = node.store().map_err(|error| failed(&error))?.snapshot().verify();
         let compared = loop {
-            match database::verify(&node, DATABASE).await {
+            match verify_databases(&node).await {
                 // Reading corrupt data may trigger a repair, as in a server.
                 Err(database::Error::Consensus(Error::Reopened)) => tokio::time::sleep(RETRY_INTERVAL).await,
                 compared => break compared,
@@ -159,6 +160,22 @@ impl Check {
         }
         node.close().await.map(|()| report).map_err(|error| failed(&error))
     }
+}
+
+/// Verifies every database, including dropped ones that can still be brought back.
+async fn verify_databases(node: &Node) -> Result<VerifyReport, database::Error> {
+    let mut total = database::verify(node, MAIN).await?;
+    let databases = Databases::new(node.clone(), Limits::default()).list_local().unwrap_or_else(|abort| {
+        total.problems.push(format!("The list of databases cannot be read: {}", abort.into_failure().message));
+        Vec::new()
+    });
+    for info in databases.iter().filter(|info| info.id != MAIN && !info.purging) {
+        let report = database::verify(node, info.id).await?;
+        total.documents += report.documents;
+        total.entries += report.entries;
+        total.problems.extend(report.problems.iter().map(|problem| format!("Database {}: {problem}", info.name)));
+    }
+    Ok(total)
 }
 
 /// Reports a cluster member's missing or corrupt secret. The copy opens without peers, and so never reads it.

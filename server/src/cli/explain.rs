@@ -1,7 +1,6 @@
 //! `vivarium explain`: the plan of an operation, without running it.
 
 use super::server_args::ServerArgs;
-use crate::client::Client;
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
@@ -72,7 +71,7 @@ impl Explain {
                 .map_err(|error| Failure::new(Exit::Usage, format!("--variables is not JSON: {error}.")))?,
         };
         let asked = json!({ "query": query, "variables": variables, "operationName": self.operation_name });
-        let explained: ExplainResponse = Client::new(&self.server.url)?.admin(EXPLAIN, &asked)?;
+        let explained: ExplainResponse = self.server.client()?.admin(EXPLAIN, &asked)?;
         match explained.explain {
             Outcome::Explanation { plan } => output::data(&plan),
             Outcome::RefusedOperation { errors } => {

@@ -57,7 +57,7 @@ impl Export {
     /// # Errors
     /// The server, or a file.
     pub fn run(self) -> Result<(), Failure> {
-        let client = Client::new(&self.server.url)?;
+        let client = self.server.client()?;
         let catalog = fetch_catalog(&client)?;
         match (&self.collection, &self.out) {
             (None, Some(folder)) => self.all(&client, &catalog, folder),

@@ -55,7 +55,7 @@ impl Import {
     /// # Errors
     /// A file, the server, or a line that does not fit.
     pub fn run(self) -> Result<(), Failure> {
-        let client = Client::new(&self.server.url)?;
+        let client = self.server.client()?;
         let catalog = fetch_catalog(&client)?;
         let mut files: Vec<(&Path, &Collection)> = Vec::with_capacity(self.files.len());
         for file in &self.files {

@@ -1,15 +1,20 @@
 //! The command line, one file per command. Messages go to standard error, data to standard output.
 
+mod access;
+mod audit;
 mod backup;
 mod check;
 mod cluster;
+mod database;
 mod demo;
 mod environment;
 mod explain;
 mod export;
 mod export_csv;
 mod import;
+mod key;
 mod manual;
+mod quantity;
 mod query;
 mod restore;
 mod schema;
@@ -17,6 +22,7 @@ mod schema_progress;
 mod serve;
 mod server_args;
 mod status;
+mod user;
 
 use crate::terminal::output;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -46,6 +52,19 @@ enum Command {
     /// Inspect and change the schema of a database
     #[command(subcommand)]
     Schema(schema::Schema),
+    /// Manage the databases of a cluster
+    #[command(subcommand)]
+    Database(database::Database),
+    /// Manage API keys
+    #[command(subcommand)]
+    Key(key::Key),
+    /// Manage the users of a database
+    #[command(subcommand)]
+    User(user::User),
+    /// Show what each role may do with each collection
+    Access(access::Access),
+    /// Show or verify the audit log
+    Audit(audit::Audit),
     /// Run a GraphQL operation and print its result
     Query(query::Query),
     /// Create records from files: CSV, JSON lines, JSON arrays
@@ -77,6 +96,11 @@ pub fn run() -> ExitCode {
         Command::Demo(demo) => demo.run(),
         Command::Cluster(cluster) => cluster.run(),
         Command::Schema(schema) => schema.run(),
+        Command::Database(database) => database.run(),
+        Command::Key(key) => key.run(),
+        Command::User(user) => user.run(),
+        Command::Access(access) => access.run(),
+        Command::Audit(audit) => audit.run(),
         Command::Query(query) => query.run(),
         Command::Import(import) => import.run(),
         Command::Export(export) => export.run(),

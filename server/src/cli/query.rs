@@ -1,13 +1,14 @@
 //! `vivarium query`: runs an operation and prints its answer.
 
 use super::server_args::ServerArgs;
-use crate::client::Client;
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::io::Read;
 use std::path::Path;
+
+const UNAUTHORIZED: u16 = 401;
 
 /// Run a GraphQL operation and print its result.
 #[derive(Args)]
@@ -23,6 +24,9 @@ pub struct Query {
     /// The operation to run, if there are several
     #[arg(long, value_name = "NAME")]
     operation_name: Option<String>,
+    /// Run with another caller's access: role=ROLE[,ROLE...] or user=LOGIN_OR_ID; for admins only
+    #[arg(long = "as", value_name = "CALLER", value_parser = view_as_header)]
+    view_as: Option<String>,
     /// Print the whole response as one line of JSON, errors and extensions included
     #[arg(long)]
     json: bool,
@@ -61,7 +65,7 @@ impl Query {
                 .map_err(|error| Failure::new(Exit::Usage, format!("--variables is not JSON: {error}.")))?,
         };
         let body = json!({ "query": query, "variables": variables, "operationName": self.operation_name }).to_string();
-        let client = Client::new(&self.server.url)?;
+        let client = self.server.client()?.with_view_as(self.view_as);
         let answer = client.graphql(body.as_bytes(), None)?;
         let read: Response = serde_json::from_slice(&answer.body).map_err(|_| {
             let message =
@@ -80,7 +84,25 @@ impl Query {
             Some(place) => format!("{} (line {}, column {})", error.message, place.line, place.column),
             None => error.message.clone(),
         };
-        Err(Failure::new(Exit::Refused, read.errors.iter().map(line).collect::<Vec<_>>().join("\n")))
+        let mut lines: Vec<String> = read.errors.iter().map(line).collect();
+        if answer.status == UNAUTHORIZED {
+            lines.extend(client.advice("UNAUTHENTICATED"));
+        } else if client.is_public() {
+            lines.push(
+                "No key was sent, so the request had the role public. Set VIVARIUM_KEY or pass --key-file FILE.".into(),
+            );
+        }
+        Err(Failure::new(Exit::Refused, lines.join("\n")))
+    }
+}
+
+/// Converts the value of `--as` to that of the `Vivarium-As` header.
+fn view_as_header(text: &str) -> Result<String, &'static str> {
+    let escape = |byte: u8| if byte.is_ascii_alphanumeric() { char::from(byte).into() } else { format!("%{byte:02X}") };
+    match text.split_once('=').filter(|(_, value)| !value.is_empty()) {
+        Some(("role", roles)) if roles.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(text.to_owned()),
+        Some(("user", user)) => Ok(format!("user={}", user.bytes().map(escape).collect::<String>())),
+        _ => Err("expected role=ROLE[,ROLE...] or user=LOGIN_OR_ID"),
     }
 }
 

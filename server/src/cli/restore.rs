@@ -1,6 +1,6 @@
 //! `vivarium restore`.
 
-use super::backup::{offline_settings, open, runtime, unusable};
+use super::backup::{BackupInput, offline_settings, runtime, unusable};
 use crate::backup::{Contents, ContentsBuilder, DecodeError, Decoder};
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
@@ -12,8 +12,8 @@ use vivarium_storage::{Error as Storage, Result as StorageResult};
 /// Restore a backup into a new data folder.
 #[derive(Args)]
 pub struct Restore {
-    /// The backup; `-` for standard input
-    file: PathBuf,
+    #[command(flatten)]
+    input: BackupInput,
     /// The data folder to create: a new path or an empty folder
     #[arg(long, value_name = "DIR", default_value = super::serve::DATA_DEFAULT)]
     data: PathBuf,
@@ -29,10 +29,10 @@ impl Restore {
     /// A backup that is not whole; a folder that holds anything; a full disk. Then there is no data folder.
     pub fn run(self) -> Result<(), Failure> {
         let failed = |fault: &DecodeError| {
-            let Failure { exit, message } = unusable(&self.file, fault);
+            let Failure { exit, message } = unusable(&self.input.file, fault);
             Failure::new(exit, format!("{message} Nothing was restored."))
         };
-        let (head, decoder) = Decoder::begin(open(&self.file)?).map_err(|fault| failed(&fault))?;
+        let (head, decoder) = Decoder::begin(self.input.open()?).map_err(|fault| failed(&fault))?;
         let reading = Some(Contents::begin(head, decoder.raw().len()));
         let mut chunks = Chunks { decoder, reading, fault: None };
         let restored = runtime()?.block_on(restore(&offline_settings(&self.data)?.node(), &mut chunks));
@@ -50,8 +50,28 @@ impl Restore {
              vivarium cluster init --data {dir}",
             contents.summary()
         ));
+        describe_access(&contents, &self.data);
         Ok(())
     }
+}
+
+/// Explains which credentials are valid in the restored folder.
+fn describe_access(contents: &Contents, dir: &Path) {
+    if !contents.keys.is_empty() {
+        output::print_info(&format!(
+            "\nThese keys were restored, including any that were revoked after the backup. Revoke those again:\n\n{}",
+            contents.key_table()
+        ));
+    }
+    let advice = match contents.database {
+        Some(_) => "A backup of one database has no cluster keys. To create one:",
+        None if contents.keys.is_empty() => return,
+        None => "The file admin-key is not part of a backup. To replace that key:",
+    };
+    output::print_info(&format!(
+        "\nAll sessions have ended: users must sign in again.\n{advice}\n\n    vivarium key create admin --role admin --data {}",
+        dir.display()
+    ));
 }
 
 /// The chunks of a backup, counted on their way into the folder.

@@ -124,7 +124,7 @@ impl Print {
     fn run(self) -> Result<(), Failure> {
         let field = if self.api { "api" } else { "schema" };
         let declared: SchemaResponse =
-            Client::new(&self.server.url)?.admin(&format!("{{ schema: {field} {{ sdl }} }}"), &json!({}))?;
+            self.server.client()?.admin(&format!("{{ schema: {field} {{ sdl }} }}"), &json!({}))?;
         output::data(&declared.schema.sdl)
     }
 }
@@ -171,7 +171,7 @@ const LOST_RESPONSE_ADVICE: &str = "The change may go on without this command. A
 impl Diff {
     fn run(self) -> Result<(), Failure> {
         let sdl = read(&self.file)?;
-        let diffed: DiffResponse = Client::new(&self.server.url)?.admin(DIFF, &json!({ "sdl": sdl }))?;
+        let diffed: DiffResponse = self.server.client()?.admin(DIFF, &json!({ "sdl": sdl }))?;
         let changes = match diffed.result {
             ChangeResult::SchemaDiff { changes } => changes,
             other => return Err(refusal(other, &self.file, &sdl)),
@@ -200,7 +200,7 @@ impl Apply {
             "accept": self.accept,
             "expectedVersion": self.expected_version,
         });
-        let client = Client::new(&self.server.url)?;
+        let client = self.server.client()?;
         let ask = move |client: &Client| client.change::<ApplyResponse>(APPLY, &variables, LOST_RESPONSE_ADVICE);
         let applied = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
         let (version, changes, backfilled) = match applied.result {
@@ -275,7 +275,7 @@ struct PastSchema {
 impl History {
     fn run(self) -> Result<(), Failure> {
         let query = "query ($limit: Int!) { schemaHistory(limit: $limit) { version appliedMicros sdl } }";
-        let past: HistoryResponse = Client::new(&self.server.url)?.admin(query, &json!({ "limit": self.limit }))?;
+        let past: HistoryResponse = self.server.client()?.admin(query, &json!({ "limit": self.limit }))?;
         if self.json {
             return output::json(&past.schema_history);
         }
@@ -324,7 +324,7 @@ struct Index {
 impl Indexes {
     fn run(self) -> Result<(), Failure> {
         let query = "{ indexes { collection name fields unique ready relation } }";
-        let listed: IndexesResponse = Client::new(&self.server.url)?.admin(query, &json!({}))?;
+        let listed: IndexesResponse = self.server.client()?.admin(query, &json!({}))?;
         if self.json {
             return output::json(&listed.indexes);
         }

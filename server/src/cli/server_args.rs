@@ -1,11 +1,39 @@
-//! The `--url` option, shared by all commands that talk to a server.
+//! The options of every command that talks to a server.
 
+use crate::client::{Client, ClientOptions, Credential};
+use crate::terminal::Failure;
 use clap::Args;
+use std::path::PathBuf;
 
-/// Which server a command speaks to.
+/// The server, database and key of a command.
 #[derive(Clone, Debug, Args)]
 pub struct ServerArgs {
-    /// Where the server listens
+    /// The server's URL
     #[arg(long, env = "VIVARIUM_URL", value_name = "URL", default_value = "http://127.0.0.1:4000")]
-    pub url: String,
+    url: String,
+    /// The database [default: main]
+    #[arg(long, env = "VIVARIUM_DATABASE", value_name = "NAME")]
+    pub database: Option<String>,
+    /// A file with the API key [default: the key in VIVARIUM_KEY, or else a local server's own admin key]
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
+    /// Trust the certificate authorities in this PEM file instead of the system's
+    #[arg(long, env = "VIVARIUM_CA_FILE", value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+}
+
+impl ServerArgs {
+    /// A client with these options.
+    ///
+    /// # Errors
+    /// An invalid URL, database name or key; an unreadable file.
+    pub fn client(&self) -> Result<Client, Failure> {
+        let options = ClientOptions {
+            database: self.database.as_deref(),
+            credential: Credential::given(self.key_file.as_deref())?,
+            ca_file: self.ca_file.as_deref(),
+            finds_local_key: true,
+        };
+        Client::with_options(&self.url, options)
+    }
 }

@@ -1,7 +1,6 @@
 //! `vivarium status`: the status of a node.
 
 use super::server_args::ServerArgs;
-use crate::client::Client;
 use crate::terminal::{Failure, output};
 use clap::Args;
 use serde::Deserialize;
@@ -36,7 +35,7 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), Failure> {
-        let client = Client::new(&self.server.url)?;
+        let client = self.server.client()?;
         let mut response: StatusResponse = client.admin(STATUS, &json!({}))?;
         // Without a leader a node can report its status, but not the current schema version.
         let (version, unknown) = match client.admin::<SchemaResponse>("{ schema { version } }", &json!({})) {

@@ -1,4 +1,4 @@
-//! `/admin/backup`: the whole database as a stream, see docs/backups.md.
+//! `/admin/backup`: one database or all as a stream, see docs/backups.md.
 
 use super::accept::ResponseMediaType;
 use super::response::{REQUEST_ID, Refusal, respond, retry_after};
@@ -18,9 +18,11 @@ const RETRY: Duration = Duration::from_secs(30);
 
 /// Answers with a backup of all that was acknowledged until now.
 pub async fn handle(service: &HttpService, caller: &Caller, request: &Request, request_id: &str) -> Response {
-    if let Err(failure) = caller.require(Privilege::ClusterAdmin) {
-        return Refusal::from(failure).into_response(ResponseMediaType::Json, request_id);
-    }
+    let is_full = caller.has(Privilege::ClusterAdmin) && !request.uri().path().starts_with("/db/");
+    let only = match service.database(caller) {
+        Ok(database) => (!is_full).then(|| database.id()),
+        Err(refusal) => return refusal.into_response(ResponseMediaType::Json, request_id),
+    };
     let site = request.headers().get(SITE).map(HeaderValue::as_bytes);
     if !matches!(site, None | Some(b"same-origin" | b"none")) {
         // A cross-site page cannot read the response, but could trigger backups repeatedly.
@@ -31,7 +33,7 @@ pub async fn handle(service: &HttpService, caller: &Caller, request: &Request, r
         return with_headers(respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id));
     }
     let stopping = service.clone();
-    match backup::send(service.state().node(), move || stopping.is_stopping()).await {
+    match backup::send(service.state().node(), only, move || stopping.is_stopping()).await {
         Ok(stream) => {
             let mut response = Response::builder().status(StatusCode::OK).body(Body::from_bytes_stream(stream));
             if let Ok(id) = HeaderValue::from_str(request_id) {

@@ -4,5 +4,7 @@ pub mod changes;
 pub mod diagnostic;
 mod exit;
 pub mod output;
+mod table;
 
 pub use exit::{Exit, Failure, sentence};
+pub use table::{or_dash, table};

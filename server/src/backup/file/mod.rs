@@ -14,13 +14,14 @@ const FIRST_LINE: &str = "vivarium backup\n";
 const FORMAT_VERSION: &str = "1";
 const CHECKSUM: &str = "crc32c ";
 /// Magic bytes of compressed or encrypted files, with a description and the command that unwraps them.
-const WRAPPED: [(&[u8], &str, &str); 8] = [
+const WRAPPED: [(&[u8], &str, &str); 9] = [
     (b"\xfd7zXZ", "packed with xz", "xz -dc"),
     (b"BZh", "packed with bzip2", "bzip2 -dc"),
     (b"PK\x03\x04", "packed with zip", "unzip -p"),
     (b"7z\xbc\xaf", "packed with 7-Zip", "7z x -so"),
     (b"\x04\x22\x4d\x18", "packed with lz4", "lz4 -dc"),
     (b"age-encryption", "encrypted with age", "age -d"),
+    (b"-----BEGIN AGE", "encrypted with age and armored", "age -d"),
     (b"-----BEGIN PGP", "encrypted with gpg", "gpg -d"),
     (b"Salted__", "encrypted with openssl", "openssl enc -d"),
 ];
@@ -39,7 +40,7 @@ const PART_BYTES_MAX: usize = CHUNK_BYTES_MAX + (1 << 20);
 /// The fastest regular zstd level: disk and network should be the bottleneck.
 const LEVEL: i32 = 1;
 
-/// Header fields by name: `made`, `release`, `cluster`. A release may add more.
+/// Header fields by name: `made`, `release`, `cluster`, and the `database` id in a backup of one. A release may add more.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Header(pub BTreeMap<String, String>);
 
@@ -103,6 +104,8 @@ pub enum DecodeError {
         /// The command that undoes it.
         undo: &'static str,
     },
+    /// It is encrypted with age, and no identity decrypts it. Holds the advice.
+    Encrypted(&'static str),
     /// Only a later release reads it.
     Newer(String),
     /// The file is truncated.
@@ -121,6 +124,17 @@ pub enum DecodeError {
     Unreadable(io::Error),
 }
 
+impl DecodeError {
+    /// Classifies an error that occurred after `read` bytes of the part at offset `at`.
+    pub fn of_read(error: io::Error, at: u64, read: usize) -> DecodeError {
+        match error.kind() {
+            io::ErrorKind::UnexpectedEof => DecodeError::Truncated { bytes: at + read as u64 },
+            io::ErrorKind::InvalidData => DecodeError::Damaged { at, detail: error.to_string() },
+            _ => DecodeError::Unreadable(error),
+        }
+    }
+}
+
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -128,6 +142,7 @@ impl fmt::Display for DecodeError {
             DecodeError::Wrapped { how, undo } => {
                 write!(f, "it is {how}. Undo that first, as in `{undo} FILE > shop.backup`")
             }
+            DecodeError::Encrypted(advice) => write!(f, "it is encrypted with age. {advice}"),
             DecodeError::Newer(what) => write!(f, "it was made by a newer release ({what}): restore it with that one"),
             DecodeError::Truncated { bytes } => {
                 write!(f, "it is cut short: it ends after {bytes} bytes, and more must follow")
@@ -263,11 +278,7 @@ impl<R: Read> Decoder<R> {
     /// Reads up to `bytes` more.
     fn fill(&mut self, bytes: usize) -> Result<(), DecodeError> {
         let read = self.from.by_ref().take(bytes as u64).read_to_end(&mut self.raw);
-        read.map(drop).map_err(|error| match error.kind() {
-            io::ErrorKind::UnexpectedEof => self.truncated(),
-            io::ErrorKind::InvalidData => self.damaged(&error.to_string()),
-            _ => DecodeError::Unreadable(error),
-        })
+        read.map(drop).map_err(|error| DecodeError::of_read(error, self.at, self.raw.len()))
     }
     fn truncated(&self) -> DecodeError {
         DecodeError::Truncated { bytes: self.at + self.raw.len() as u64 }

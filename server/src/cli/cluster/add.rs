@@ -3,7 +3,6 @@
 use super::failure;
 use super::node_commands::{HOST_PORT, NodeCommands};
 use crate::cli::server_args::ServerArgs;
-use crate::client::Client;
 use crate::config::PeerTlsFiles;
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
@@ -75,7 +74,7 @@ impl Add {
     /// # Errors
     /// When the server is unreachable or has no cluster address, the cluster is full, or the folder has no token.
     pub fn run(self) -> Result<(), Failure> {
-        let ClusterResponse { cluster } = Client::new(&self.server.url)?.admin(CLUSTER, &json!({}))?;
+        let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
                 "The server meets no other nodes. Serve it with --cluster-listen HOST:PORT, and run this again.";

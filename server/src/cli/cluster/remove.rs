@@ -1,7 +1,6 @@
 //! `vivarium cluster remove`.
 
 use crate::cli::server_args::ServerArgs;
-use crate::client::Client;
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
@@ -40,8 +39,7 @@ impl Remove {
     /// When the server is unreachable or refuses the removal.
     pub fn run(self) -> Result<(), Failure> {
         let node = self.node;
-        let response: RemoveResponse =
-            Client::new(&self.server.url)?.admin(REMOVE, &json!({ "node": node.to_string() }))?;
+        let response: RemoveResponse = self.server.client()?.admin(REMOVE, &json!({ "node": node.to_string() }))?;
         let Outcome { reason, voters } = response.remove_member;
         if let Some(reason) = reason {
             return Err(Failure::new(Exit::Refused, reason));

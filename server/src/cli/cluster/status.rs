@@ -1,8 +1,7 @@
 //! `vivarium cluster status`.
 
 use crate::cli::server_args::ServerArgs;
-use crate::client::Client;
-use crate::terminal::{Failure, output};
+use crate::terminal::{self, Failure, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -54,7 +53,7 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), Failure> {
-        let ClusterResponse { cluster } = Client::new(&self.server.url)?.admin(CLUSTER, &json!({}))?;
+        let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
         if self.json {
             return output::json(&cluster);
         }
@@ -65,7 +64,7 @@ impl Status {
 }
 
 fn table(cluster: &Cluster) -> String {
-    let head = ["node", "address", "part", "role", "matched", "lag", "reachable"].map(str::to_owned);
+    let head = ["node", "address", "part", "role", "matched", "lag", "reachable"];
     let word = |text: &Option<String>| text.as_deref().unwrap_or("-").to_lowercase();
     let row = |member: &Member| {
         let reachable = match (member.reachable, &member.unreachable_since) {
@@ -84,14 +83,7 @@ fn table(cluster: &Cluster) -> String {
             reachable,
         ]
     };
-    let rows: Vec<_> = std::iter::once(head).chain(cluster.members.iter().map(row)).collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..rows[0].len()).map(width).collect();
-    let line = |row: &[String; 7]| {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
-        format!("{}\n", cells.collect::<Vec<_>>().join("  ").trim_end())
-    };
-    rows.iter().map(line).collect()
+    terminal::table(head, cluster.members.iter().map(row))
 }
 
 fn summary(cluster: &Cluster) -> String {

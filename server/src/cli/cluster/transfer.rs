@@ -1,7 +1,6 @@
 //! `vivarium cluster transfer-leader`.
 
 use crate::cli::server_args::ServerArgs;
-use crate::client::Client;
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
@@ -39,7 +38,7 @@ impl Transfer {
     /// No server, or a node that does not take over.
     pub fn run(self) -> Result<(), Failure> {
         let to = self.node.map(|node| node.to_string());
-        let response: TransferResponse = Client::new(&self.server.url)?.admin(TRANSFER, &json!({ "to": to }))?;
+        let response: TransferResponse = self.server.client()?.admin(TRANSFER, &json!({ "to": to }))?;
         let Outcome { reason, leader } = response.transfer_leadership;
         if let Some(reason) = reason {
             return Err(Failure::new(Exit::Refused, reason));

@@ -7,32 +7,32 @@ use serde::Deserialize;
 #[derive(Args, Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 pub struct ReadOptions {
-    /// How the file is written [default: by the end of its name]
+    /// The file format [default: from the file extension]
     #[arg(long)]
     pub format: Option<Format>,
-    /// What stands between cells: one character, or `tab` [default: found out]
+    /// The cell delimiter: one character, or `tab` [default: detected]
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
     #[serde(deserialize_with = "delimiter_of_text")]
     pub delimiter: Option<char>,
     /// A cell that means null; '' for empty cells. May be given several times
     #[arg(long, value_name = "WORD")]
     pub null: Vec<String>,
-    /// What stands before decimals: `.` or `,`. The other one separates thousands then
+    /// The decimal separator: `.` or `,`. The other one then separates thousands
     #[arg(long, value_name = "CHARACTER", value_parser = decimal)]
     pub decimal: Option<char>,
     /// What 3/4/2024 is: the third of April (dmy) or the fourth of March (mdy)
     #[arg(long, value_name = "ORDER")]
     pub date_order: Option<DateOrder>,
-    /// Where times are from that do not say it: UTC, +02:00, or Europe/Berlin
+    /// The time zone of times without an offset: UTC, +02:00, or Europe/Berlin
     #[arg(long, value_name = "ZONE")]
     pub time_zone: Option<String>,
-    /// Fields of columns: `Title=name`, or `Title=` to leave a column out; `Title#2=` is the second one with this title
+    /// Map columns to fields: `Title=name`, or `Title=` to leave a column out; `Title#2=` is the second one with this title
     #[arg(long, value_name = "COLUMN=FIELD,...", value_delimiter = ',')]
     pub columns: Vec<String>,
-    /// Lines above the header [default: found out]
+    /// Lines above the header [default: detected]
     #[arg(long, value_name = "LINES")]
     pub skip: Option<u64>,
-    /// utf-8, utf-16le, windows-1252, or another name that browsers know [default: found out]
+    /// utf-8, utf-16le, windows-1252, or another name that browsers know [default: detected]
     #[arg(long, value_name = "NAME")]
     pub encoding: Option<String>,
 }

@@ -1,11 +1,24 @@
 //! The HTTP client of the command line. Every failure carries an exit code.
 
-use crate::terminal::{Exit, Failure};
+mod credential;
+mod target;
+
+pub use credential::Credential;
+
+use crate::terminal::{Exit, Failure, output};
+use crate::{https, local_servers};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 use std::io::Read;
+use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
+use target::Target;
+use tokio_rustls::rustls;
+use ureq::RequestBuilder;
+use ureq::config::IpFamily;
 
 /// The connect timeout.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -23,7 +36,24 @@ const ANSWER_BYTES_MAX: u64 = 1 << 30;
 #[derive(Clone)]
 pub struct Client {
     agent: ureq::Agent,
-    base: String,
+    target: Target,
+    credential: Option<Credential>,
+    /// The address of a server on this machine, whose own admin key is used if no credential was given.
+    local: Option<SocketAddr>,
+    view_as: Option<String>,
+}
+
+/// How a client connects. The default is an anonymous client of the database `main`.
+#[derive(Default)]
+pub struct ClientOptions<'a> {
+    /// The database.
+    pub database: Option<&'a str>,
+    /// The key to send.
+    pub credential: Option<Credential>,
+    /// Certificate authorities to trust instead of the system's.
+    pub ca_file: Option<&'a Path>,
+    /// Whether to fall back on a local server's own admin key.
+    pub finds_local_key: bool,
 }
 
 /// An answer of the data plane.
@@ -47,50 +77,75 @@ struct AdminResponse<'a> {
     /// May be partial when there are errors.
     #[serde(borrow, default)]
     data: Option<&'a RawValue>,
-    #[serde(borrow, default)]
-    errors: Vec<AdminError<'a>>,
+    #[serde(default)]
+    errors: Vec<AdminError>,
 }
 
 #[derive(Deserialize)]
-struct AdminError<'a> {
+struct AdminError {
     message: String,
-    #[serde(borrow, default)]
-    #[allow(dead_code, reason = "kept so that an error's shape is checked")]
-    extensions: Option<&'a RawValue>,
+    #[serde(default)]
+    extensions: serde_json::Value,
 }
 
 impl Client {
-    /// Creates a client. A trailing `/graphql` in the URL is accepted.
+    /// Creates an anonymous client. A trailing `/graphql` in the URL is accepted.
     ///
     /// # Errors
     /// When the URL is invalid.
     pub fn new(url: &str) -> Result<Client, Failure> {
-        let base = url.trim_end_matches('/').trim_end_matches("/graphql").trim_end_matches("/admin");
-        let base = if base.contains("://") { base.to_owned() } else { format!("http://{base}") };
-        if base.starts_with("https://") {
-            let message = "This command speaks HTTP without TLS. To reach a server elsewhere, forward a port, as with `ssh -L \
-                           4000:127.0.0.1:4000 HOST`, and name http://127.0.0.1:4000.";
-            return Err(Failure::new(Exit::Usage, message));
-        }
-        if !base.starts_with("http://") {
-            let message = format!("\"{url}\" is not the URL of a server. Write it as http://127.0.0.1:4000.");
-            return Err(Failure::new(Exit::Usage, message));
-        }
-        let agent = ureq::Agent::config_builder()
+        Client::with_options(url, ClientOptions::default())
+    }
+
+    /// Creates a client.
+    ///
+    /// # Errors
+    /// When the URL or the database name is invalid, or the CA file is unusable.
+    pub fn with_options(url: &str, options: ClientOptions<'_>) -> Result<Client, Failure> {
+        let ClientOptions { database, credential, ca_file, finds_local_key } = options;
+        let target = Target::parse(url, database)?;
+        let loopback = target.loopback_addresses();
+        let local = (finds_local_key && credential.is_none()).then(|| local_server(&loopback)).flatten();
+        let mut config = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .timeout_connect(Some(CONNECT_MAX))
             .timeout_global(Some(ANSWER_MAX))
             .max_redirects(0)
             .proxy(None)
-            .user_agent(concat!("vivarium/", env!("CARGO_PKG_VERSION")))
-            .build()
-            .into();
-        Ok(Client { agent, base })
+            .user_agent(concat!("vivarium/", env!("CARGO_PKG_VERSION")));
+        if let Some(address) = local {
+            // `localhost` has an address in each family, and another program may listen on the other one.
+            config = config.ip_family(if address.is_ipv4() { IpFamily::Ipv4Only } else { IpFamily::Ipv6Only });
+        }
+        if target.is_https() {
+            let tls = https::client_config(ca_file)
+                .map_err(|reason| Failure::new(Exit::File, format!("--ca-file: {reason}.")))?;
+            config = config.tls_config(tls);
+        } else if credential.is_some() && loopback.is_empty() {
+            output::print_info(&format!("Warning: the key is sent to {} unencrypted. Use https.", target.base));
+        }
+        Ok(Client { agent: config.build().into(), target, credential, local, view_as: None })
+    }
+
+    /// The same client for another database.
+    pub fn with_database(mut self, name: Option<&str>) -> Client {
+        self.target.database = name.map(str::to_owned);
+        self
+    }
+
+    /// The same client, sending this `Vivarium-As` header.
+    pub fn with_view_as(self, view_as: Option<String>) -> Client {
+        Client { view_as, ..self }
+    }
+
+    /// The database, if one was selected explicitly.
+    pub fn database(&self) -> Option<&str> {
+        self.target.database.as_deref()
     }
 
     /// The server's URL.
     pub fn url(&self) -> &str {
-        &self.base
+        &self.target.base
     }
 
     /// Sends an operation to the control plane.
@@ -99,6 +154,15 @@ impl Client {
     /// When the server is unreachable or returns an error.
     pub fn admin<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, Failure> {
         self.ask((query, variables), Some(ANSWER_MAX), "What was asked for may have been done.")
+    }
+
+    /// As [`Client::admin`], returning the value of the operation's only root field.
+    ///
+    /// # Errors
+    /// As [`Client::admin`].
+    pub fn admin_field<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, Failure> {
+        let fields: BTreeMap<String, T> = self.admin(query, variables)?;
+        fields.into_values().next().ok_or_else(|| self.not_vivarium(200))
     }
 
     /// As [`Client::admin`], without a timeout, and with advice for a connection that breaks before the response.
@@ -125,7 +189,7 @@ impl Client {
         let decoded: AdminResponse<'_> =
             serde_json::from_slice(&answer.body).map_err(|_| self.not_vivarium(answer.status))?;
         if let Some(error) = decoded.errors.first() {
-            return Err(Failure::new(Exit::Refused, error.message.clone()));
+            return Err(self.refused(error));
         }
         let data = decoded.data.ok_or_else(|| self.not_vivarium(answer.status))?;
         serde_json::from_str(data.get()).map_err(|_| self.not_vivarium(answer.status))
@@ -149,7 +213,7 @@ impl Client {
 
     /// Whether the server's readiness probe succeeds.
     pub fn is_ready(&self) -> bool {
-        let answer = self.agent.get(format!("{}/health/ready", self.base)).call();
+        let answer = self.agent.get(format!("{}/health/ready", self.target.base)).call();
         answer.is_ok_and(|response| response.status().as_u16() == 200)
     }
 
@@ -158,7 +222,7 @@ impl Client {
     /// # Errors
     /// When the server is unreachable or returns an error.
     pub fn download(&self, path: &str) -> Result<impl Read + use<>, Failure> {
-        let request = self.agent.get(format!("{}{path}", self.base)).config();
+        let request = self.authorize(self.agent.get(self.target.url(path))).config();
         let request = request.timeout_global(None).timeout_per_read(Some(IDLE_TIMEOUT)).build();
         let mut response = request.call().map_err(|error| self.unreachable(&error))?;
         match response.status().as_u16() {
@@ -168,8 +232,41 @@ impl Client {
                 let refusal: AdminResponse<'_> =
                     serde_json::from_slice(&body).map_err(|_| self.not_vivarium(status))?;
                 let refusal = refusal.errors.into_iter().next().ok_or_else(|| self.not_vivarium(status))?;
-                Err(Failure::new(Exit::Refused, refusal.message))
+                Err(self.refused(&refusal))
             }
+        }
+    }
+
+    /// What to do about an error with this code, if the key or its absence may be the cause.
+    pub fn advice(&self, code: &str) -> Option<String> {
+        credential::advice(code, self.credential().as_ref())
+    }
+
+    /// Whether this client has no key although the server has keys, and so gets the role `public`.
+    pub fn is_public(&self) -> bool {
+        let session = || serde_json::from_reader::<_, serde_json::Value>(self.download("/auth/session").ok()?).ok();
+        self.credential().is_none() && session().is_some_and(|session| session["open"] == false)
+    }
+
+    /// A local key is looked up for each request: during a long command, another program may take over the address.
+    fn credential(&self) -> Option<Credential> {
+        self.credential.clone().or_else(|| Credential::local(self.local?))
+    }
+
+    fn authorize<B>(&self, mut request: RequestBuilder<B>) -> RequestBuilder<B> {
+        if let Some(credential) = self.credential() {
+            request = request.header("authorization", credential.header());
+        }
+        if let Some(view_as) = &self.view_as {
+            request = request.header("vivarium-as", view_as);
+        }
+        request
+    }
+
+    fn refused(&self, AdminError { message, extensions }: &AdminError) -> Failure {
+        match extensions["code"].as_str().and_then(|code| self.advice(code)) {
+            Some(advice) => Failure::new(Exit::Refused, format!("{message}\n{advice}")),
+            None => Failure::new(Exit::Refused, message),
         }
     }
 
@@ -185,7 +282,8 @@ impl Client {
         idempotency_key: Option<&str>,
         answer_max: Option<Duration>,
     ) -> Result<Response, ureq::Error> {
-        let request = self.agent.post(format!("{}{path}", self.base)).config().timeout_global(answer_max).build();
+        let request = self.authorize(self.agent.post(self.target.url(path)));
+        let request = request.config().timeout_global(answer_max).build();
         let mut request = request
             .content_type("application/json")
             .header("accept", "application/graphql-response+json, application/json;q=0.9");
@@ -201,7 +299,7 @@ impl Client {
 
     /// The failure for a server that stopped responding.
     pub fn silent(&self, advice: &str) -> Failure {
-        Failure::new(Exit::Unreachable, format!("{} does not answer any more. {advice}", self.base))
+        Failure::new(Exit::Unreachable, format!("{} does not answer any more. {advice}", self.target.base))
     }
 
     /// The failure for a request without a response: either it never arrived, or its outcome is unknown.
@@ -221,7 +319,7 @@ impl Client {
         if !broke {
             return self.unreachable(error);
         }
-        let message = format!("The connection to {} ended before the answer came: {error}. {advice}", self.base);
+        let message = format!("The connection to {} ended before the answer came: {error}. {advice}", self.target.base);
         Failure::new(Exit::Unreachable, message)
     }
 
@@ -231,11 +329,33 @@ impl Client {
         } else {
             Exit::Unreachable
         };
-        Failure::new(exit, format!("Cannot reach {}: {error}. Is the server running? Name it with --url.", self.base))
+        let advice = match (tls_error(error), error) {
+            (Some(rustls::Error::InvalidCertificate(_)), _) => {
+                "The certificate must be valid for this host. To trust a private certificate authority, pass --ca-file FILE."
+            }
+            (Some(_), _) => "If the server does not use TLS, write the URL with http://.",
+            (None, ureq::Error::Protocol(_)) => "If the server uses TLS, write the URL with https://.",
+            (None, _) => "Is the server running? Name it with --url.",
+        };
+        Failure::new(exit, format!("Cannot reach {}: {error}. {advice}", self.target.base))
     }
 
     fn not_vivarium(&self, status: u16) -> Failure {
-        let message = format!("{} answered with status {status} and not as a Vivarium server does.", self.base);
+        let message = format!("{} answered with status {status} and not as a Vivarium server does.", self.target.base);
         Failure::new(Exit::Unreachable, message)
+    }
+}
+
+/// The address of a registered server, if a connection in its address family cannot reach any other.
+fn local_server(addresses: &[SocketAddr]) -> Option<SocketAddr> {
+    let server = addresses.iter().copied().find(|address| local_servers::data_folder(*address).is_some())?;
+    addresses.iter().all(|other| *other == server || other.is_ipv4() != server.is_ipv4()).then_some(server)
+}
+
+fn tls_error(error: &ureq::Error) -> Option<&rustls::Error> {
+    match error {
+        ureq::Error::Rustls(error) => Some(error),
+        ureq::Error::Io(error) => error.get_ref()?.downcast_ref(),
+        _ => None,
     }
 }

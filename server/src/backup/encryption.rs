@@ -1,0 +1,136 @@
+//! Encrypts and decrypts backups in the age format. Only the command line does so: a server never sees an identity.
+
+use super::DecodeError;
+use crate::terminal::{Exit, Failure};
+use age::stream::StreamWriter;
+use age::{DecryptError, Decryptor, Encryptor, Identity, IdentityFile, Recipient};
+use std::fs::File;
+use std::io::{self, BufReader, Cursor, Read, Write};
+use std::path::PathBuf;
+
+const MAGIC: &[u8] = b"age-encryption.org/";
+
+/// The public keys that a backup is encrypted to; there may be none.
+pub struct Recipients(Option<Encryptor>);
+
+/// The private keys to decrypt a backup with.
+pub struct Identities(Vec<Box<dyn Identity + Send + Sync>>);
+
+/// A writer that encrypts if there are recipients.
+pub enum Sink<W: Write> {
+    Plain(W),
+    Encrypted(StreamWriter<W>),
+}
+
+impl Recipients {
+    /// Parses `keys`, and the lines of `files` other than comments.
+    ///
+    /// # Errors
+    /// An invalid key, or a file that is unreadable or has no key.
+    pub fn load(keys: &[String], files: &[PathBuf]) -> Result<Recipients, Failure> {
+        let mut recipients =
+            keys.iter().map(|key| parse_recipient(key, "--recipient")).collect::<Result<Vec<_>, _>>()?;
+        for path in files {
+            let text = std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))?;
+            let before = recipients.len();
+            for (line, number) in text.lines().map(str::trim).zip(1..) {
+                if !line.is_empty() && !line.starts_with('#') {
+                    recipients.push(parse_recipient(line, &format!("Line {number} of {}", path.display()))?);
+                }
+            }
+            // An empty file must not result in an unencrypted backup.
+            if recipients.len() == before {
+                return Err(Failure::new(Exit::Usage, format!("{} contains no recipient.", path.display())));
+            }
+        }
+        if recipients.is_empty() {
+            return Ok(Recipients(None));
+        }
+        let encryptor = Encryptor::with_recipients(recipients.iter().map(Box::as_ref))
+            .map_err(|error| Failure::new(Exit::Usage, format!("Cannot encrypt to these recipients: {error}")))?;
+        Ok(Recipients(Some(encryptor)))
+    }
+
+    pub(super) fn sink<W: Write>(self, to: W) -> io::Result<Sink<W>> {
+        match self.0 {
+            Some(encryptor) => encryptor.wrap_output(to).map(Sink::Encrypted),
+            None => Ok(Sink::Plain(to)),
+        }
+    }
+}
+
+impl<W: Write> Sink<W> {
+    pub fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match self {
+            Sink::Plain(to) => to.write_all(bytes),
+            Sink::Encrypted(to) => to.write_all(bytes),
+        }
+    }
+
+    /// Writes the final chunk and flushes.
+    pub fn finish(self) -> io::Result<()> {
+        match self {
+            Sink::Plain(mut to) => to.flush(),
+            Sink::Encrypted(to) => to.finish()?.flush(),
+        }
+    }
+}
+
+impl Identities {
+    /// Reads identity files as `age-keygen` writes them.
+    ///
+    /// # Errors
+    /// When a file is unreadable or holds anything else.
+    pub fn load(files: &[PathBuf]) -> Result<Identities, Failure> {
+        let mut identities = Vec::new();
+        for path in files {
+            let read = File::open(path)
+                .and_then(|file| IdentityFile::from_buffer(BufReader::new(file)))
+                .and_then(|file| file.into_identities().map_err(io::Error::other));
+            identities.extend(read.map_err(|error| Failure::file("read", path, &error))?);
+        }
+        Ok(Identities(identities))
+    }
+
+    /// Decrypts the input if it is encrypted.
+    ///
+    /// # Errors
+    /// When no identity matches, or the age header is damaged.
+    pub fn decrypt(&self, mut input: Box<dyn Read + Send>) -> Result<Box<dyn Read + Send>, DecodeError> {
+        let mut magic = Vec::new();
+        let failed = |error: io::Error| DecodeError::of_read(error, 0, 0);
+        input.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic).map_err(failed)?;
+        let is_encrypted = magic == MAGIC;
+        let input = Cursor::new(magic).chain(input);
+        if !is_encrypted {
+            return Ok(Box::new(input));
+        }
+        if self.0.is_empty() {
+            return Err(DecodeError::Encrypted(
+                "Pass its private key with --identity FILE, or decrypt it with `age -d`",
+            ));
+        }
+        let identities = self.0.iter().map(|identity| identity.as_ref() as &dyn Identity);
+        match Decryptor::new_buffered(BufReader::new(input)).and_then(|decryptor| decryptor.decrypt(identities)) {
+            Ok(plain) => Ok(Box::new(plain)),
+            Err(DecryptError::NoMatchingKeys) => {
+                Err(DecodeError::Encrypted("None of the given identities decrypts it"))
+            }
+            Err(DecryptError::Io(error)) => Err(failed(error)),
+            Err(error) => Err(DecodeError::Damaged { at: 0, detail: format!("its age header is invalid ({error})") }),
+        }
+    }
+}
+
+/// The error omits the text, which may be a private key that was passed by mistake.
+#[expect(deprecated, reason = "`age-keygen` generates X25519 keys by default")]
+fn parse_recipient(text: &str, source: &str) -> Result<Box<dyn Recipient>, Failure> {
+    if let Ok(recipient) = text.parse::<age::x25519::Recipient>() {
+        return Ok(Box::new(recipient));
+    }
+    if let Ok(recipient) = text.parse::<age::pq::Recipient>() {
+        return Ok(Box::new(recipient));
+    }
+    let message = format!("{source} is not an age public key (age1...). `age-keygen -y IDENTITY` prints one.");
+    Err(Failure::new(Exit::Usage, message))
+}

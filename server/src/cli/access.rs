@@ -1,0 +1,75 @@
+//! `vivarium access`: what the schema's rules allow each role.
+
+use super::server_args::ServerArgs;
+use crate::terminal::{Failure, output, table};
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeMap;
+use vivarium_schema::access::PUBLIC;
+
+/// Show what each role may do with each collection.
+#[derive(Args)]
+pub struct Access {
+    /// Show only the grants of this role and of public; may be repeated
+    #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
+    roles: Vec<String>,
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Grant {
+    role: String,
+    collection: String,
+    field: Option<String>,
+    operation: String,
+    #[serde(rename = "where")]
+    filter: Option<String>,
+    check: Option<String>,
+}
+
+impl Access {
+    /// Prints the grants.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses.
+    pub fn run(self) -> Result<(), Failure> {
+        let query = "{ grants { role collection field operation where check } }";
+        let mut grants: Vec<Grant> = self.server.client()?.admin_field(query, &json!({}))?;
+        grants.retain(|grant| self.roles.is_empty() || grant.role == PUBLIC || self.roles.contains(&grant.role));
+        if self.json {
+            return output::json(&grants);
+        }
+        if grants.is_empty() {
+            output::print_info("No @access rule applies: only admins can read and write.");
+            return Ok(());
+        }
+        output::data(&render(&grants))?;
+        output::print_info(
+            "Every caller has the role public; admin bypasses all rules. A field's grants apply only within its collection's.",
+        );
+        Ok(())
+    }
+}
+
+/// One row for all operations that share a target, role and condition.
+fn render(grants: &[Grant]) -> String {
+    let mut rows: BTreeMap<[String; 3], Vec<&str>> = BTreeMap::new();
+    for Grant { role, collection, field, operation, filter, check } in grants {
+        let target = field.as_ref().map_or_else(|| collection.clone(), |field| format!("{collection}.{field}"));
+        let condition = match (filter, check) {
+            (None, None) => "always".to_owned(),
+            (None, Some(check)) => format!("check {check}"),
+            (Some(filter), Some(check)) if filter != check => format!("where {filter} check {check}"),
+            (Some(filter), _) => format!("where {filter}"),
+        };
+        rows.entry([target, role.clone(), condition]).or_default().push(operation);
+    }
+    let rows =
+        rows.into_iter().map(|([target, role, condition], operations)| [target, role, operations.join(" "), condition]);
+    table(["collection", "role", "operations", "condition"], rows)
+}

@@ -1,0 +1,168 @@
+//! `vivarium database`: create, list, drop and undrop databases, and set their quotas.
+
+use super::quantity::{self, Limit};
+use super::schema::instant;
+use super::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Failure, or_dash, output, table};
+use clap::{Args, Subcommand};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+const FIELDS: &str = "name createdMicros droppedMicros purgeMicros quotas { bytes requestsPerSecond concurrency cost }";
+
+/// Manage the databases of a cluster.
+#[derive(Subcommand)]
+pub enum Database {
+    /// Create an empty database
+    Create(WithQuotas),
+    /// List databases with their quotas
+    List(List),
+    /// Change the quotas of a database; those not given stay unchanged
+    Quotas(WithQuotas),
+    /// Take a database offline now, and delete its data after 7 days
+    Drop(Selection),
+    /// Bring back a dropped database
+    Undrop(Selection),
+    /// Delete the data of a dropped database now; this cannot be undone
+    Purge(Selection),
+}
+
+#[derive(Args)]
+#[command(mut_arg("database", |database| database.hide(true)))]
+pub struct List {
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Args)]
+pub struct Selection {
+    /// The database's name
+    name: String,
+    #[command(flatten)]
+    options: List,
+}
+
+#[derive(Args)]
+pub struct WithQuotas {
+    /// The maximum size of records and indexes, such as 10GiB, or `none`
+    #[arg(long, value_name = "SIZE", value_parser = quantity::bytes)]
+    bytes: Option<Limit>,
+    /// The maximum request rate on each node, or `none`
+    #[arg(long, value_name = "NUMBER", value_parser = quantity::count)]
+    requests_per_second: Option<Limit>,
+    /// The maximum number of concurrent operations on each node, or `none`
+    #[arg(long, value_name = "NUMBER", value_parser = quantity::count)]
+    concurrency: Option<Limit>,
+    /// The maximum cost of one operation, or `none`
+    #[arg(long, value_name = "NUMBER", value_parser = quantity::count)]
+    cost: Option<Limit>,
+    #[command(flatten)]
+    selection: Selection,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DatabaseInfo {
+    name: String,
+    created_micros: Option<String>,
+    dropped_micros: Option<String>,
+    purge_micros: Option<String>,
+    quotas: Quotas,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Quotas {
+    bytes: Option<String>,
+    requests_per_second: Option<u32>,
+    concurrency: Option<u32>,
+    cost: Option<String>,
+}
+
+impl Database {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses.
+    pub fn run(self) -> Result<(), Failure> {
+        match self {
+            Database::List(list) => list.run(),
+            Database::Create(create) => {
+                let name = &create.selection.name;
+                let hint = format!(
+                    "Its endpoint is /db/{name}/graphql. Give it a schema with `vivarium schema apply --database {name} FILE`."
+                );
+                create.selection.change("createDatabase", Some(create.quotas()), Some(&hint))
+            }
+            Database::Quotas(update) => update.selection.change("setQuotas", Some(update.quotas()), None),
+            Database::Drop(database) => {
+                let hint = format!("Until then, `vivarium database undrop {}` brings it back.", database.name);
+                database.change("dropDatabase", None, Some(&hint))
+            }
+            Database::Undrop(database) => database.change("undropDatabase", None, None),
+            Database::Purge(database) => database.change("purgeDatabase", None, None),
+        }
+    }
+}
+
+impl List {
+    fn run(self) -> Result<(), Failure> {
+        let query = format!("{{ databases {{ {FIELDS} }} }}");
+        let databases: Vec<DatabaseInfo> = self.client()?.admin_field(&query, &json!({}))?;
+        if self.json { output::json(&databases) } else { output::data(&render(databases)) }
+    }
+
+    /// Ignores `VIVARIUM_DATABASE`, which may name the database that is yet to be created.
+    fn client(&self) -> Result<Client, Failure> {
+        Ok(self.server.client()?.with_database(None))
+    }
+}
+
+impl WithQuotas {
+    /// The quotas that were given, as a `QuotasInput`.
+    fn quotas(&self) -> Map<String, Value> {
+        let limits = [
+            ("bytes", self.bytes),
+            ("requestsPerSecond", self.requests_per_second),
+            ("concurrency", self.concurrency),
+            ("cost", self.cost),
+        ];
+        limits.into_iter().filter_map(|(name, limit)| Some((name.to_owned(), json!(limit?.0)))).collect()
+    }
+}
+
+impl Selection {
+    fn change(&self, field: &str, quotas: Option<Map<String, Value>>, hint: Option<&str>) -> Result<(), Failure> {
+        let (variable, argument) =
+            if quotas.is_some() { ("$quotas: QuotasInput!", "quotas: $quotas") } else { ("", "") };
+        let mutation =
+            format!("mutation ($name: String! {variable}) {{ {field}(name: $name {argument}) {{ {FIELDS} }} }}");
+        let variables = json!({ "name": self.name, "quotas": quotas });
+        let database: DatabaseInfo = self.options.client()?.admin_field(&mutation, &variables)?;
+        if self.options.json {
+            return output::json(&database);
+        }
+        output::data(&render(vec![database]))?;
+        if let Some(hint) = hint {
+            output::print_info(hint);
+        }
+        Ok(())
+    }
+}
+
+fn render(databases: Vec<DatabaseInfo>) -> String {
+    let row = |DatabaseInfo { name, dropped_micros, purge_micros, quotas, .. }| {
+        let state = match (dropped_micros, purge_micros) {
+            (None, _) => "active".to_owned(),
+            (Some(_), Some(purge)) => format!("dropped, kept until {}", instant(&purge)),
+            (Some(_), None) => "being deleted".to_owned(),
+        };
+        let Quotas { bytes, requests_per_second, concurrency, cost } = quotas;
+        [name, state, or_dash(bytes), or_dash(requests_per_second), or_dash(concurrency), or_dash(cost)]
+    };
+    table(["name", "state", "max bytes", "requests/s", "concurrency", "max cost"], databases.into_iter().map(row))
+}
