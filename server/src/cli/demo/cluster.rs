@@ -1,7 +1,7 @@
 //! The demo cluster: one local process per node, which the user can kill and restart.
 
 use super::process::{Event, NodeSpec, Process};
-use super::{SCHEMA, load_shop, next_steps};
+use super::{SCHEMA, apply_first_schema, create_todos, load_shop, next_steps};
 use crate::client::Client;
 use crate::config::Settings;
 use crate::shutdown::ShutdownSignal;
@@ -127,23 +127,11 @@ fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, Failure> {
     }
 }
 
-/// Declares and fills the shop, unless it is there.
+/// Sets up the shop and the to-do database, unless they exist.
 fn load_cluster(spec: &NodeSpec) -> Result<(), Failure> {
-    #[derive(Deserialize)]
-    struct SchemaResponse {
-        schema: Version,
-    }
-    #[derive(Deserialize)]
-    struct Version {
-        version: u32,
-    }
-    let client = Client::new(&spec.url())?;
-    let declared: SchemaResponse = client.admin("{ schema { version } }", &json!({}))?;
-    if declared.schema.version == 0 {
-        let apply = "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename } }";
-        client.admin::<serde_json::Value>(apply, &json!({ "sdl": SCHEMA }))?;
-    }
-    load_shop(spec.listen)
+    apply_first_schema(&Client::new(&spec.url())?, SCHEMA)?;
+    load_shop(spec.listen)?;
+    create_todos(spec.listen)
 }
 
 /// Suggestions for the user, with commands to paste.

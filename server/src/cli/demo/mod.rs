@@ -1,4 +1,4 @@
-//! `vivarium demo`: `serve` with a small shop, declared and filled on the first start; on several nodes when asked.
+//! `vivarium demo`: `serve` with a sample shop and a to-do database, set up on the first start; optionally on several nodes.
 
 mod cluster;
 mod process;
@@ -22,6 +22,9 @@ const DATA_DEFAULT: &str = "./vivarium-demo";
 const CLUSTER_DATA_DEFAULT: &str = "./vivarium-demo-cluster";
 
 const SCHEMA: &str = include_str!("../../../../examples/shop/schema.graphql");
+/// The database of the app in `examples/todos`.
+const TODOS: &str = "todos";
+const TODOS_SCHEMA: &str = include_str!("../../../../examples/todos/schema.graphql");
 
 /// The shop's records, in the order in which they are imported.
 const RECORDS: &[(&str, &str)] = &[
@@ -69,7 +72,8 @@ impl Demo {
             }
             return cluster::run(&settings, self.nodes);
         }
-        let settings = Settings::resolve(self.flags, DATA_DEFAULT)?;
+        let mut settings = Settings::resolve(self.flags, DATA_DEFAULT)?;
+        settings.auth.dev = true;
         let schema = SchemaFile {
             name: "the shop's schema".to_owned(),
             sdl: SCHEMA.to_owned(),
@@ -79,6 +83,7 @@ impl Demo {
         let data = settings.data.clone();
         let after_start = move |address| {
             load_shop(address)?;
+            create_todos(address)?;
             output::print_info(&next_steps(address, &data));
             Ok(())
         };
@@ -89,10 +94,36 @@ impl Demo {
 /// How to open, stop and reset the demo.
 fn next_steps(address: SocketAddr, data: &Path) -> String {
     format!(
-        "Open http://{address} in a browser to explore the shop.\nCtrl-C stops the demo; its data stays in {}.\nTo start \
+        "Open http://{address} in a browser to explore the shop.\n\nThe database {TODOS} has user accounts and access rules. To \
+         start its app, run this in Vivarium's source folder:\n\n    cd examples/todos && npm install && \
+         VITE_VIVARIUM_URL=http://{address}/db/{TODOS} npm run dev\n\nCtrl-C stops the demo; its data stays in {}.\nTo start \
          afresh, stop it and delete that folder.\n",
         data.display()
     )
+}
+
+/// Creates the to-do database unless it exists.
+fn create_todos(address: SocketAddr) -> Result<(), Failure> {
+    let client = Client::new(&format!("http://{address}"))?;
+    let databases: Vec<Value> = client.admin_field("{ databases { name droppedMicros } }", &json!({}))?;
+    if !databases.iter().any(|database| database["name"] == TODOS && database["droppedMicros"].is_null()) {
+        let create = "mutation ($name: String!) { createDatabase(name: $name) { name } }";
+        client.admin::<Value>(create, &json!({ "name": TODOS }))?;
+    }
+    apply_first_schema(&client.with_database(Some(TODOS)), TODOS_SCHEMA)
+}
+
+/// Applies `sdl` to a database without a schema. Later changes are the user's.
+fn apply_first_schema(client: &Client, sdl: &str) -> Result<(), Failure> {
+    if client.admin_field::<Value>("{ schema { version } }", &json!({}))?["version"] != 0 {
+        return Ok(());
+    }
+    let apply = "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename ... on RefusedChange { reason } } }";
+    let result: Value = client.admin_field(apply, &json!({ "sdl": sdl }))?;
+    if result["__typename"] != "AppliedSchema" {
+        return Err(Failure::new(Exit::Refused, format!("The demo's schema was not applied: {result}")));
+    }
+    Ok(())
 }
 
 /// Imports the shop's records if they are missing. Imports are idempotent, so the next start completes an interrupted

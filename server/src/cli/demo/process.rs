@@ -63,6 +63,7 @@ impl NodeSpec {
             listen.to_string(),
             "--cluster-listen".to_owned(),
             cluster_listen.to_string(),
+            "--dev-access".to_owned(),
         ]
     }
 
