@@ -1,0 +1,66 @@
+//! Several databases in one server.
+
+use crate::harness::{Server, TestDir};
+use crate::instance::{Instance, READ_NOTES, cli, column};
+use serde_json::json;
+
+#[test]
+fn a_database_is_created_limited_dropped_and_brought_back() {
+    let instance = Instance::closed();
+    instance.add_notes("blog");
+    let read = || instance.cli(READ_NOTES).env("VIVARIUM_DATABASE", "blog");
+    instance.cli("database create blog").fail(4, "blog");
+    instance.cli("database create Not/Valid").fail(4, "name");
+    instance.cli("database drop main").fail(4, "main");
+    instance.cli("database quotas blog --bytes 1MiB --cost 5000").succeed();
+    assert_eq!(
+        instance.cli("database quotas blog --cost none --concurrency 4").json()["quotas"],
+        json!({ "bytes": "1048576", "requestsPerSecond": null, "concurrency": 4, "cost": null })
+    );
+    instance.cli("database drop blog").succeed();
+    read().fail(4, "database");
+    assert!(instance.cli("database list").succeed().contains("dropped, kept until"));
+    instance.cli("database undrop blog").env("VIVARIUM_DATABASE", "blog").succeed();
+    instance.cli("database purge blog").fail(4, "blog");
+    assert!(read().succeed().contains("in-blog"));
+    instance.cli("database drop blog").succeed();
+    instance.cli("database purge blog").succeed();
+    instance.cli("database undrop blog").fail(4, "blog");
+}
+
+#[test]
+fn a_database_admin_manages_only_that_database_and_check_covers_all() {
+    let instance = Instance::closed();
+    instance.add_notes("main");
+    instance.add_notes("blog");
+    instance.cli(READ_NOTES).succeed();
+    let key = instance.cli("key create owner --role admin --database blog").succeed();
+    let as_owner = |line| instance.cli(line).key(&key).env("VIVARIUM_DATABASE", "blog");
+    as_owner("key create ci --role reader").succeed();
+    assert_eq!(column(&as_owner("key list").json(), "database"), ["blog", "blog"]);
+    assert_eq!(as_owner("audit").json()[0]["actor"], "key:owner");
+    assert!(as_owner("export --collection Note").succeed().contains("in-blog"));
+    let query = json!({ "query": "{ database { name } costliestOperations { document } }" });
+    let reply = instance.server.post("/db/blog/admin/graphql", Some(&key), &query).json();
+    assert_eq!(reply["data"], json!({ "database": { "name": "blog" }, "costliestOperations": [] }));
+    for line in ["database list", "cluster status", "key revoke admin --cluster", "schema print --database main"] {
+        as_owner(line).fail(4, "key in VIVARIUM_KEY");
+    }
+    assert_eq!(cli(&instance.stop(), "check --data data").json()["documents"], 2);
+}
+
+#[test]
+fn the_demo_lets_a_local_page_sign_up_for_todos() {
+    let dir = TestDir::new();
+    let server = Server::try_start("demo", &["--data", &dir.text("demo")]).unwrap();
+    assert!(server.await_log("npm run dev").contains(&format!("{}/db/todos", server.url)));
+    let headers = [("origin", "http://localhost:5173"), ("content-type", "application/json")];
+    let body = br#"{"email":"ada@example.org","password":"a long password"}"#;
+    let reply = server.request("POST", "/db/todos/auth/sign-up", &headers, body);
+    assert_eq!(
+        (reply.status, reply.header("access-control-allow-origin")),
+        (200, Some(headers[0].1)),
+        "{}",
+        reply.text()
+    );
+}

@@ -1,0 +1,126 @@
+//! The life of API keys, and how commands find and send them.
+
+use crate::harness::certificates::Authority;
+use crate::harness::{Server, TestDir};
+use crate::instance::{Instance, READ_NOTES, cli, column};
+use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
+
+fn saved_key(dir: &TestDir) -> String {
+    let path = dir.path("data/admin-key");
+    assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    std::fs::read_to_string(path).unwrap().trim().to_owned()
+}
+
+#[test]
+fn the_first_key_closes_the_server_and_local_commands_keep_working() {
+    let instance = Instance::open();
+    instance.add_notes("main");
+    instance.cli("key create ci --role reader").fail(4, "first key");
+    let (token, message) = instance.cli("key create admin --role admin").exit(0);
+    assert!(message.contains(&format!("{}/#key={token}", instance.server.url)), "{message}");
+    assert_eq!(saved_key(&instance.dir), token);
+    assert!(instance.cli(READ_NOTES).succeed().contains("in-main"));
+    instance.cli(&format!("status --url {}", instance.server.url.replace("127.0.0.1", "localhost"))).succeed();
+
+    std::fs::rename(instance.dir.path("data/admin-key"), instance.dir.path("key")).unwrap();
+    for command in ["status", "schema print", "export --collection Note", "backup --out backup", "key list", READ_NOTES]
+    {
+        instance.cli(command).fail(4, "No key was sent");
+        instance.cli(&format!("{command} --key-file key")).key("overridden").succeed();
+    }
+    instance.cli("status").key("wrong").fail(4, "The key in VIVARIUM_KEY");
+    instance.cli("status").key(&format!("{token}\nmore")).fail(2, "one key");
+    instance.cli("status --key-file missing").fail(8, "missing");
+}
+
+#[test]
+fn a_folders_admin_key_is_sent_to_no_other_server() {
+    let Instance { server, dir } = Instance::closed();
+    let assert_gets_no_key = |address: &str| {
+        let listener = TcpListener::bind(address).unwrap();
+        let command = cli(&dir, &format!("status --url {}", listener.local_addr().unwrap()));
+        let head = std::thread::spawn(move || {
+            let lines = BufReader::new(listener.accept().unwrap().0).lines().map(Result::unwrap);
+            lines.take_while(|line| !line.is_empty()).collect::<String>()
+        });
+        command.env("VIVARIUM_DATA", "data").exit(3);
+        let head = head.join().unwrap();
+        assert!(head.starts_with("POST /admin/graphql") && !head.contains("vivk_"), "{head}");
+    };
+    assert_gets_no_key("127.0.0.1:0");
+    // A killed server leaves its registration behind.
+    let address = server.url.replace("http://", "");
+    server.kill();
+    assert_gets_no_key(&address);
+}
+
+#[test]
+fn keys_are_rotated_revoked_and_audited() {
+    let instance = Instance::closed();
+    instance.add_notes("main");
+    let issued = instance.cli("key create ci --role reader --expires 2h").json();
+    let micros = |name: &str| issued["key"][name].as_str().unwrap().parse::<u64>().unwrap();
+    assert_eq!(micros("expiresMicros") - micros("createdMicros"), 7_200_000_000);
+    let old = issued["token"].as_str().unwrap();
+    assert!(instance.cli(READ_NOTES).key(old).succeed().contains("in-main"));
+    instance.cli("key list").key(old).fail(4, "used the key in VIVARIUM_KEY");
+    assert_eq!(column(&instance.cli("key list").json(), "database"), ["-", "main"]);
+
+    let new = instance.cli("key rotate ci").succeed();
+    assert!(instance.accepts(old) && instance.accepts(&new));
+    assert!(instance.cli("key list").succeed().contains("ci (old token)"));
+    let monitor = instance.cli("key create ci --role monitor").succeed();
+    instance.cli("key revoke ci").fail(2, "--cluster");
+    instance.cli("key revoke ci --database main").succeed();
+    assert!(!instance.accepts(old) && !instance.accepts(&new));
+    instance.cli("status").key(&monitor).succeed();
+
+    let rows = instance.cli("audit").json();
+    assert_eq!(column(&rows, "action")[..3], ["key.revoke", "key.rotate", "key.create"]);
+    assert_eq!(column(&rows, "actor"), ["cluster-key:admin"; 4], "the first row is the schema's: {rows}");
+    assert_eq!(column(&instance.cli("audit --before 4 --limit 2").json(), "sequence"), ["3", "2"]);
+    assert_eq!(instance.cli("audit --verify").json()["newestHash"], rows[0]["hash"]);
+}
+
+#[test]
+fn the_key_file_follows_its_key() {
+    let instance = Instance::closed();
+    instance.cli("key revoke admin").fail(4, "admin key");
+    let rotated = instance.cli("key rotate admin").succeed();
+    instance.cli("key create second --role admin").succeed();
+    instance.cli("key rotate second").succeed();
+    assert_eq!(saved_key(&instance.dir), rotated);
+    instance.cli("key revoke admin").succeed();
+    assert!(!instance.dir.path("data/admin-key").exists());
+}
+
+#[test]
+fn a_lost_key_is_replaced_on_the_stopped_folder() {
+    let instance = Instance::closed();
+    let lost = saved_key(&instance.dir);
+    instance.cli("key create admin --role admin --data data").fail(5, "in use");
+    let dir = instance.stop();
+    cli(&dir, "key create admin --role reader --data data").fail(2, "--role admin");
+    cli(&dir, "key create a\nb --role admin --data data").fail(2, "name");
+    assert_eq!(saved_key(&dir), lost);
+    let token = cli(&dir, "key create admin --role admin --data data").succeed();
+    let instance = Instance::serve(dir, "data");
+    assert!(instance.accepts(&token) && !instance.accepts(&lost));
+    instance.cli("audit --cluster --verify").succeed();
+}
+
+#[test]
+fn commands_verify_the_certificate_of_an_https_server() {
+    let dir = TestDir::new();
+    Authority::new().sign("127.0.0.1", &dir.path(""));
+    cli(&dir, "key create admin --role admin --data data").succeed();
+    let [data, certificate, key] = ["data", "certificate.pem", "key.pem"].map(|name| dir.text(name));
+    let server = Server::start(&["--data", &data, "--tls-certificate", &certificate, "--tls-key", &key]);
+    let instance = Instance { server, dir };
+    instance.cli("key list").fail(3, "--ca-file");
+    instance.cli("key list --ca-file key.pem").fail(8, "not a PEM file of certificates");
+    assert_eq!(column(&instance.cli("key list --ca-file authority.pem").json(), "name"), ["admin"]);
+    instance.cli("backup --ca-file authority.pem --out backup").succeed();
+}

@@ -1,0 +1,96 @@
+//! Walks every root field of the control plane with every kind of key.
+
+use crate::instance::{Instance, column};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// The keys that may use a selection. The arguments are chosen so that no call affects another.
+const FIELDS: [(&[&str], &[&str]); 4] = [
+    (&["root", "tenant", "monitor"], &["caller { name }"]),
+    (&["root", "monitor"], &["status { node }", "cluster { id }"]),
+    (
+        &["root", "tenant"],
+        &[
+            "schema { version }",
+            "schemaHistory { version }",
+            "diffSchema(sdl: '') { __typename }",
+            "schemaProgress { step }",
+            "api { version }",
+            "collections { name }",
+            "indexes { name }",
+            "costliestOperations { calls }",
+            "explain(query: '') { __typename }",
+            "verify { documents }",
+            "keys { name }",
+            "users { next }",
+            "grants { role }",
+            "audit { hash }",
+            "verifyAudit { rows }",
+            "database { name }",
+            "applySchema(sdl: '{') { __typename }",
+            "createKey(name: 'new', roles: ['reader']) { first }",
+            "rotateKey(name: 'x') { first }",
+            "revokeKey(name: 'x')",
+            "blockUser(user: 'x')",
+            "unblockUser(user: 'x')",
+            "signOutUser(user: 'x')",
+            "signOutSubject(subject: 'x')",
+        ],
+    ),
+    (
+        &["root"],
+        &[
+            "databases { name }",
+            "audit(cluster: true) { hash }",
+            "verifyAudit(cluster: true) { rows }",
+            "createKey(name: 'new', roles: ['admin'], cluster: true) { first }",
+            "rotateKey(name: 'x', cluster: true) { first }",
+            "revokeKey(name: 'x', cluster: true)",
+            "createDatabase(name: 'new') { name }",
+            "setQuotas(name: 'main', quotas: {}) { name }",
+            "dropDatabase(name: 'x') { name }",
+            "undropDatabase(name: 'x') { name }",
+            "purgeDatabase(name: 'x') { name }",
+            "removeMember(node: 9) { __typename }",
+            "transferLeadership(to: 9) { __typename }",
+        ],
+    ),
+];
+
+#[test]
+fn every_field_requires_its_privilege() {
+    let instance = Instance::open();
+    let keys = [("root", "admin"), ("tenant", "admin --database main"), ("monitor", "monitor"), ("reader", "reader")]
+        .map(|(name, role)| (name, instance.cli(&format!("key create {name} --role {role}")).succeed()));
+    let ask = |token, query: &str| instance.server.post("/admin/graphql", token, &json!({ "query": query }));
+    let fields = |root: &str| -> Value {
+        let query = format!("{{ __type(name: \"{root}\") {{ fields {{ name }} }} }}");
+        ask(Some(keys[0].1.as_str()), &query).json()["data"]["__type"]["fields"].take()
+    };
+    let (queries, mutations) = (fields("Query"), fields("Mutation"));
+    let (queries, mutations) = (column(&queries, "name"), column(&mutations, "name"));
+    let mut walked = BTreeSet::new();
+    for (allowed, selections) in FIELDS {
+        for selection in selections {
+            let field = selection.split([' ', '(']).next().unwrap();
+            walked.insert(field);
+            let (kind, root) = if queries.contains(&field) { ("query", "Query") } else { ("mutation", "Mutation") };
+            let selection = selection.replace('\'', "\"");
+            let disguised = format!("{kind} {{ ...F }} fragment F on {root} {{ ... {{ caller: {selection} }} }}");
+            for query in [format!("{kind} {{ {selection} }}"), disguised] {
+                assert_eq!(ask(None, &query).status, 401, "{query}");
+                for (name, token) in &keys {
+                    let reply = ask(Some(token), &query);
+                    if allowed.contains(name) {
+                        let codes = ["", "NOT_FOUND", "UNIQUE_VIOLATION"];
+                        assert!(codes.contains(&reply.code().as_str()), "{name}: {query}: {}", reply.text());
+                    } else {
+                        assert_eq!(reply.code(), "FORBIDDEN", "{name}: {query}: {}", reply.text());
+                        assert!(reply.json()["data"].is_null(), "{name}: {query}: {}", reply.text());
+                    }
+                }
+            }
+        }
+    }
+    assert_eq!(walked, queries.into_iter().chain(mutations).collect());
+}
