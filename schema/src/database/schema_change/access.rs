@@ -1,20 +1,27 @@
-//! What a change of access rules needs beyond other schema changes: members that enforce them, and rows in the audit log.
+//! The part of access control in a schema change: a live database, members that enforce rules, and rows in the audit log.
 
 use super::{Error, diff};
 use crate::auth::{self, audit};
+use crate::database::registry::Registration;
 use crate::{Abort, Catalog};
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::DatabaseId;
 
-/// Refuses rules and accounts while a member would ignore them.
-pub(super) async fn require_support(node: &Node, transaction: &mut Transaction, target: &Catalog) -> Result<(), Error> {
-    if !target.has_rules() && target.account.is_none() {
-        return Ok(());
-    }
-    auth::require_level(node, transaction).await.map_err(|abort| match abort {
+/// Refuses any schema for a dropped database, and rules and accounts while a member would ignore them.
+pub(super) async fn check_applicable(
+    (node, database): (&Node, DatabaseId),
+    transaction: &mut Transaction,
+    target: &Catalog,
+) -> Result<(), Error> {
+    let refused = |abort| match abort {
         Abort::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
         Abort::Consensus(error) => error.into(),
-    })
+    };
+    Registration::new(database).check_live(transaction).map_err(refused)?;
+    if target.has_rules() || target.account.is_some() {
+        auth::require_level(node, transaction).await.map_err(refused)?;
+    }
+    Ok(())
 }
 
 /// Records what `target` opens and closes, in the commit that puts it into service.

@@ -84,7 +84,7 @@ async fn try_apply(
     }
     let changes = diff::describe(node, database, &previous, &differences, None).await?;
     refuse_breaking(&changes, options)?;
-    access::require_support(node, &mut transaction, &target).await?;
+    access::check_applicable((node, database), &mut transaction, &target).await?;
     let to_migrate = transition::tightened(&previous, &target);
     let unready = target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready);
     let builds = !to_migrate.is_empty() || unready || !target.conversions.is_empty();
