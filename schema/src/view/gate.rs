@@ -89,11 +89,7 @@ impl<'a> View<'a> {
     }
 
     /// Those of the records that satisfy a rule's condition, in the same order.
-    pub(crate) fn satisfying<'f>(
-        &'f mut self,
-        rule: &'f Filter,
-        ids: &'f [DocumentId],
-    ) -> Evaluation<'f, Vec<DocumentId>> {
+    fn satisfying<'f>(&'f mut self, rule: &'f Filter, ids: &'f [DocumentId]) -> Evaluation<'f, Vec<DocumentId>> {
         Box::pin(async move {
             let mut found = Vec::new();
             for ids in ids.chunks(BATCH) {
@@ -133,8 +129,8 @@ impl<'a> View<'a> {
         Ok(())
     }
 
-    // Boxed: this closes the cycle through `Filter::matches`.
-    fn evaluate<'f>(&'f mut self, rule: &'f Filter, records: &'f [Record]) -> Evaluation<'f, Vec<bool>> {
+    /// Whether each record satisfies a rule's condition. Boxed: this closes the cycle through `Filter::matches`.
+    pub(crate) fn evaluate<'f>(&'f mut self, rule: &'f Filter, records: &'f [Record]) -> Evaluation<'f, Vec<bool>> {
         Box::pin(async move { rule.matches(&mut self.unrestricted(), records).await })
     }
 }

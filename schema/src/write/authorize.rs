@@ -1,17 +1,18 @@
-//! Checks writes against the caller's policy: `where` before a record is written, `check` after. Without a policy nothing is read.
+//! Checks writes against the caller's policy: `where` on the old record, `check` on the new. Without a policy nothing is read.
 //!
 //! Invariant: a record is checked before the next is written, so that no rule reads a state that another would have refused.
 
+use super::revision::Revision;
 use super::working_set::WorkingSet;
 use crate::catalog::{AccessOperation, Collection, Field};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
-use crate::view::{BoundCondition, BoundRule};
+use crate::view::{BoundCondition, BoundRule, Record};
 use crate::{Abort, Code, Input};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
-/// The permission to write one record, pending its checks: see [`WorkingSet::confirm`].
+/// The permission to write one record, pending its checks: see [`WorkingSet::confirm_revision`].
 #[derive(Clone)]
 #[must_use = "a write is allowed only once its permit is confirmed"]
 pub(super) struct Permit<'a> {
@@ -64,39 +65,44 @@ impl<'a> WorkingSet<'a> {
         Ok(permit)
     }
 
-    /// Checks a record as it was written.
+    /// Checks the next version of a record before it is written. A `check` that follows relations back to the record finds
+    /// the old version, or none: a new membership must not count as the membership that allows it.
     ///
     /// # Errors
-    /// `FORBIDDEN`; or the violations so far, because later rules must not read invalid records.
-    pub(super) async fn confirm(&mut self, permit: &Permit<'a>, place: &InputPath<'_>) -> Result<(), Abort> {
+    /// `FORBIDDEN`; or the violations so far, because rules must not read invalid records.
+    pub(super) async fn confirm_revision(
+        &mut self,
+        permit: &Permit<'a>,
+        revision: &Revision<'_>,
+        place: &InputPath<'_>,
+    ) -> Result<(), Abort> {
         if !self.is_restricted() {
             return Ok(());
         }
-        self.deferred.take_broken()?;
-        if permit.operation == AccessOperation::Update && mutant("acc-14") {
-            return Ok(());
-        }
-        for (field, rules) in &permit.candidates {
-            let mut holds = false;
-            for rule in rules {
-                holds = holds || self.holds(postcondition(rule, permit.operation), permit.id).await?;
-            }
-            if !holds {
-                let failed = rules.iter().map(|rule| (rule.number, "check", postcondition(rule, permit.operation)));
-                return Err(Box::pin(self.forbidden(permit, *field, failed.collect(), place)).await?);
-            }
-        }
-        // Only now, or a forbidden write could probe another tenant's keys.
-        Ok(self.deferred.check_immediate()?)
+        let record = self.view.unrestricted().admit(revision.collection, vec![(revision.id, revision.cell())]).await?;
+        Box::pin(self.check(permit, record.first(), place)).await
     }
 
-    /// Confirms a permit, and keeps it for the changes of the record's links that follow.
-    pub(super) async fn confirm_and_keep(&mut self, permit: Permit<'a>, place: &InputPath<'_>) -> Result<(), Abort> {
-        self.confirm(&permit, place).await?;
+    /// As [`WorkingSet::confirm_revision`], of a record whose links have changed.
+    pub(super) async fn confirm(&mut self, permit: &Permit<'a>, place: &InputPath<'_>) -> Result<(), Abort> {
+        let record = self.stored(permit).await?;
+        Box::pin(self.check(permit, record.as_ref(), place)).await
+    }
+
+    /// Keeps the permit of a record that is now written, for the changes of its links that follow.
+    ///
+    /// # Errors
+    /// As [`WorkingSet::stop_if_invalid`].
+    pub(super) fn keep(&mut self, permit: Permit<'a>) -> Result<(), Abort> {
         if self.is_restricted() {
             self.permits.insert((permit.collection, permit.id), permit);
         }
-        Ok(())
+        self.stop_if_invalid()
+    }
+
+    /// Ends a restricted caller's mutation with the violations so far, if there are any.
+    pub(super) fn stop_if_invalid(&mut self) -> Result<(), Abort> {
+        if self.is_restricted() { Ok(self.deferred.take_broken()?) } else { Ok(()) }
     }
 
     /// Checks a record again after its links have changed.
@@ -144,35 +150,70 @@ impl<'a> WorkingSet<'a> {
                 guards.push((Some(field), rules));
             }
         }
+        let record = if operation == AccessOperation::Create { None } else { self.stored(permit).await? };
         for (field, rules) in guards {
             let (mut candidates, mut failed) = (Vec::new(), Vec::new());
             for rule in rules {
                 if !allows(rule, operation) {
                     continue;
                 }
-                if operation == AccessOperation::Create || self.holds(rule.filter.as_ref(), permit.id).await? {
+                if operation == AccessOperation::Create || self.holds(rule.filter.as_ref(), record.as_ref()).await? {
                     candidates.push(rule);
                 } else {
                     failed.push((rule.number, "where", rule.filter.as_ref()));
                 }
             }
             if candidates.is_empty() {
-                return Err(self.forbidden(permit, field, failed, place).await?);
+                return Err(self.forbidden(permit, record.as_ref(), field, failed, place).await?);
             }
             permit.candidates.push((field, candidates));
         }
         Ok(())
     }
 
-    async fn holds(&mut self, condition: Option<&BoundCondition>, id: DocumentId) -> Result<bool, Abort> {
+    async fn check(
+        &mut self,
+        permit: &Permit<'a>,
+        record: Option<&Record>,
+        place: &InputPath<'_>,
+    ) -> Result<(), Abort> {
+        self.stop_if_invalid()?;
+        if permit.operation == AccessOperation::Update && mutant("acc-14") {
+            return Ok(());
+        }
+        for (field, rules) in &permit.candidates {
+            let mut holds = false;
+            for rule in rules {
+                holds = holds || self.holds(postcondition(rule, permit.operation), record).await?;
+            }
+            if !holds {
+                let failed = rules.iter().map(|rule| (rule.number, "check", postcondition(rule, permit.operation)));
+                return Err(self.forbidden(permit, record, *field, failed.collect(), place).await?);
+            }
+        }
+        Ok(())
+    }
+
+    /// A permit's record as rules see it.
+    async fn stored(&mut self, permit: &Permit<'_>) -> Result<Option<Record>, Abort> {
+        Ok(self.view.unrestricted().records(permit.collection, &[permit.id]).await?.pop().flatten())
+    }
+
+    async fn holds(&mut self, condition: Option<&BoundCondition>, record: Option<&Record>) -> Result<bool, Abort> {
         let Some(condition) = condition else { return Ok(true) };
-        Ok(!self.view.satisfying(&condition.filter, &[id]).await?.is_empty())
+        self.satisfies(&condition.filter, record).await
+    }
+
+    async fn satisfies(&mut self, filter: &Filter, record: Option<&Record>) -> Result<bool, Abort> {
+        let Some(record) = record else { return Ok(false) };
+        Ok(self.view.evaluate(filter, std::slice::from_ref(record)).await? == [true])
     }
 
     /// The refusal. `failed` has the number of each rule that was tried, and the name and value of its condition.
     async fn forbidden(
         &mut self,
         permit: &Permit<'_>,
+        record: Option<&Record>,
         field: Option<&Field>,
         failed: Vec<(usize, &'static str, Option<&BoundCondition>)>,
         place: &InputPath<'_>,
@@ -196,7 +237,7 @@ impl<'a> WorkingSet<'a> {
                 message += &format!(" No {operation} rule of {owner} applies to this caller's roles and values.");
             }
             for (number, argument, condition) in failed {
-                let members = self.failing_members(collection, condition, permit.id).await?.join(", ");
+                let members = self.failing_members(collection, condition, record).await?.join(", ");
                 message += &format!(" Rule {number} of {owner}: {argument} fails at {members}.");
             }
         }
@@ -208,13 +249,13 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         collection: &Collection,
         condition: Option<&BoundCondition>,
-        id: DocumentId,
+        record: Option<&Record>,
     ) -> Result<Vec<String>, Abort> {
         let Some(BoundCondition { source: Input::Object(members), .. }) = condition else { return Ok(Vec::new()) };
         let mut failing = Vec::new();
         for member in members {
             let filter = Filter::of_rule(self.catalog, collection, &Input::Object(vec![member.clone()]))?;
-            if self.view.satisfying(&filter, &[id]).await?.is_empty() {
+            if !self.satisfies(&filter, record).await? {
                 failing.push(member.0.clone());
             }
         }

@@ -230,6 +230,10 @@ async fn write(
             revision
         }
     };
+    if working_set.is_restricted() && !(matches!(at, InputLocation::Nested(_)) && mutant("acc-15")) {
+        put_own_links(working_set, id, link, &first_links);
+        working_set.confirm_revision(&permit, &revision, &place).await?;
+    }
     working_set.write(revision, &place).await?;
     if let Some(Link::Pair(indexes, from)) = link
         && !mutant("nest-01")
@@ -239,9 +243,7 @@ async fn write(
     for (indexes, other, _) in &first_links {
         links::update(working_set, *indexes, id, &[], &[*other]).await?;
     }
-    if !(matches!(at, InputLocation::Nested(_)) && mutant("acc-15")) {
-        working_set.confirm_and_keep(permit, &place).await?;
-    }
+    working_set.keep(permit)?;
     for (.., permit) in &first_links {
         working_set.confirm(permit, &place).await?;
     }
@@ -279,6 +281,23 @@ async fn take_first_links<'a>(
         }
     }
     Ok(links)
+}
+
+/// Writes a new record's own side of its links: its `check` can follow them, but they do not lead back to it yet.
+fn put_own_links(
+    working_set: &mut WorkingSet<'_>,
+    id: DocumentId,
+    parent: Option<Link>,
+    others: &[(LinkIndexes, DocumentId, Permit<'_>)],
+) {
+    if let Some(Link::Pair(indexes, parent)) = parent {
+        let [_, own] = indexes.entries(working_set.database, parent, id);
+        working_set.put_entry(own.key, Vec::new(), parent);
+    }
+    for (indexes, other, _) in others {
+        let [own, _] = indexes.entries(working_set.database, id, *other);
+        working_set.put_entry(own.key, Vec::new(), *other);
+    }
 }
 
 /// Gives all records their numbers, and moves sequences past the numbers that clients chose.

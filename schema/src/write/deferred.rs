@@ -19,8 +19,6 @@ pub struct Deferred {
     failures: Vec<Failure>,
     /// The positions in `failures` of violations that no later write can resolve.
     broken: Vec<usize>,
-    /// The position in `failures` of a shared key that is reported as soon as its record has passed the access rules.
-    immediate: Option<usize>,
 }
 
 /// A record that shares a key.
@@ -62,15 +60,6 @@ impl Deferred {
     pub(super) fn take_broken(&mut self) -> Result<(), Failure> {
         let broken = std::mem::take(&mut self.broken).into_iter().map(|at| self.failures[at].clone());
         broken.reduce(Failure::and).map_or(Ok(()), Err)
-    }
-
-    /// Makes [`Deferred::check_immediate`] report the key that is shared next.
-    pub(super) fn make_next_immediate(&mut self) {
-        self.immediate = Some(self.failures.len());
-    }
-
-    pub(super) fn check_immediate(&self) -> Result<(), Failure> {
-        self.immediate.map_or(Ok(()), |at| Err(self.failures[at].clone()))
     }
 
     /// True if the mutation will fail regardless of later writes.

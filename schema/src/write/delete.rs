@@ -422,7 +422,8 @@ async fn clear_references(
     }
     let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
     roots.into_iter().for_each(|(field, value)| fields.set(field, value));
-    working_set.rewrite(collection, id, &cell, fields, place).await
+    let revision = working_set.next_revision(collection, id, &cell, fields, place).await?;
+    working_set.write(revision, place).await
 }
 
 fn clear_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {

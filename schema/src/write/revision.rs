@@ -32,6 +32,11 @@ pub(super) struct Revision<'c> {
 pub(super) type SetReference<'f> = Pin<Box<dyn Future<Output = Result<(), Abort>> + Send + 'f>>;
 
 impl Revision<'_> {
+    /// The cell that it will be read as within this transaction.
+    pub(super) fn cell(&self) -> Cell {
+        Cell { version: UNCOMMITTED, value: self.document.as_slice().into() }
+    }
+
     /// Keys that no other record may have.
     pub(super) fn unique_keys(&self) -> impl Iterator<Item = EntryKey> {
         self.added
@@ -121,8 +126,10 @@ impl<'a> WorkingSet<'a> {
 
     /// Writes a revision whose unique keys are loaded.
     pub(super) async fn write(&mut self, revision: Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
-        let taken = if self.is_restricted() { Box::pin(self.taken_key(&revision)).await? } else { None };
-        for (holder, field) in self.displaced(&revision).into_iter().filter(|_| taken.is_none()) {
+        if self.is_restricted() {
+            Box::pin(self.refuse_taken_keys(&revision, place)).await?;
+        }
+        for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
             self.set_reference(collection, holder, field, None, place).await?;
@@ -138,9 +145,6 @@ impl<'a> WorkingSet<'a> {
                 && !mutant("idx-05")
             {
                 let failure = self.unique_violation(collection, index, &document, place);
-                if taken.as_ref() == Some(&key) {
-                    self.deferred.make_next_immediate();
-                }
                 self.deferred.share(&key, there, id, failure);
                 self.put_entry(suffixed_key(&key, there), there.0.to_vec(), there);
             }
@@ -150,19 +154,19 @@ impl<'a> WorkingSet<'a> {
         Ok(())
     }
 
-    /// A unique key whose holder the caller could not make give it up. Its violation is not deferred: a mutation could share
+    /// Refuses a unique key at once if the caller could not make its holder give it up. Otherwise a mutation could share
     /// the key, use the access that it gives, and release it before the commit.
-    async fn taken_key(&mut self, revision: &Revision<'_>) -> Result<Option<Key>, Abort> {
+    async fn refuse_taken_keys(&mut self, revision: &Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
         let collection = revision.collection;
         for (key, _, index) in &revision.added {
             let Some(holder) = index.unique.then(|| self.entry(key)).flatten() else { continue };
             let may_change = self.may(AccessOperation::Update, collection.id, holder).await?
                 || self.may(AccessOperation::Delete, collection.id, holder).await?;
             if !(may_change && self.may(AccessOperation::Read, collection.id, holder).await?) {
-                return Ok(Some(key.clone()));
+                return Err(self.unique_violation(collection, index, &revision.document, place).into());
             }
         }
-        Ok(None)
+        Ok(())
     }
 
     /// The records that lose their one-to-one reference because this revision takes their target.
@@ -255,20 +259,24 @@ impl<'a> WorkingSet<'a> {
             }
             let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
             fields.set(field.id, to.map_or(Value::Null, Value::Uuid));
-            self.rewrite(collection, id, &cell, fields, place).await?;
-            if mutant("acc-15") { Ok(()) } else { self.confirm(&permit, place).await }
+            let revision = self.next_revision(collection, id, &cell, fields, place).await?;
+            if !mutant("acc-15") {
+                self.confirm_revision(&permit, &revision, place).await?;
+            }
+            self.write(revision, place).await?;
+            self.stop_if_invalid()
         })
     }
 
-    /// Replaces the fields of an existing record and sets its `@updatedAt` fields.
-    pub(super) async fn rewrite(
+    /// The revision that replaces the fields of an existing record and sets its `@updatedAt` fields, ready to be written.
+    pub(super) async fn next_revision<'c>(
         &mut self,
-        collection: &Collection,
+        collection: &'c Collection,
         id: DocumentId,
         old: &Cell,
         mut fields: DocumentBuilder,
         place: &InputPath<'_>,
-    ) -> Result<(), Abort> {
+    ) -> Result<Revision<'c>, Abort> {
         let is_dated = |field: &&Field| field.updated_at && self.origin == Origin::Application;
         for field in collection.fields.iter().filter(is_dated) {
             fields.set(field.id, super::coerce::now(field, self.now_micros));
@@ -276,7 +284,7 @@ impl<'a> WorkingSet<'a> {
         let revision = self.revise(collection, id, Some(old), fields, place)?;
         self.advance_sequences(collection, old, &revision).await?;
         self.load_entries(revision.unique_keys().collect::<Vec<_>>()).await?;
-        self.write(revision, place).await
+        Ok(revision)
     }
 
     /// Moves the sequences of `@autoIncrement` fields past numbers that a client gives.

@@ -95,17 +95,19 @@ pub(super) fn update_one<'f>(
             fields.set(field, Value::Uuid(id));
         }
         changes.apply(collection, before, &mut fields)?;
-        let mark = working_set.deferred.mark();
-        let written = working_set.rewrite(collection, id, &cell, fields, &InputPath::Root(&[])).await;
-        working_set.deferred.since(mark, |failure| changes.locate(collection, failure));
-        written.map_err(|abort| match abort {
-            Abort::Failed(mut failure) => {
-                changes.locate(collection, &mut failure);
-                Abort::Failed(failure)
+        let located = |mut abort| {
+            if let Abort::Failed(failure) = &mut abort {
+                changes.locate(collection, failure);
             }
-            other => other,
-        })?;
-        working_set.confirm_and_keep(permit, &base).await?;
+            abort
+        };
+        let (mark, root) = (working_set.deferred.mark(), InputPath::Root(&[]));
+        let revision = working_set.next_revision(collection, id, &cell, fields, &root).await.map_err(located)?;
+        working_set.confirm_revision(&permit, &revision, &base).await?;
+        let written = working_set.write(revision, &root).await;
+        working_set.deferred.since(mark, |failure| changes.locate(collection, failure));
+        written.map_err(located)?;
+        working_set.keep(permit)?;
         for (&(change, target, other), deletable) in led_to.iter().zip(deletable) {
             let place = InputPath::Whole(&change.path);
             working_set.spend(1, &place)?;
