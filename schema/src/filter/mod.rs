@@ -24,7 +24,7 @@ pub use comparison::{Operator, TextOperator};
 pub(crate) use json::{JSON_CONTAINER, JsonTest, walk};
 pub use predicate::Quantifier;
 pub(crate) use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Truth};
-pub(crate) use rule::ANY_CLAIM;
+pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
 
 /// A compiled predicate over the records of one collection.
 #[derive(Clone, Debug)]

@@ -9,8 +9,10 @@ use crate::view::Record;
 use crate::{Failure, Input};
 use vivarium_storage::Value;
 
-/// Stands for a claim, whose type is unknown, when a rule is validated. It is not a valid regex, so that none comes from a claim.
-pub(crate) const ANY_CLAIM: &str = "(a claim";
+/// Stands for a claim, whose type is unknown, when a rule is validated.
+pub(crate) const ANY_CLAIM: &str = "(a claim)";
+/// Stands for a text field of the user's record.
+pub(crate) const ANY_TEXT: &str = "(a text)";
 
 impl Filter {
     /// Compiles a condition whose parameters are replaced with a caller's values.

@@ -7,7 +7,7 @@ use super::report::Report;
 use super::shape::Shapes;
 use crate::access::{Parameter, USER, field_input, parameters, substitute};
 use crate::catalog::{AccessOperation, Catalog, Collection, Default, Field, FieldKind, Rule};
-use crate::filter::{ANY_CLAIM, Filter};
+use crate::filter::{ANY_CLAIM, ANY_TEXT, Filter};
 use crate::scalar::Representation;
 use crate::suggest::did_you_mean;
 use crate::{GlobalId, Input, scalar};
@@ -179,7 +179,7 @@ fn sample(catalog: &Catalog, text: &str) -> Result<Input, String> {
             .and_then(|each| each.values.first())
             .map_or(ValueRef::Null, |first| ValueRef::Int(first.number)),
         FieldKind::Scalar(scalar) => match scalar.representation() {
-            Representation::String => ValueRef::String("(text"),
+            Representation::String => ValueRef::String(ANY_TEXT),
             Representation::Json => ValueRef::String(ANY_CLAIM),
             Representation::Boolean => ValueRef::Bool(true),
             Representation::Int32 | Representation::Int64 => ValueRef::Int(1),

@@ -5,7 +5,7 @@ use crate::catalog::{Catalog, Field, FieldKind, Scalar};
 use crate::filter::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
 use crate::filter::json::JsonTest;
 use crate::filter::predicate::{ListTest, Predicate};
-use crate::filter::rule::ANY_CLAIM;
+use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
 use crate::{Failure, GlobalId, Input, PathItem, scalar};
 use regex::RegexBuilder;
 use vivarium_storage::{CollectionId, FieldId, Value};
@@ -184,6 +184,11 @@ impl Compiler<'_> {
             _ => {
                 if text.chars().count() > REGEX_LENGTH_MAX {
                     return Err(self.failure(format!("The regex is longer than {REGEX_LENGTH_MAX} characters.")));
+                }
+                if self.source == Source::RuleTemplate && [ANY_CLAIM, ANY_TEXT].contains(&text.as_str()) {
+                    return Err(
+                        self.failure("A $user or $jwt value cannot be a regex: use eq, startsWith or contains.")
+                    );
                 }
                 self.regexes += 1;
                 if self.regexes > REGEXES_MAX {
