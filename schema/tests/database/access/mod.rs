@@ -1,0 +1,12 @@
+//! Access rules, by example. `worlds` tests them with random rules and callers.
+
+mod callers;
+mod fields;
+mod fixture;
+mod indexes;
+mod planted_bugs;
+mod reads;
+mod requests;
+mod role_api;
+mod schema_change;
+mod writes;
