@@ -147,7 +147,8 @@ impl ContentsBuilder {
                     }
                 }
                 Some(Space::Meta) => {
-                    for (key, value) in rows.cells() {
+                    // Version markers share the key range of catalogs, and have no value.
+                    for (key, value) in rows.cells().filter(|(_, value)| !value.is_empty()) {
                         if let Some(database) = number(key, 1).map(DatabaseId).filter(|id| *catalog_key(*id) == *key) {
                             self.catalogs
                                 .insert(database, serde_json::from_slice(value).map_err(|error| damaged(&error))?);

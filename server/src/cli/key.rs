@@ -24,7 +24,7 @@ const FIELDS: &str = "name roles database createdMicros expiresMicros lastUsedMi
 pub enum Key {
     /// Create a key and print its token; the first key turns access control on permanently
     Create(Create),
-    /// List keys, without their tokens
+    /// List the keys of the cluster and of one database, without their tokens
     List(List),
     /// Give a key a new token; the old one stays valid for 24 hours
     Rotate(Selection),

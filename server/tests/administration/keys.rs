@@ -103,7 +103,7 @@ fn a_lost_key_is_replaced_on_the_stopped_folder() {
     instance.cli("key create admin --role admin --data data").fail(5, "in use");
     let dir = instance.stop();
     cli(&dir, "key create admin --role reader --data data").fail(2, "--role admin");
-    cli(&dir, "key create a\nb --role admin --data data").fail(2, "name");
+    cli(&dir, "key create a\nb --role admin --data data").fail(2, "Names of keys");
     assert_eq!(saved_key(&dir), lost);
     let token = cli(&dir, "key create admin --role admin --data data").succeed();
     let instance = Instance::serve(dir, "data");
