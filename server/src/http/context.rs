@@ -76,6 +76,11 @@ impl<'a> RequestContext<'a> {
         self.is_direct && self.service.options().dev
     }
 
+    /// Whether the local store has no key yet.
+    pub fn is_open(&self) -> bool {
+        matches!(self.service.state().databases().is_closed(), Ok(false))
+    }
+
     /// The session of this client without a credential.
     pub fn anonymous(&self) -> Session {
         if self.is_development() { Session::development(self.origin) } else { Session::anonymous(self.origin) }
@@ -135,8 +140,7 @@ impl<'a> RequestContext<'a> {
 
     /// Refuses a request beyond a limit, unless its client could act as an admin anyway. Quotas hold for all clients.
     fn throttle(&self, limit: Limit<'_>, wait: Duration) -> Result<(), Refusal> {
-        let is_open = || self.is_direct && matches!(self.service.state().databases().is_closed(), Ok(false));
-        if !matches!(limit, Limit::Database { .. }) && (self.is_development() || is_open()) {
+        if !matches!(limit, Limit::Database { .. }) && (self.is_development() || (self.is_direct && self.is_open())) {
             return Ok(());
         }
         let (.., counted) = self.describe(limit);

@@ -18,7 +18,8 @@ use std::borrow::Cow;
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::Instrument;
-use vivarium_schema::{Code, Database, Explain};
+use vivarium_schema::database::Quotas;
+use vivarium_schema::{Code, Explain};
 use vivarium_storage::Version;
 
 /// An `Idempotency-Key` is kept with the outcome for a day, so it has a bound.
@@ -185,11 +186,11 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
 }
 
 /// The duration and cost that a caller's operation may have.
-fn bounds(service: &HttpService, caller: &Caller, database: &Database) -> (Duration, Option<u64>) {
+fn bounds(service: &HttpService, caller: &Caller, quotas: Quotas) -> (Duration, Option<u64>) {
     let options = service.options();
     let public = |limit: u64| (limit > 0 && guard::is_public(caller)).then_some(limit);
     let timeout = public(options.rate_limits.public_timeout_ms).map_or(Duration::MAX, Duration::from_millis);
-    let costs = [public(options.rate_limits.public_cost_max), database.quotas().cost];
+    let costs = [public(options.rate_limits.public_cost_max), quotas.cost];
     (timeout.min(options.operation_max), costs.into_iter().flatten().min())
 }
 
@@ -201,9 +202,10 @@ async fn execute(
 ) -> Result<Response, Refusal> {
     let (service, request_id, session) = (context.service, context.request_id, &caller.session);
     let (database, admission) = (service.database(caller)?, service.admission());
-    let (timeout, cost_max) = bounds(service, caller, database);
+    let quotas = database.quotas();
+    let (timeout, cost_max) = bounds(service, caller, quotas);
     (request.timeout, request.cost_max) = (Some(timeout), cost_max);
-    let quota = database.quotas().concurrent_operations.map(|slots| admission.database_lane(database.id(), slots));
+    let quota = quotas.concurrent_operations.map(|slots| admission.database_lane(database.id(), slots));
     let _within_quota = match &quota {
         Some(lane) => Some(lane.enter_within(timeout).await?),
         None => None,

@@ -5,19 +5,23 @@
 use super::context::{Limit, RequestContext};
 use super::credential::{self, Credential};
 use super::response::Refusal;
+use super::route::Handler;
 use crate::auth::jwt::{Rejection, Verifier};
 use crate::auth::{Caller, Privilege};
 use poem::Request;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_schema::access::{PUBLIC, USER};
+use vivarium_schema::access::{ADMIN, PUBLIC, Principal, USER};
 use vivarium_schema::auth::{self, Identity, Origin};
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, Session};
 
 /// How long status and metrics wait for the leader to confirm a caller. They matter most when there is no leader.
 const MONITORING_WAIT_MAX: Duration = Duration::from_millis(500);
+
+static KEYLESS_ADMIN: LazyLock<Arc<Principal>> =
+    LazyLock::new(|| Arc::new(Principal { roles: [ADMIN.to_owned()].into(), ..Principal::default() }));
 
 /// The caller of a request that may proceed.
 ///
@@ -30,7 +34,12 @@ pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Ca
     };
     let mut session = session(context, &database, credential).await?;
     session.diagnostics = context.is_development();
-    let Identity { principal, cluster_wide, .. } = identify(context, &database, &session).await?;
+    let (principal, cluster_wide) = if is_keyless_operation(context, &session) {
+        (Arc::clone(&KEYLESS_ADMIN), true)
+    } else {
+        let identity = identify(context, &database, &session).await?;
+        (identity.principal, identity.cluster_wide)
+    };
     let mut caller = Caller {
         session,
         principal,
@@ -148,6 +157,14 @@ async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &s
             Refusal::of(Code::Unavailable, "The keys of the token's issuer cannot be read now. Try again later.")
         }
     })
+}
+
+/// Spares local operations on an open database a transaction. For an operation, the guard's principal only selects limits.
+fn is_keyless_operation(context: &RequestContext<'_>, session: &Session) -> bool {
+    context.route.handler == Handler::Graphql
+        && context.origin == Origin::Local
+        && !session.is_revocable()
+        && context.is_open()
 }
 
 /// The local lookup comes before the limit of failures, so that clients who share an address cannot lock each other out.
