@@ -13,6 +13,7 @@ use std::net::{Shutdown, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::mpsc::{Receiver, channel};
 
 /// Everything that a record can hold: hidden, written by the server, counted up, linked, embedded.
 const SHOP: &str = r#"
@@ -310,8 +311,10 @@ fn a_folder_in_use_or_not_empty_is_left_alone() {
     assert!(!test_dir.path("nowhere").exists());
 }
 
-/// Answers one request with a backup of which the end is missing: the answer ends, or nothing more comes.
-fn half_a_server(bytes: Vec<u8>, end: Option<Shutdown>) -> (String, std::thread::JoinHandle<()>) {
+/// Answers one request with a backup of which the end is missing: the answer ends, or nothing more comes. The receiver
+/// reports when those bytes are sent.
+fn half_a_server(bytes: Vec<u8>, end: Option<Shutdown>) -> (String, std::thread::JoinHandle<()>, Receiver<()>) {
+    let (sent, answered) = channel();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let serving = std::thread::spawn(move || {
@@ -324,13 +327,14 @@ fn half_a_server(bytes: Vec<u8>, end: Option<Shutdown>) -> (String, std::thread:
         }
         let head = format!("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n{:x}\r\n", bytes.len());
         stream.write_all(&[head.as_bytes(), &bytes, b"\r\n"].concat()).unwrap();
+        sent.send(()).unwrap();
         if let Some(end) = end {
             stream.shutdown(end).unwrap();
         }
         // Until the client is gone.
         let _ = stream.read(&mut [0]);
     });
-    (url, serving)
+    (url, serving, answered)
 }
 
 #[test]
@@ -339,7 +343,7 @@ fn a_backup_that_fails_leaves_the_older_one() {
     let backup = backup(&test_dir);
     let whole = std::fs::read(&backup).unwrap();
     for bytes in [whole.len() / 2, whole.len() - 1] {
-        let (url, serving) = half_a_server(whole[..bytes].to_vec(), Some(Shutdown::Write));
+        let (url, serving, _answered) = half_a_server(whole[..bytes].to_vec(), Some(Shutdown::Write));
         let words = fail(3, &["backup", "--url", &url, "--out", backup.to_str().unwrap()]);
         assert!(words.contains("broken off") && words.contains("older backup is as it was"), "{words}");
         serving.join().unwrap();
@@ -387,9 +391,10 @@ fn a_signal_leaves_no_unfinished_backup() {
     let backup = backup(&test_dir);
     let whole = std::fs::read(&backup).unwrap();
     for (signal, code) in [("TERM", 143), ("INT", 130)] {
-        let (url, serving) = half_a_server(whole[..whole.len() / 2].to_vec(), None);
+        let (url, serving, answered) = half_a_server(whole[..whole.len() / 2].to_vec(), None);
         let copying = vivarium().args(["backup", "--url", &url, "--out", backup.to_str().unwrap()]).spawn();
         let mut copying = copying.unwrap();
+        answered.recv_timeout(std::time::Duration::from_secs(120)).unwrap();
         until("it is being written", || test_dir.path("whole.backup.unfinished").exists().then_some(()));
         let sent = std::process::Command::new("kill").args([&format!("-{signal}"), &copying.id().to_string()]).status();
         assert!(sent.unwrap().success());

@@ -172,8 +172,7 @@ fn failures_have_their_documented_exit_codes() {
         assert_eq!(run(arguments).status.code(), Some(2), "{arguments:?}");
     }
     fail(2, &["status", "--url", "ftp://127.0.0.1:1"]);
-    // Nothing listens on local port 1.
-    let words = fail(3, &["status", "--url", "http://127.0.0.1:1"]);
+    let words = fail(3, &["status", "--url", &harness::cluster::free_address()]);
     assert!(words.contains("Is the server running?"), "{words}");
     fail(8, &["schema", "apply", &test_dir.text("missing.graphql")]);
     fail(8, &["serve", "--schema", &test_dir.text("missing.graphql"), "--data", &test_dir.text("d")]);

@@ -16,10 +16,10 @@ fn members_of_a_closed_cluster_are_managed_with_a_key_and_audited() {
             (rows[0]["detail"] == format!("voters {voters}, learners []")).then_some(rows)
         })
     };
-    at(1, "cluster add").succeed();
     cluster.serve(cluster.join(1));
     await_voters(1, "[1, 2]");
     cluster.ready(2);
+    at(1, "cluster add").succeed();
 
     // Without a leader, a node still reports to a valid key, and only to that.
     cluster.take(1).kill();
