@@ -1,0 +1,45 @@
+//! Holds the session, and shows either the sign-in form or the list.
+
+import { useCallback, useEffect, useMemo, useState } from 'react';
+import { Provider } from 'urql';
+import { SignIn } from './SignIn';
+import { Todos } from './Todos';
+import { createClient, endSession } from './vivarium';
+
+const STORAGE_KEY = 'todos.token';
+
+export function App() {
+  const [token, setToken] = useState(() => localStorage.getItem(STORAGE_KEY));
+  const [notice, setNotice] = useState('');
+
+  const changeSession = useCallback((next: string | null, reason = '') => {
+    if (next) localStorage.setItem(STORAGE_KEY, next);
+    else localStorage.removeItem(STORAGE_KEY);
+    setToken(next);
+    setNotice(reason);
+  }, []);
+
+  // Follows sign-ins and sign-outs in other tabs.
+  useEffect(() => {
+    const follow = () => setToken(localStorage.getItem(STORAGE_KEY));
+    addEventListener('storage', follow);
+    return () => removeEventListener('storage', follow);
+  }, []);
+
+  const client = useMemo(
+    () => token && createClient(token, () => changeSession(null, 'Your session has ended. Sign in again.')),
+    [token, changeSession],
+  );
+  if (!token || !client) return <SignIn notice={notice} onSignedIn={changeSession} />;
+
+  const signOut = () =>
+    endSession(token).then(
+      () => changeSession(null),
+      (error: Error) => changeSession(null, `Signed out in this browser only. ${error.message}`),
+    );
+  return (
+    <Provider key={token} value={client}>
+      <Todos onSignOut={signOut} />
+    </Provider>
+  );
+}
