@@ -30,7 +30,7 @@ export default defineConfig({
       },
     },
   },
-  server: { proxy: { '/graphql': proxy, '/admin/graphql': proxy, '/schema.graphql': proxy } },
+  server: { proxy: { '/graphql': proxy, '/schema.graphql': proxy, '^/(admin|auth|db|health)/': proxy } },
   test: {
     include: ['test/unit/**/*.test.ts'],
     environment: 'node',

@@ -2,14 +2,18 @@
 
 import type { ComponentType } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { health as askHealth } from './api/admin';
+import { received } from './api/request';
 import { sampleOf } from './collection';
 import { Help } from './help';
 import { PAGES, type Page } from './pages';
 import { Palette } from './palette';
 import { go, href, route } from './router';
+import { AnonymousBanner, Gate } from './shell/Gate';
+import { CallerButtons, DatabaseButton, IdentityDialogs } from './shell/Identity';
+import { ViewAsBanner } from './shell/ViewAs';
 import { isKey, isWriting, SHORTCUTS, shown } from './shortcuts';
 import { collections, health, returned, trouble, watchServer } from './state/server';
+import { session } from './state/session';
 import { theme, toggleTheme } from './state/settings';
 import { openTab } from './state/tabs';
 import { atOnce } from './ui/atOnce';
@@ -67,15 +71,22 @@ export function App() {
         Skip to the page
       </a>
       <header class="top">
-        <b class="brand">Vivarium</b>
+        <b class="brand roomy">Vivarium</b>
+        <DatabaseButton />
         <button type="button" class="palette-open" onClick={() => setOver('palette')}>
           <span class="ellipsis">Search or run a command</span> <kbd>{shown(SHORTCUTS.palette.key)}</kbd>
         </button>
         <span class="grow" />
-        <button type="button" class="ghost" onClick={toggleTheme} aria-label={`Theme: ${theme.value}. Switch theme`}>
+        <CallerButtons />
+        <button
+          type="button"
+          class="ghost roomy"
+          onClick={toggleTheme}
+          aria-label={`Theme: ${theme.value}. Switch theme`}
+        >
           {theme.value === 'dark' ? 'Dark' : 'Light'}
         </button>
-        <button type="button" class="ghost icon" aria-label="Keys and about" onClick={() => setOver('help')}>
+        <button type="button" class="ghost icon roomy" aria-label="Keys and about" onClick={() => setOver('help')}>
           ?
         </button>
         <HealthMark />
@@ -102,9 +113,12 @@ export function App() {
         ))}
       </nav>
       <main ref={main} id="main" tabIndex={-1}>
+        <ViewAsBanner />
+        <AnonymousBanner page={page} />
         <Shown key={page.id} page={page} />
       </main>
       <Toasts />
+      <IdentityDialogs />
       {over === 'palette' && <Palette onClose={() => setOver(undefined)} />}
       {over === 'help' && <Help onClose={() => setOver(undefined)} />}
     </div>
@@ -137,7 +151,7 @@ const opened = new Map<string, ComponentType>();
 
 async function load({ id, load }: Page): Promise<ComponentType> {
   // A browser remembers that a script could not be fetched, and does not ask for it again: the server is asked first.
-  if (opened.size > 0) await askHealth();
+  if (opened.size > 0) await received(fetch('/health/live', { cache: 'no-store' }));
   const { default: component } = await load();
   opened.set(id, component);
   return component;
@@ -168,7 +182,13 @@ function Shown({ page }: { page: Page }) {
       </p>
     );
   }
-  return Loaded ? <Loaded /> : <p class="pad muted">Loading</p>;
+  return Loaded ? (
+    <Gate page={page}>
+      <Loaded />
+    </Gate>
+  ) : (
+    <p class="pad muted">Loading</p>
+  );
 }
 
 function HealthMark() {
@@ -183,15 +203,16 @@ function HealthMark() {
       </span>
     );
   }
-  if (!found) return <span class="health" role="status" />;
-  const nodes = found.status.voters.length + found.status.learners.length;
+  if (!session.value) return <span class="health" role="status" />;
+  const nodes = found?.status ? found.status.voters.length + found.status.learners.length : 0;
   return (
     <span class="health" role="status">
       <span class="dot on" />
       <span>
         connected
         <span class="wide">
-          {nodes > 1 ? ` · ${nodes} nodes` : ''} · schema v{found.schema.version}
+          {nodes > 1 ? ` · ${nodes} nodes` : ''}
+          {found && ` · schema v${found.schema.version}`}
         </span>
       </span>
     </span>

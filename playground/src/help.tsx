@@ -1,8 +1,10 @@
 //! All keys, from the one table of them, and what the page is made of.
 
 import { SHORTCUTS, type Shortcut, shown } from './shortcuts';
-import { health } from './state/server';
+import { health, sdl } from './state/server';
+import { session } from './state/session';
 import { Dialog } from './ui/Dialog';
+import { saveFile } from './ui/download';
 
 const PLACES: Record<Shortcut['where'], string> = {
   everywhere: 'Everywhere',
@@ -34,9 +36,22 @@ export function Help({ onClose }: { onClose(): void }) {
         })}
         <h3>About</h3>
         <p class="muted">
-          Vivarium {health.value?.status.release}. This page contacts only this server. What you write stays in this
-          browser. <a href="/playground/LICENSES.md">Licences</a> · <a href="/schema.graphql">schema.graphql</a> ·{' '}
-          <a href="/metrics">metrics</a>
+          Vivarium {health.value?.status?.release}. This page contacts only this server. What you write stays in this
+          browser. <a href="/playground/LICENSES.md">Licences</a> ·{' '}
+          <button
+            type="button"
+            class="link"
+            disabled={!sdl.value}
+            onClick={() => saveFile('schema.graphql', [sdl.value])}
+          >
+            schema.graphql
+          </button>
+          {session.value?.open && (
+            <>
+              {' '}
+              · <a href="/metrics">metrics</a>
+            </>
+          )}
         </p>
       </div>
       <form method="dialog" class="buttons">

@@ -21,7 +21,7 @@ export function parse(hash: string): Route {
   return { page, rest: decoded, parameters: new URLSearchParams(search) };
 }
 
-export const route = signal<Route>(parse(typeof location === 'undefined' ? '' : location.hash));
+export const route = signal<Route>(parse(''));
 
 export const href = (page: string, rest = '', parameters?: Record<string, string>): string => {
   const search = new URLSearchParams(parameters).toString();
@@ -38,7 +38,9 @@ export function replace(page: string, rest = '', parameters?: Record<string, str
   route.value = parse(location.hash);
 }
 
-export const followHash = (): void =>
+export function followHash(): void {
+  route.value = parse(location.hash);
   addEventListener('hashchange', () => {
     route.value = parse(location.hash);
   });
+}

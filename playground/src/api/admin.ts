@@ -1,20 +1,15 @@
 //! The control plane, typed: one function for each thing that a page asks of it.
 
-import { AdminFault, type GraphQLFault, StrangeAnswer, unanswered } from './errors';
+import { AdminFault, type GraphQLFault, StrangeAnswer } from './errors';
+import { received, request } from './request';
 
-async function admin<T>(query: string, variables?: Record<string, unknown>): Promise<T> {
-  let response: Response;
-  let raw: string;
-  try {
-    response = await fetch('/admin/graphql', {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', accept: 'application/json' },
-      body: JSON.stringify({ query, variables }),
-    });
-    raw = await response.text();
-  } catch (error) {
-    throw unanswered(error);
-  }
+export async function admin<T>(query: string, variables?: Record<string, unknown>): Promise<T> {
+  const response = await request('/admin/graphql', {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', accept: 'application/json' },
+    body: JSON.stringify({ query, variables }),
+  });
+  const raw = await received(response.text());
   let answer: { data?: T; errors?: GraphQLFault[] };
   try {
     answer = JSON.parse(raw);
@@ -27,13 +22,14 @@ async function admin<T>(query: string, variables?: Record<string, unknown>): Pro
 }
 
 export interface Health {
-  status: { release: string; node: string; role: string; voters: string[]; learners: string[]; documents: string };
+  /** Not shown to the admin of a single database. */
+  status?: { release: string; node: string; role: string; voters: string[]; learners: string[]; documents: string };
   schema: { version: number };
 }
 
 /** What the top bar shows. */
-export const health = () =>
-  admin<Health>('{ status { release node role voters learners documents } schema { version } }');
+export const health = ({ monitor }: { monitor: boolean }) =>
+  admin<Health>(`{ ${monitor ? 'status { release node role voters learners documents }' : ''} schema { version } }`);
 
 export type Safety = 'SAFE' | 'NEEDS_BACKFILL' | 'BREAKING';
 

@@ -48,6 +48,20 @@ export class StrangeAnswer extends Error {
   }
 }
 
+/** The server answered with an error status and its own message. */
+export class Refusal extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Whether the server refused a request for a reason that a retry does not change. */
+export const isRefusal = (error: unknown): error is Refusal =>
+  error instanceof Refusal && [400, 401, 403, 404].includes(error.status);
+
 /** The control plane refused a request. */
 export class AdminFault extends Error {
   constructor(readonly faults: GraphQLFault[]) {

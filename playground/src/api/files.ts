@@ -1,7 +1,7 @@
 //! Records of files and files of records. The server reads and writes them, as it does for the command line: here no letter
 //! and no digit is touched.
 
-import { type GraphQLFault, isCancelled, StrangeAnswer, unanswered } from './errors';
+import { received, requestOk } from './request';
 
 /** The server takes files up to this size; the command line takes any. */
 export const FILE_BYTES_MAX = 64 * 1024 * 1024;
@@ -75,30 +75,12 @@ export interface Upload {
   label?: string;
 }
 
-async function asked(path: string, request?: RequestInit): Promise<Response> {
-  let response: Response;
-  try {
-    response = await fetch(path, request);
-  } catch (error) {
-    throw isCancelled(error) ? error : unanswered(error);
-  }
-  if (response.ok) return response;
-  const text = await response.text();
-  let fault: GraphQLFault | undefined;
-  try {
-    fault = JSON.parse(text).errors?.[0];
-  } catch {
-    // What stands between the page and the server may answer in its own way.
-  }
-  throw fault ? new Error(fault.message) : new StrangeAnswer(response.status, text);
-}
-
 async function send<T>(to: string, upload: Upload, more: Record<string, string>, signal?: AbortSignal): Promise<T> {
   const { collection, file, options, label } = upload;
   const name = label ? `${label} ${file.name}` : file.name;
   const query = new URLSearchParams({ collection, file: name, options: JSON.stringify(options), ...more });
   const headers = { 'content-type': 'application/octet-stream' };
-  const response = await asked(`${to}?${query}`, { method: 'POST', headers, body: file, signal });
+  const response = await requestOk(`${to}?${query}`, { method: 'POST', headers, body: file, signal });
   return response.json();
 }
 
@@ -148,15 +130,13 @@ export const exportPath = (collection: string, withIds: boolean): string =>
 
 /** The same lines, one after the other. Fails when their end does not come. */
 export async function* exportLines(collection: string, withIds: boolean): AsyncGenerator<string> {
-  const { body } = await asked(exportPath(collection, withIds));
+  const { body } = await requestOk(exportPath(collection, withIds));
   if (!body) return;
   let rest = '';
   const reader = body.pipeThrough(new TextDecoderStream() as ReadableWritablePair<string, Uint8Array>).getReader();
   try {
     for (;;) {
-      const { done, value = '' } = await reader.read().catch(error => {
-        throw unanswered(error);
-      });
+      const { done, value = '' } = await received(reader.read());
       const lines = (rest + value).split('\n');
       rest = lines.pop() ?? '';
       yield* lines;

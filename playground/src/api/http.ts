@@ -1,7 +1,9 @@
 //! The data plane over HTTP. Variables travel as text, so that a number keeps all its digits.
 
 import { parseJson } from '../json';
-import { type GraphQLFault, isCancelled, StrangeAnswer, unanswered } from './errors';
+import { viewAs } from './connection';
+import { type GraphQLFault, StrangeAnswer } from './errors';
+import { received, request } from './request';
 
 /** A step of a plan, as `extensions.plan` has it. */
 export interface PlanNode {
@@ -77,28 +79,22 @@ const body = ({ query, operationName, variables }: Operation) =>
 /** Sends an operation. Fails with `unanswered` or `StrangeAnswer`; an answer with errors is an answer. */
 export async function execute(
   operation: Operation,
-  options: { explain?: Explain; signal?: AbortSignal } = {},
+  options: { explain?: Explain; signal?: AbortSignal; ignoreView?: boolean } = {},
 ): Promise<Reply> {
   const began = performance.now();
-  let response: Response;
-  let raw: string;
-  try {
-    response = await fetch('/graphql', {
-      method: 'POST',
-      signal: options.signal,
-      headers: {
-        ...operation.headers,
-        'content-type': 'application/json',
-        accept: 'application/graphql-response+json, application/json;q=0.9',
-        ...(options.explain && { 'x-explain': options.explain }),
-      },
-      body: body(operation),
-    });
-    raw = await response.text();
-  } catch (error) {
-    if (isCancelled(error)) throw error;
-    throw unanswered(error);
-  }
+  const response = await request('/graphql', {
+    view: options.ignoreView ? undefined : viewAs,
+    method: 'POST',
+    signal: options.signal,
+    headers: {
+      ...operation.headers,
+      'content-type': 'application/json',
+      accept: 'application/graphql-response+json, application/json;q=0.9',
+      ...(options.explain && { 'x-explain': options.explain }),
+    },
+    body: body(operation),
+  });
+  const raw = await received(response.text());
   const millis = performance.now() - began;
   let parsed: Body;
   try {

@@ -1,15 +1,9 @@
 //! The generated schema, as SDL: a seventh of the bytes of introspection. The browser keeps it by its ETag.
 
-import { unanswered } from './errors';
+import type { ViewAs } from './connection';
+import { requestOk } from './request';
 
-/** The SDL that the server generates from what is declared. */
-export async function loadSdl(): Promise<string> {
-  let response: Response;
-  try {
-    response = await fetch('/schema.graphql', { cache: 'no-cache' });
-  } catch (error) {
-    throw unanswered(error);
-  }
-  if (!response.ok) throw new Error(`Could not load the schema (status ${response.status}). Trying again.`);
-  return response.text();
+/** The SDL of the caller's API, or of a view's. */
+export async function loadSdl(view?: ViewAs): Promise<string> {
+  return (await requestOk('/schema.graphql', { cache: 'no-cache', view })).text();
 }

@@ -72,10 +72,25 @@ const DIRECTIVES: Directive[] = [
     info: 'Renames it and keeps its data.',
     args: ['from'],
   },
+  {
+    name: 'access',
+    on: ['type', 'field'],
+    given: '(to: [READ], role: "user")',
+    info: 'Allows operations to a role, on all records or on those that match.',
+    args: ['to', 'role', 'where', 'check'],
+  },
+  {
+    name: 'account',
+    on: ['type'],
+    given: '(login: "email")',
+    info: 'Makes its records the users that can sign in.',
+    args: ['login', 'role', 'subject', 'verified'],
+  },
 ];
 
 const SCALARS =
   'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode'.split(' ');
+const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const ON_DELETE = ['RESTRICT', 'CASCADE', 'SET_NULL'];
 
 /** Names of the types that a text declares. */
@@ -107,7 +122,12 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     };
   }
   if (/onDelete:\s*\w*$/.test(before)) return { from, options: options(ON_DELETE, 'enum') };
-  const within = /@(\w+)\([^()]*?(?:^|[(,]\s*)\w*$/.exec(before);
+  if (/@access\([^()]*\bto:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(OPERATIONS, 'enum') };
+  if (/@access\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
+    return { from, options: options(['user', 'public'], 'enum') };
+  const variable = /@(?:access|default)\([^()]*"(\$[\w.]*)$/.exec(before)?.[1];
+  if (variable) return { from: context.pos - variable.length, options: options(['$user.id', '$jwt.sub'], 'variable') };
+  const within = /@(\w+)\((?:[^()]*,)?\s*\w*$/.exec(before);
   if (within) {
     const known = DIRECTIVES.find(one => one.name === within[1]);
     return known

@@ -7,6 +7,7 @@ export interface Page {
   name: string;
   /** A path of 20 by 20. */
   icon: string;
+  needsAdmin?: boolean;
   load(): Promise<{ default: ComponentType }>;
 }
 
@@ -15,6 +16,7 @@ export const PAGES: Page[] = [
   {
     id: 'schema',
     name: 'Schema',
+    needsAdmin: true,
     icon: 'M4 4h5v4H4zM12 12h5v4h-5zM6.5 8v6H12',
     load: () => import('./schema/Schema'),
   },
@@ -22,7 +24,15 @@ export const PAGES: Page[] = [
   {
     id: 'indexes',
     name: 'Indexes',
+    needsAdmin: true,
     icon: 'M4 5h12M4 9h8M4 13h10M4 17h5',
     load: () => import('./indexes/Indexes'),
+  },
+  {
+    id: 'access',
+    name: 'Access',
+    needsAdmin: true,
+    icon: 'M4.5 9h11v8h-11zM7 9V6a3 3 0 016 0v3M10 12v2',
+    load: () => import('./access/Access'),
   },
 ];

@@ -1,6 +1,7 @@
 //! Records that a page has no time left to write. A transaction that is begun while the page goes may never be carried
 //! out; a storage is written at once. The next page takes over what is left there.
 
+import { scoped } from '../api/connection';
 import type { Stored } from './store';
 
 /** Where records are left: for any page of this browser, or for the next one of this browser tab alone. */
@@ -13,7 +14,7 @@ export class Leavings<T extends Stored> {
     readonly place: Place,
     kind: string,
   ) {
-    this.#prefix = `unwritten.${kind}.`;
+    this.#prefix = `unwritten.${scoped(kind)}.`;
   }
 
   /** Leaves a record. Where the browser has no room for it, what was written before is what stays. */

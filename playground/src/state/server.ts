@@ -1,18 +1,26 @@
 //! What the page knows of its server: whether it answers, and the schema, loaded anew whenever its version moves.
 
-import { computed, signal } from '@preact/signals';
+import { batch, computed, signal } from '@preact/signals';
 import type { GraphQLSchema } from 'graphql';
+import { loadGrants } from '../api/access';
 import { health as askHealth, type Health } from '../api/admin';
+import { credential, viewAs } from '../api/connection';
 import { messageOf, whenUnanswered } from '../api/errors';
+import { whenUnauthenticated } from '../api/request';
 import { loadSdl } from '../api/sdl';
 import type { Collection } from '../collection';
+import type { Hidden } from '../hidden';
+import { privileges, refreshSession, refusal, viewRefusal, viewRoles } from './session';
 
+/** Known to admins only. */
 export const health = signal<Health | undefined>(undefined);
 /** Why the last attempt to reach the server failed. */
 export const trouble = signal('');
 export const sdl = signal('');
 export const schema = signal<GraphQLSchema | undefined>(undefined);
 export const collections = signal<Collection[]>([]);
+/** Empty unless an admin views the database as a role or a user. */
+export const hidden = signal<Hidden>({ collections: [], fields: new Map(), nulls: new Map() });
 export const schemaTrouble = signal('');
 /** Grows when the server answers again after it did not: what could not be read then is read anew. */
 export const returned = signal(0);
@@ -23,7 +31,9 @@ const LOOK_EVERY_MS = 5_000;
 const LOOK_AGAIN_MS = 1_000;
 
 let watching = false;
-let loadedVersion: number | undefined;
+let looksInFlight = 0;
+/** The schema version and the view's roles that the loaded API belongs to. */
+let loadedRevision: string | undefined;
 let timer: ReturnType<typeof setTimeout> | undefined;
 
 /** Looks after the server from now on; loads the schema when the page stands. */
@@ -35,39 +45,56 @@ export function watchServer(): void {
     clearTimeout(timer);
     timer = setTimeout(() => void look(), LOOK_AGAIN_MS);
   });
+  whenUnauthenticated(() => {
+    if (looksInFlight === 0 && !refusal.value) void look();
+  });
   void look();
-  addEventListener('focus', () => void look());
+  addEventListener('focus', () => isRejected() || void look());
 }
+
+/** A rejected credential is not sent again: the server limits the failed attempts of an address. */
+const isRejected = () => refusal.value?.status === 401 && credential() !== undefined;
 
 /** Looks now: after a change of the schema, or because somebody asked. */
 export async function look(): Promise<void> {
   clearTimeout(timer);
+  looksInFlight += 1;
   try {
-    const found = await askHealth();
+    await refreshSession();
+    const found = privileges.value && (await askHealth(privileges.value));
     health.value = found;
     if (trouble.value) returned.value += 1;
     trouble.value = '';
-    if (loadedVersion !== found.schema.version) await loadSchema(found.schema.version);
+    // Other callers do not learn the version: they revalidate the SDL by its ETag.
+    const revision = found && `${found.schema.version} ${viewRoles.value}`;
+    if (!refusal.value && !viewRefusal.value && (!revision || revision !== loadedRevision)) await loadSchema(revision);
   } catch (error) {
     trouble.value = messageOf(error);
   }
+  looksInFlight -= 1;
   clearTimeout(timer);
-  timer = setTimeout(() => void look(), trouble.value ? LOOK_AGAIN_MS : LOOK_EVERY_MS);
+  if (!isRejected()) timer = setTimeout(() => void look(), trouble.value ? LOOK_AGAIN_MS : LOOK_EVERY_MS);
 }
 
-async function loadSchema(version: number): Promise<void> {
+async function loadSchema(revision: string | undefined): Promise<void> {
   try {
-    const [text, { parseSdl, buildSchema, collectionsOf }] = await Promise.all([loadSdl(), import('../catalog')]);
+    const [text, { parseSdl, buildSchema, collectionsOf }] = await Promise.all([loadSdl(viewAs), import('../catalog')]);
     if (text !== sdl.value) {
       const document = parseSdl(text);
       await keysFirst();
       const built = buildSchema(document);
       await keysFirst();
-      sdl.value = text;
-      schema.value = built;
-      collections.value = collectionsOf(built);
+      batch(() => {
+        sdl.value = text;
+        schema.value = built;
+        collections.value = collectionsOf(built);
+      });
     }
-    loadedVersion = version;
+    if (viewAs && schema.value) {
+      const [whole, grants, { hiddenOf }] = await Promise.all([loadSdl(), loadGrants(), import('../hidden')]);
+      hidden.value = hiddenOf(buildSchema(parseSdl(whole)), schema.value, grants, viewRoles.value);
+    }
+    loadedRevision = revision;
     schemaTrouble.value = '';
   } catch (error) {
     schemaTrouble.value = messageOf(error);

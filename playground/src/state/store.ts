@@ -1,7 +1,10 @@
 //! What the page keeps in the browser: records by id in IndexedDB. Where a browser keeps nothing, memory does, and the
 //! page says so. A write is one transaction, so two windows never tear each other's records.
 
-const NAME = 'vivarium';
+import { scoped } from '../api/connection';
+
+/** Each database has its own tabs, history and schema draft. */
+const NAME = scoped('vivarium');
 const VERSION = 1;
 export const STORES = ['tabs', 'history', 'saved', 'drafts'] as const;
 export type StoreName = (typeof STORES)[number];

@@ -14,7 +14,15 @@ function giveFocusBack(): void {
   before = null;
 }
 
-export function Dialog(props: { label: string; onClose(): void; children: ComponentChildren }) {
+interface Props {
+  label: string;
+  /** A stray click beside the dialog does not close it. */
+  ignoresBackdrop?: boolean;
+  onClose(): void;
+  children: ComponentChildren;
+}
+
+export function Dialog(props: Props) {
   const element = useRef<HTMLDialogElement>(null);
   // Before anything is painted: the next key belongs to the dialog.
   useLayoutEffect(() => {
@@ -33,7 +41,7 @@ export function Dialog(props: { label: string; onClose(): void; children: Compon
       ref={element}
       aria-label={props.label}
       onClose={props.onClose}
-      onClick={event => event.target === element.current && element.current?.close()}
+      onClick={event => !props.ignoresBackdrop && event.target === element.current && element.current?.close()}
     >
       {props.children}
     </dialog>

@@ -1,5 +1,8 @@
 //! Files that the browser saves.
 
+import { credential, pathOf } from '../api/connection';
+import { received, requestOk } from '../api/request';
+
 /** Saves what the page made. */
 export function saveFile(name: string, parts: BlobPart[], type?: string): void {
   const url = URL.createObjectURL(new Blob(parts, { type }));
@@ -7,8 +10,14 @@ export function saveFile(name: string, parts: BlobPart[], type?: string): void {
   setTimeout(() => URL.revokeObjectURL(url), 1_000);
 }
 
-/** Saves what an address answers with. */
-export function download(url: string, name: string): void {
+/** Saves what a route of the database answers with. */
+export async function saveRoute(route: string, name: string): Promise<void> {
+  // A link streams to the file, but cannot carry a header. Browsers keep a large blob on disk.
+  if (!credential()) return download(pathOf(route), name);
+  saveFile(name, [await received((await requestOk(route)).blob())]);
+}
+
+function download(url: string, name: string): void {
   const link = document.createElement('a');
   link.href = url;
   link.download = name;

@@ -55,19 +55,36 @@ export class Server {
     return this.#post('/graphql', query, variables);
   }
 
+  admin(query, variables) {
+    return this.#post('/admin/graphql', query, variables);
+  }
+
+  /** Returns the token of a new key. Later calls use the first key, which closes the server. */
+  async createKey(name, role, prefix = '') {
+    const text = `mutation { createKey(name: "${name}", roles: ["${role}"], cluster: ${!this.key}) { token } }`;
+    const { token } = (await this.#post(`${prefix}/admin/graphql`, text)).createKey;
+    this.key ??= token;
+    return token;
+  }
+
+  /** Posts JSON, and returns the response whatever its status. */
+  send(path, body, token) {
+    return fetch(`${this.url}${path}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) },
+      body: JSON.stringify(body),
+    });
+  }
+
   /** Applies a schema, as another page would. */
   async apply(sdl, { force = false } = {}) {
     const text = 'mutation ($sdl: String!, $force: Boolean!) { applySchema(sdl: $sdl, force: $force) { __typename } }';
-    const { applySchema } = await this.#post('/admin/graphql', text, { sdl, force });
+    const { applySchema } = await this.admin(text, { sdl, force });
     assert.equal(applySchema.__typename, 'AppliedSchema');
   }
 
   async #post(path, query, variables) {
-    const response = await fetch(`${this.url}${path}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ query, variables }),
-    });
+    const response = await this.send(path, { query, variables }, this.key);
     const answer = await response.json();
     assert.equal(answer.errors, undefined, JSON.stringify(answer.errors));
     return answer.data;

@@ -12,4 +12,7 @@ export class Shelf {
   removeItem(key: string) {
     delete this[key];
   }
+  clear() {
+    for (const key of Object.keys(this)) delete this[key];
+  }
 }

@@ -6,12 +6,14 @@ import { messageOf } from '../../api/errors';
 import type { Collection } from '../../collection';
 import { go, href, replace, route } from '../../router';
 import { isKey, isWriting, SHORTCUTS } from '../../shortcuts';
-import { collections, health, isEmpty, returned, schema } from '../../state/server';
+import { collections, health, hidden, isEmpty, returned, schema, schemaTrouble } from '../../state/server';
+import { isAdmin, isUnrestricted } from '../../state/session';
 import { type Column, Grid, type Row, Value } from '../../ui/Grid';
 import { Split } from '../../ui/Split';
 import { toast } from '../../ui/Toast';
 import { count, counted, recordsOf } from '../../words';
 import { FirstSteps } from '../FirstSteps';
+import { HiddenCollections, HiddenMark, hiddenColumns, NothingReadable } from '../Hidden';
 import {
   again,
   browse,
@@ -67,7 +69,7 @@ export default function Data() {
     setChosen(undefined);
   }, [name]);
   useEffect(() => {
-    askIndexes().then(setIndexes, () => setIndexes([]));
+    if (isAdmin.value) askIndexes().then(setIndexes, () => setIndexes([]));
     void loadDeclared();
   }, [schema.value, returned.value]);
   useLayoutEffect(() => {
@@ -80,7 +82,8 @@ export default function Data() {
   useKeys();
 
   if (isEmpty.value) return <FirstSteps />;
-  if (!collection || !schema.value) return <p class="pad muted">Loading</p>;
+  if (!schema.value) return <p class="pad muted">{schemaTrouble.value || 'Loading'}</p>;
+  if (!collection) return <NothingReadable />;
 
   const to = (view: View) =>
     replace('data', view.collection, {
@@ -123,7 +126,10 @@ export default function Data() {
             question={`${where} ${order}`}
             label={collection.name}
             rows={rows}
-            columns={columnsOf(collection, indexes, view, to, one => choose({ collection, row: one }))}
+            columns={[
+              ...columnsOf(collection, indexes, view, to, one => choose({ collection, row: one })),
+              ...hiddenColumns(collection),
+            ]}
             onEnd={more}
             onOpen={(row, column, cell) => changeCell(collection, column.name, row, cell)}
             rowClass={one =>
@@ -207,6 +213,7 @@ function List({ chosen, onChosen }: { chosen: string; onChosen(): void }) {
               </button>
             </li>
           ))}
+          <HiddenCollections />
         </ul>
       </div>
     </>
@@ -258,14 +265,16 @@ function Bar({ view, to, open, create }: BarProps) {
           New
         </button>
       )}
-      {create && (
+      {create && isUnrestricted.value && (
         <button type="button" class="ghost" onClick={() => open('import')}>
           Import
         </button>
       )}
-      <button type="button" class="ghost" onClick={() => open('export')}>
-        Export
-      </button>
+      {isUnrestricted.value && (
+        <button type="button" class="ghost" onClick={() => open('export')}>
+          Export
+        </button>
+      )}
     </div>
   );
 }
@@ -277,11 +286,11 @@ function Notes({ view, indexes, to }: { view: View; indexes: Index[]; to(view: V
   // What is looked for within a text, for instance, no index leads to.
   const isIndexed = field !== undefined && serves(indexes, view.collection, field) !== undefined;
   const suggest =
-    field && !isIndexed && !['and', 'or', 'not'].includes(field)
+    isAdmin.value && field && !isIndexed && !['and', 'or', 'not'].includes(field)
       ? () => void suggestIndex(view.collection, field)
       : undefined;
   const collection = collections.value.find(one => one.name === view.collection);
-  const documents = Number(health.value?.status.documents ?? 0);
+  const documents = Number(health.value?.status?.documents ?? 0);
   return (
     <>
       {trouble.value && (
@@ -326,15 +335,19 @@ function Nothing({ view, open, create }: Omit<BarProps, 'to'>) {
   if (view.filter) return <p class="note muted">No {recordsOf(collection)} match this filter.</p>;
   return (
     <p class="note">
-      <span class="grow">No {recordsOf(collection)} yet.</span>
+      <span class="grow">
+        No {recordsOf(collection)} {isUnrestricted.value ? 'yet' : 'are visible under the rules'}.
+      </span>
       {create && (
         <>
           <button type="button" class="plain" onClick={create}>
             Add a record
           </button>
-          <button type="button" class="plain" onClick={() => open('import')}>
-            Import a file
-          </button>
+          {isUnrestricted.value && (
+            <button type="button" class="plain" onClick={() => open('import')}>
+              Import a file
+            </button>
+          )}
         </>
       )}
     </p>
@@ -365,7 +378,9 @@ function columnsOf(
       <button
         type="button"
         class={index ? 'indexed' : ''}
-        title={index ? `Indexed by ${index.name}` : 'Not indexed: sorting reads all records'}
+        title={
+          index ? `Indexed by ${index.name}` : isAdmin.value ? 'Not indexed: sorting reads all records' : undefined
+        }
         onClick={turn}
       >
         {field.name}
@@ -434,6 +449,8 @@ function RelationOrValue({
   row: Row;
 }) {
   const value = row[field.name];
+  const masked = value === null && hidden.value.nulls.get(`${collection.name}.${field.name}`);
+  if (masked) return <HiddenMark text={masked} />;
   if (value && field.kind === 'value') return <Value value={inWords(value)} />;
   // Of many relations only the first ones are counted.
   const shown = value === undefined && field.kind === 'many' ? <span class="muted">›</span> : <Value value={value} />;

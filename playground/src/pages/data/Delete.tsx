@@ -6,6 +6,7 @@ import { messageOf } from '../../api/errors';
 import { ask } from '../../api/http';
 import type { Collection } from '../../collection';
 import { collections } from '../../state/server';
+import { isAdmin, isUnrestricted } from '../../state/session';
 import { Dialog } from '../../ui/Dialog';
 import { type Row, summary } from '../../ui/Grid';
 import { countedRecords } from '../../words';
@@ -23,7 +24,9 @@ export function DeleteDialog({ collection, row, onClose }: { collection: Collect
   const [consequences, setConsequences] = useState<Consequence[]>();
   const [fault, setFault] = useState('');
   useEffect(() => {
-    consequencesOf(collection, row.id).then(setConsequences, error => setFault(messageOf(error)));
+    // Delete rules are part of the declared schema, which only admins can read.
+    if (!isAdmin.value) setConsequences([]);
+    else consequencesOf(collection, row.id).then(setConsequences, error => setFault(messageOf(error)));
   }, []);
   const related = consequences?.filter(one => one.count > 0) ?? [];
   const kept = consequences?.filter(one => one.rule === 'RESTRICT' && one.count > 0) ?? [];
@@ -47,7 +50,11 @@ export function DeleteDialog({ collection, row, onClose }: { collection: Collect
             </li>
           ))}
         </ul>
-        {consequences && related.length === 0 && <p>No other records are related to it.</p>}
+        {isUnrestricted.value ? (
+          consequences && related.length === 0 && <p>No other records are related to it.</p>
+        ) : (
+          <p>The schema may delete related records with it, including records that the rules hide.</p>
+        )}
         {kept.length > 0 && <p class="warn">⚠ Delete or change them first.</p>}
       </div>
       <div class="buttons">

@@ -8,7 +8,7 @@ import { exportLines, exportPath } from '../../api/files';
 import { ask } from '../../api/http';
 import type { Collection } from '../../collection';
 import { Dialog } from '../../ui/Dialog';
-import { download, saveFile } from '../../ui/download';
+import { saveFile, saveRoute } from '../../ui/download';
 import { counted, recordsOf } from '../../words';
 import type { View } from './browse';
 import { toCsv } from './lines';
@@ -26,15 +26,17 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
   const [withIds, setWithIds] = useState(false);
   const [written, setWritten] = useState<number>();
   const [fault, setFault] = useState('');
+  const [busy, setBusy] = useState(false);
   const stopped = useRef(false);
   const name = `${collection.name}.${format}`;
   const run = async () => {
     setFault('');
-    // Nothing to choose or to turn: the browser writes what the server sends.
-    if (format === 'jsonl' && !view.filter) return download(exportPath(collection.name, withIds), name);
-    setWritten(0);
     stopped.current = false;
+    setBusy(true);
     try {
+      // Nothing to choose or to turn: the browser writes what the server sends.
+      if (format === 'jsonl' && !view.filter) return await saveRoute(exportPath(collection.name, withIds), name);
+      setWritten(0);
       const lines = await chosen(view, collection, withIds, setWritten, () => stopped.current);
       if (stopped.current) return;
       const parts =
@@ -44,6 +46,8 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
       saveFile(name, parts);
     } catch (error) {
       setFault(messageOf(error));
+    } finally {
+      setBusy(false);
     }
   };
   return (
@@ -73,7 +77,7 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
           </label>
         </p>
         <p class="muted">Hidden fields are included.</p>
-        <p role="status">{written === undefined ? '' : counted(written, 'record')}</p>
+        <p role="status">{written === undefined ? busy && 'Exporting' : counted(written, 'record')}</p>
         {fault && (
           <p class="bad" role="alert">
             {fault}
@@ -84,7 +88,7 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
         <button type="button" class="ghost" onClick={onClose}>
           Close
         </button>
-        <button type="button" class="run" onClick={() => void run()}>
+        <button type="button" class="run" aria-disabled={busy} onClick={() => busy || void run()}>
           Export
         </button>
       </div>

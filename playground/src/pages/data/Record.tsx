@@ -8,6 +8,7 @@ import type { Collection, Input } from '../../collection';
 import { parseJson } from '../../json';
 import { go } from '../../router';
 import { collections, schema } from '../../state/server';
+import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
 import { type Row, summary } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
@@ -191,7 +192,13 @@ function Form({ collection, row, edit, onDone }: Chosen & { onDone?(): void }) {
           of={row && { collection, id: row.id }}
           target={targetOf(collection, input)}
           isNew={!row}
-          hint={row ? 'null' : input.required ? 'required' : (defaults.get(input.name) ?? 'null')}
+          hint={
+            row
+              ? 'null'
+              : input.required
+                ? 'required'
+                : (defaults.get(input.name) ?? (isAdmin.value ? 'null' : 'optional'))
+          }
           nullable={!collection.fields.find(one => one.name === input.name)?.required}
           isFixed={row !== undefined && input.list && isPartly(input)}
           onChange={cell => change(input, cell)}
@@ -340,6 +347,7 @@ function Relations({ collection, row }: { collection: Collection; row: Row }) {
   if (fault) return <p class="bad">{fault}</p>;
   const open = (type: string, filter: string | undefined) => {
     if (filter) go('data', type, { where: filter });
+    else if (!isAdmin.value) toast(`Open ${type} and filter it: only admins can look up the other side of a relation.`);
     else toast(`${type} has no field that leads back here. Declare the other side with @relation(inverse:).`);
   };
   const one = (id: string) => `{ id: { eq: ${JSON.stringify(id)} } }`;

@@ -3,10 +3,11 @@
 import { computed, signal } from '@preact/signals';
 import { declaredSchema } from '../../api/admin';
 import { isCancelled, messageOf } from '../../api/errors';
-import { ask, type Extensions, execute, warningsOf } from '../../api/http';
+import { ask, type Body, type Extensions, execute, warningsOf } from '../../api/http';
 import type { Collection } from '../../collection';
 import { rowsOf } from '../../plan';
 import { collections, health, schema } from '../../state/server';
+import { isAdmin } from '../../state/session';
 import type { Row } from '../../ui/Grid';
 import { filterFault, pageQuery, type Sort, selectionOf } from './read';
 import { inversesOf } from './rules';
@@ -46,7 +47,7 @@ export const inverses = computed(() => inversesOf(declared.value));
 /** Reads the declared schema anew. */
 export async function loadDeclared(): Promise<void> {
   try {
-    declared.value = (await declaredSchema()).sdl;
+    declared.value = isAdmin.value ? (await declaredSchema()).sdl : '';
   } catch {
     declared.value = '';
   }
@@ -71,14 +72,17 @@ export async function browse(view: View, agreed = false): Promise<void> {
   const query = pageQuery(collection, selection, view.filter, view.sort);
   current = { view, query, collection };
   try {
-    const { body } = await execute({ query }, { explain: 'plan', signal: controller.signal });
+    // Only admins get plans.
+    const body: Body = isAdmin.value
+      ? (await execute({ query }, { explain: 'plan', signal: controller.signal })).body
+      : {};
     if (mine !== turn) return;
     if (body.errors) {
       trouble.value = body.errors.map(error => error.message).join(' ');
       return;
     }
     served.value = readPlan(body.extensions?.plan);
-    if (served.value.warning && !agreed && Number(health.value?.status.documents ?? 0) > SCAN_DOCUMENTS_MAX) {
+    if (served.value.warning && !agreed && Number(health.value?.status?.documents ?? 0) > SCAN_DOCUMENTS_MAX) {
       waiting.value = view;
       found.value = { of: view.collection, rows: [], more: false };
       return;

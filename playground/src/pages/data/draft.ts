@@ -6,6 +6,7 @@ import { messageOf } from '../../api/errors';
 import { ask } from '../../api/http';
 import type { Collection, Input } from '../../collection';
 import { collections, schema } from '../../state/server';
+import { isUnrestricted, session } from '../../state/session';
 import { atOnce } from '../../ui/atOnce';
 import { type Row, summary } from '../../ui/Grid';
 import { recordsOf } from '../../words';
@@ -33,6 +34,7 @@ export const draft = signal<Draft | undefined>(undefined);
 export function fixed(collection: Collection, name: string): string | undefined {
   if (!collection.writes.update) return `The API does not allow changing ${recordsOf(collection)}.`;
   const input = collection.update.find(one => one.name === name);
+  if (!input && session.value && !isUnrestricted.value) return `${name} is read-only, or no rule allows changing it.`;
   if (!input) return `The database sets ${name}. It cannot be changed.`;
   return (input.list && input.kind !== 'relation') || input.kind === 'value'
     ? `Open the record to edit this ${input.list ? 'list' : 'value'}.`

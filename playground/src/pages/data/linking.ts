@@ -80,7 +80,7 @@ export function condition(target: Collection, field: string, text: string): stri
   const value = JSON.stringify(text);
   if (!takes.contains) return `{ ${field}: { eq: ${value} } }`;
   // An index leads to what a name begins with; anywhere else all names are read.
-  const isSmall = Number(health.value?.status.documents ?? 0) <= SCAN_DOCUMENTS_MAX;
+  const isSmall = Number(health.value?.status?.documents ?? 0) <= SCAN_DOCUMENTS_MAX;
   return `{ ${field}: ${isSmall ? `{ contains: ${value}, ignoreCase: true }` : `{ startsWith: ${value} }`} }`;
 }
 

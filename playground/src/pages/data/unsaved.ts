@@ -3,6 +3,7 @@
 //! changed meanwhile, as it would have before.
 
 import { effect } from '@preact/signals';
+import { credential, viewAs } from '../../api/connection';
 import { Leavings, whenLeaving } from '../../state/leaving';
 import { collections } from '../../state/server';
 import type { Stored } from '../../state/store';
@@ -11,6 +12,12 @@ import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { discard, draft, fixed, isTouched } from './draft';
 import { edits, pack, unpack } from './edits';
+
+/** Changes made as one user or in one view are never offered to another. */
+function ofCaller(kind: string): string {
+  const caller = viewAs ?? credential()?.login;
+  return caller ? `${kind}:${JSON.stringify(caller)}` : kind;
+}
 
 interface Unsaved extends Stored {
   collection: string;
@@ -32,17 +39,17 @@ export const unfinished = new Map<string, Record<string, Cell>>();
 interface Form extends Stored {
   cells: Record<string, Cell>;
 }
-const forms = new Leavings<Form>('sessionStorage', 'forms');
+const forms = new Leavings<Form>('sessionStorage', ofCaller('forms'));
 
 interface Packed extends Stored {
   text: string;
 }
 const PENDING = 'pending';
-const pending = new Leavings<Packed>('sessionStorage', 'edits');
+const pending = new Leavings<Packed>('sessionStorage', ofCaller('edits'));
 
 /** There is at most one open cell. */
 const CELL = 'open';
-const leavings = new Leavings<Unsaved>('sessionStorage', 'cells');
+const leavings = new Leavings<Unsaved>('sessionStorage', ofCaller('cells'));
 
 let isTakenUp = false;
 

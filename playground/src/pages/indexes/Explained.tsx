@@ -14,7 +14,7 @@ export interface Explanation {
 /** The plan that an operation would have now. */
 export async function explanationOf(operation: Operation): Promise<Explanation> {
   try {
-    const { body } = await execute(operation, { explain: 'plan' });
+    const { body } = await execute(operation, { explain: 'plan', ignoreView: true });
     return { rows: rowsOf(body.extensions?.plan), fault: body.errors?.[0]?.message };
   } catch (error) {
     return { rows: [], fault: messageOf(error) };

@@ -11,6 +11,7 @@ import type {
 import { getNamedType, isEnumType, isInputObjectType, isInterfaceType, isObjectType, isUnionType } from 'graphql';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { schema as schemaSignal, schemaTrouble } from '../../state/server';
+import { HiddenFields } from '../Hidden';
 
 export interface DocsPlace {
   type: string;
@@ -120,6 +121,7 @@ function TypeDocs({ schema, type, field, go }: TypeProps) {
       {type.description && <p class="muted">{type.description}</p>}
       <ul class="fields">
         <Fields key={type.name} type={type} hit={field} go={go} />
+        <HiddenFields type={type.name} />
         {isEnumType(type) &&
           type.getValues().map(value => (
             <li key={value.name}>

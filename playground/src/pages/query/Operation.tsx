@@ -2,6 +2,7 @@
 
 import type { EditorState } from '@codemirror/state';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { headersFor, pathOf, viewAs } from '../../api/connection';
 import type { GraphQLFault } from '../../api/errors';
 import type { Fault } from '../../editor/create';
 import { operationLanguage, useSchema } from '../../editor/graphql';
@@ -204,10 +205,10 @@ function Options({ tab, run }: { tab: Tab; run(): void }) {
         {option === 'curl' && (
           <pre class="pad" tabIndex={0} aria-label="The request for a shell">
             {curl(
-              new URL('/graphql', location.href).href,
+              new URL(pathOf('/graphql'), location.href).href,
               tab.query,
               tab.variables,
-              parseHeaders(headersOf(tab.id)).headers,
+              headersFor(parseHeaders(headersOf(tab.id)).headers, viewAs),
             )}
           </pre>
         )}

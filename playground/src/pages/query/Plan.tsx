@@ -1,6 +1,7 @@
 //! A plan: steps, what they expect and found, their share of the time. A scan is said loudly.
 
 import { type PlanRow, rowsOf } from '../../plan';
+import { isAdmin } from '../../state/session';
 import { count } from '../../words';
 import { building, namesIndex } from './quicken';
 import type { Outcome } from './run';
@@ -32,6 +33,9 @@ export function PlanView({ outcome, writes, explain, quicken }: Props) {
         </span>
       </p>
       <Warnings warnings={warnings} quicken={quicken} />
+      {plan && !plan.faults && rows.length === 0 && !isAdmin.value && (
+        <p class="pad muted">The server shows plans only to admins.</p>
+      )}
       {rows.length > 0 && <PlanTable rows={rows} />}
     </div>
   );
@@ -47,7 +51,7 @@ export function Warnings({ warnings, quicken }: { warnings: readonly string[]; q
           <span class="grow">
             <b class="warn">⚠</b> {warning}
           </span>
-          {at === helped && (
+          {at === helped && isAdmin.value && (
             <button type="button" class="plain" disabled={building.value !== ''} onClick={quicken}>
               Add index
             </button>

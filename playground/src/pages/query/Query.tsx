@@ -1,6 +1,7 @@
 //! The Query page: operations at the left, what came of them in the middle, the schema at the right.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { database, homeOf } from '../../api/connection';
 import { messageOf } from '../../api/errors';
 import { sampleOf } from '../../collection';
 import { offsetOf, replaceDocument, reveal } from '../../editor/create';
@@ -195,7 +196,7 @@ async function share() {
   const fragment = await fragmentOf(tab);
   if (fragment.length > LINK_CHARACTERS_MAX)
     return toast('This operation is too long for a link. Send its text instead.');
-  const link = `${location.origin}/${fragment}`;
+  const link = `${location.origin}${homeOf(database)}${fragment}`;
   try {
     await navigator.clipboard.writeText(link);
     toast('Link copied. It contains the operation and its variables, but no headers.');

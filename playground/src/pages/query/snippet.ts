@@ -8,7 +8,12 @@ export function curl(endpoint: string, query: string, variables: string, headers
   if (variables.trim()) body += `,"variables":${variables.replace(/\s*\n\s*/g, ' ').trim()}`;
   body += '}';
   const lines = [`curl -s ${endpoint}`, `-H 'content-type: application/json'`];
-  for (const [name, value] of Object.entries(headers)) lines.push(`-H ${quoted(`${name}: ${value}`)}`);
+  for (const [name, value] of Object.entries(headers)) {
+    // Commands get pasted into chats and shell histories, so the shell supplies the credential.
+    lines.push(
+      name === 'authorization' ? '-H "authorization: Bearer $VIVARIUM_KEY"' : `-H ${quoted(`${name}: ${value}`)}`,
+    );
+  }
   lines.push(`-d ${quoted(body)}`);
   return lines.join(' \\\n  ');
 }

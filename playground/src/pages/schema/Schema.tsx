@@ -7,12 +7,13 @@ import { type EditorView, offsetOf, replaceDocument, reveal } from '../../editor
 import { format } from '../../editor/graphql';
 import { sdlLanguage } from '../../editor/sdl';
 import { isKey, SHORTCUTS } from '../../shortcuts';
-import { collections, health, returned } from '../../state/server';
+import { collections, health, hidden, returned } from '../../state/server';
 import { useCommands } from '../../ui/commands';
 import { Editor, type EditorRef, useEditor } from '../../ui/Editor';
 import { Split } from '../../ui/Split';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
+import { HiddenCollections } from '../Hidden';
 import { applyAndTell, Changes } from './Changes';
 import {
   applied,
@@ -233,8 +234,9 @@ function List({ chosen, show }: { chosen?: string; show(name: string): void }) {
               </li>
             );
           })}
+          <HiddenCollections />
         </ul>
-        {collections.value.length === 0 && (
+        {collections.value.length + hidden.value.collections.length === 0 && (
           <p class="pad muted">No collections yet. Apply the example in the editor, or write your own.</p>
         )}
       </div>

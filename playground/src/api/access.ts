@@ -1,0 +1,139 @@
+//! The control plane's operations on grants, keys, users, the audit log and databases.
+
+import { admin } from './admin';
+
+export interface Privileges {
+  clusterAdmin: boolean;
+  monitor: boolean;
+}
+
+/** For admins only. */
+export const loadPrivileges = async () =>
+  (await admin<{ caller: Privileges }>('{ caller { clusterAdmin monitor } }')).caller;
+
+/** For cluster admins only. */
+export async function loadDatabases(): Promise<string[]> {
+  const { databases } = await admin<{ databases: { name: string; droppedMicros: string | null }[] }>(
+    '{ databases { name droppedMicros } }',
+  );
+  return databases.filter(one => one.droppedMicros === null).map(one => one.name);
+}
+
+/** What one rule allows one role, for one operation. */
+export interface Grant {
+  role: string;
+  collection: string;
+  field: string | null;
+  operation: string;
+  where: string | null;
+  check: string | null;
+}
+
+export const loadGrants = async () =>
+  (await admin<{ grants: Grant[] }>('{ grants { role collection field operation where check } }')).grants;
+
+export interface Key {
+  name: string;
+  roles: string[];
+  /** Null for a cluster key. */
+  database: string | null;
+  /** The previous token of a rotated key, listed under the same name until it expires. */
+  rotated: boolean;
+  createdMicros: string;
+  expiresMicros: string | null;
+  lastUsedMicros: string | null;
+}
+
+export interface IssuedKey {
+  token: string;
+  key: Key;
+  first: boolean;
+  /** Where the server also wrote it. */
+  file: string | null;
+}
+
+export interface NewKey {
+  name: string;
+  roles: string[];
+  cluster: boolean;
+  expiresInSeconds?: string;
+  neverExpires: boolean;
+}
+
+const KEY = '{ name roles database rotated createdMicros expiresMicros lastUsedMicros }';
+const ISSUED = `{ token first file key ${KEY} }`;
+
+export const loadKeys = async () => (await admin<{ keys: Key[] }>(`{ keys ${KEY} }`)).keys;
+
+export async function createKey(key: NewKey): Promise<IssuedKey> {
+  const query = `mutation ($name: String!, $roles: [String!]!, $cluster: Boolean!, $expiresInSeconds: BigInt, $neverExpires: Boolean!) {
+    createKey(name: $name, roles: $roles, cluster: $cluster, expiresInSeconds: $expiresInSeconds, neverExpires: $neverExpires) ${ISSUED} }`;
+  return (await admin<{ createKey: IssuedKey }>(query, { ...key })).createKey;
+}
+
+async function changeKey<T>(field: string, { name, database }: Key, selection = ''): Promise<T> {
+  const query = `mutation ($name: String!, $cluster: Boolean!) { result: ${field}(name: $name, cluster: $cluster) ${selection} }`;
+  return (await admin<{ result: T }>(query, { name, cluster: database === null })).result;
+}
+
+export const rotateKey = (key: Key) => changeKey<IssuedKey>('rotateKey', key, ISSUED);
+export const revokeKey = (key: Key) => changeKey<boolean>('revokeKey', key);
+
+export interface User {
+  id: string;
+  login: string | null;
+  /** The `sub` of an outside issuer's tokens. */
+  subject: string | null;
+  hasPassword: boolean;
+  blocked: boolean;
+  sessions: number;
+}
+
+export interface Page<T> {
+  rows: T[];
+  /** The cursor of the next page. */
+  next: string | null;
+}
+
+const PAGE_ROWS = 50;
+
+export async function loadUsers(after?: string): Promise<Page<User>> {
+  const query = `query ($after: String) { users(first: ${PAGE_ROWS}, after: $after) { rows: users { id login subject hasPassword blocked sessions } next } }`;
+  return (await admin<{ users: Page<User> }>(query, { after })).users;
+}
+
+export type UserChange = 'blockUser' | 'unblockUser' | 'signOutUser';
+
+/** `user` is an id or a login. */
+export const changeUser = (change: UserChange, user: string) =>
+  admin(`mutation ($user: String!) { ${change}(user: $user) }`, { user });
+
+export interface AuditRow {
+  sequence: string;
+  atMicros: string;
+  actor: string;
+  action: string;
+  detail: string;
+}
+
+export type AuditLog = 'database' | 'cluster';
+
+/** Newest first. */
+export async function loadAudit(log: AuditLog, before?: string): Promise<Page<AuditRow>> {
+  const query = `query ($before: BigInt, $cluster: Boolean!) {
+    audit(first: ${PAGE_ROWS + 1}, before: $before, cluster: $cluster) { sequence atMicros actor action detail } }`;
+  const { audit } = await admin<{ audit: AuditRow[] }>(query, { before, cluster: log === 'cluster' });
+  const rows = audit.slice(0, PAGE_ROWS);
+  return { rows, next: audit.length > PAGE_ROWS ? (rows.at(-1) as AuditRow).sequence : null };
+}
+
+export interface AuditVerification {
+  rows: string;
+  newestHash: string | null;
+  brokenAt: string | null;
+}
+
+export async function verifyAudit(log: AuditLog): Promise<AuditVerification> {
+  const query = 'query ($cluster: Boolean!) { verifyAudit(cluster: $cluster) { rows newestHash brokenAt } }';
+  return (await admin<{ verifyAudit: AuditVerification }>(query, { cluster: log === 'cluster' })).verifyAudit;
+}

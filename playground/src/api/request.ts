@@ -1,0 +1,49 @@
+//! The only caller of `fetch` for a database's routes: it adds the database's prefix and the credential.
+
+import { headersFor, pathOf, type ViewAs } from './connection';
+import { type GraphQLFault, isCancelled, Refusal, StrangeAnswer, unanswered } from './errors';
+
+interface Options extends Omit<RequestInit, 'headers'> {
+  /** With lowercase names. */
+  headers?: Record<string, string>;
+  view?: ViewAs;
+  /** Sends no credential: the server would refuse a sign-in that carries an expired one. */
+  anonymous?: boolean;
+}
+
+let onUnauthenticated = () => {};
+
+/** Calls `listener` whenever the server answers 401 to the page's own credential, or to its absence. */
+export function whenUnauthenticated(listener: () => void): void {
+  onUnauthenticated = listener;
+}
+
+/** Returns the response, whatever its status. */
+export async function request(route: string, options: Options = {}): Promise<Response> {
+  const { headers = {}, view, anonymous, ...init } = options;
+  const response = await received(
+    fetch(pathOf(route), { ...init, headers: anonymous ? headers : headersFor(headers, view) }),
+  );
+  if (response.status === 401 && !anonymous && !('authorization' in headers)) onUnauthenticated();
+  return response;
+}
+
+/** Returns a successful response, and fails with the server's message for any other. */
+export async function requestOk(route: string, options?: Options): Promise<Response> {
+  const response = await request(route, options);
+  if (response.ok) return response;
+  const text = await received(response.text());
+  let fault: GraphQLFault | undefined;
+  try {
+    fault = JSON.parse(text).errors?.[0];
+  } catch {
+    // A proxy may answer in its own format.
+  }
+  throw fault ? new Refusal(response.status, fault.message) : new StrangeAnswer(response.status, text);
+}
+
+/** Awaits a response or its body, and reports a network failure as `NoAnswer`. */
+export const received = <T>(pending: Promise<T>): Promise<T> =>
+  pending.catch(error => {
+    throw isCancelled(error) ? error : unanswered(error);
+  });

@@ -1,0 +1,118 @@
+//! The application's users: view as one, end its sessions, block or unblock it.
+
+import { useState } from 'preact/hooks';
+import { changeUser, loadUsers, type User, type UserChange } from '../../api/access';
+import { switchView } from '../../api/connection';
+import { href } from '../../router';
+import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
+import { toast } from '../../ui/Toast';
+import { Listing, usePages } from './Listing';
+
+const COLUMNS = ['login', 'id', 'signs in with', 'sessions', 'state', 'actions'];
+
+const CHANGES: Record<UserChange, { verb: string; done: string; effect: string }> = {
+  signOutUser: {
+    verb: 'Sign out',
+    done: 'Signed out',
+    effect: 'All sessions of the user end. The user can sign in again.',
+  },
+  blockUser: {
+    verb: 'Block',
+    done: 'Blocked',
+    effect: 'The server refuses the user until you unblock the account. No records are deleted.',
+  },
+  unblockUser: { verb: 'Unblock', done: 'Unblocked', effect: 'The user can sign in again.' },
+};
+
+interface Request {
+  change: UserChange;
+  /** Without one the dialog asks for a login, which reaches users on any page of the list. */
+  user?: User;
+}
+
+const nameOf = (user: User) => user.login ?? user.id;
+
+export function Users() {
+  const { rows, error, reload, pager } = usePages(loadUsers);
+  const [request, setRequest] = useState<Request>();
+  const button = (change: UserChange, user?: User) => (
+    <button
+      type="button"
+      class="ghost"
+      aria-label={`${CHANGES[change].verb} ${user ? nameOf(user) : 'by login'}`}
+      onClick={() => setRequest({ change, user })}
+    >
+      {CHANGES[change].verb}
+    </button>
+  );
+  return (
+    <>
+      <div class="bar wraps">
+        <span class="muted">By login or id:</span>
+        {button('signOutUser')}
+        {button('blockUser')}
+        {button('unblockUser')}
+      </div>
+      <Listing
+        label="Users"
+        columns={COLUMNS}
+        error={error}
+        empty="No users yet. Users are the records of the collection with @account."
+      >
+        {rows?.map(user => (
+          <tr key={user.id}>
+            <td>{user.login}</td>
+            <td class="mono">{user.id}</td>
+            <td>
+              {[user.hasPassword && 'password', user.subject && `JWT (${user.subject})`].filter(Boolean).join(', ') ||
+                '–'}
+            </td>
+            <td class="mono">{user.sessions}</td>
+            <td>{user.blocked ? <span class="bad">⊘ blocked</span> : <span class="ok">● active</span>}</td>
+            <td class="row-actions">
+              <button
+                type="button"
+                class="ghost"
+                aria-label={`View as ${nameOf(user)}`}
+                onClick={() => viewAsUser(user)}
+              >
+                View as
+              </button>
+              {button('signOutUser', user)}
+              {button(user.blocked ? 'unblockUser' : 'blockUser', user)}
+            </td>
+          </tr>
+        ))}
+      </Listing>
+      {pager}
+      {request && <ChangeDialog {...request} onDone={reload} onClose={() => setRequest(undefined)} />}
+    </>
+  );
+}
+
+function viewAsUser(user: User): void {
+  history.pushState(null, '', href('data'));
+  switchView({ kind: 'user', name: nameOf(user) });
+}
+
+function ChangeDialog({ change, user, onDone, onClose }: Request & { onDone(): void; onClose(): void }) {
+  const { verb, done, effect } = CHANGES[change];
+  const submit = async (values: FormValues) => {
+    const typed = values('user').trim();
+    await changeUser(change, user?.id ?? typed);
+    toast(`${done} ${user ? nameOf(user) : typed}.`);
+    onDone();
+  };
+  return (
+    <FormDialog
+      title={user ? `${verb} ${nameOf(user)}?` : `${verb} a user`}
+      action={verb}
+      destructive={change !== 'unblockUser'}
+      onSubmit={submit}
+      onClose={onClose}
+    >
+      {!user && <TextField label="Login or id" name="user" />}
+      <p>{effect}</p>
+    </FormDialog>
+  );
+}

@@ -1,0 +1,40 @@
+//! Grants as a table: a row for each collection or field and role, a column for each operation.
+
+import type { Grant } from '../../api/access';
+
+export interface MatrixRow {
+  collection: string;
+  field: string | null;
+  /** Null for a collection without rules. */
+  role: string | null;
+  grants: Grant[];
+}
+
+/** The four basic operations, and the others where a rule names them. */
+export const operationsOf = (grants: readonly Grant[]): string[] => [
+  ...new Set(['READ', 'CREATE', 'UPDATE', 'DELETE', ...grants.map(grant => grant.operation)]),
+];
+
+/** Sorted by collection; its own rules come before those of its fields, and `public` before other roles. */
+export function matrixOf(grants: readonly Grant[], collections: readonly string[]): MatrixRow[] {
+  const rows = new Map<string, MatrixRow>();
+  const closed = new Set(collections);
+  for (const grant of grants) {
+    const { collection, field, role } = grant;
+    const key = `${collection} ${field ?? ''} ${role === 'public' ? '' : role}`;
+    rows.set(key, { collection, field, role, grants: [...(rows.get(key)?.grants ?? []), grant] });
+    if (!field) closed.delete(collection);
+  }
+  for (const collection of closed) rows.set(collection, { collection, field: null, role: null, grants: [] });
+  return [...rows].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, row]) => row);
+}
+
+/** The alternative conditions under which a row allows an operation: none, some, or `always`. */
+export function conditionsOf(row: MatrixRow, operation: string): string[] | 'always' {
+  const conditions = row.grants
+    .filter(grant => grant.operation === operation)
+    .map(({ where, check }) =>
+      [where && `where ${where}`, check && check !== where && `check ${check}`].filter(Boolean).join('\n'),
+    );
+  return conditions.includes('') ? 'always' : [...new Set(conditions)];
+}

@@ -1,0 +1,90 @@
+//! A dialog with one action. It runs the action once at a time, closes on success and shows a failure in place.
+
+import type { ComponentChildren, InputHTMLAttributes, TargetedSubmitEvent } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import { messageOf } from '../api/errors';
+import { Dialog } from './Dialog';
+
+/** Returns the text of a form's field by its name. */
+export type FormValues = (name: string) => string;
+
+interface Props {
+  title: string;
+  action: string;
+  destructive?: boolean;
+  onSubmit(values: FormValues): unknown;
+  onClose(): void;
+  children: ComponentChildren;
+}
+
+export function FormDialog({ title, action, destructive, onSubmit, onClose, children }: Props) {
+  const [error, setError] = useState('');
+  const [busy, setBusy] = useState(false);
+  const running = useRef(false);
+  const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
+    event.preventDefault();
+    if (running.current) return;
+    const data = new FormData(event.currentTarget);
+    running.current = true;
+    setBusy(true);
+    setError('');
+    try {
+      await onSubmit(name => String(data.get(name) ?? ''));
+      onClose();
+    } catch (failure) {
+      setError(messageOf(failure));
+      running.current = false;
+      setBusy(false);
+    }
+  };
+  return (
+    <Dialog label={title} onClose={onClose}>
+      <form onSubmit={event => void submit(event)}>
+        <div class="body form">
+          <h2>{title}</h2>
+          {children}
+          {error && (
+            <p class="bad" role="alert">
+              {error}
+            </p>
+          )}
+        </div>
+        <div class="buttons">
+          <button type="button" class="ghost" onClick={onClose}>
+            Cancel
+          </button>
+          <button type="submit" class={destructive ? 'run writes' : 'run'} aria-disabled={busy}>
+            {action}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
+
+type FieldProps = Pick<InputHTMLAttributes, 'name' | 'defaultValue' | 'readOnly' | 'autocomplete' | 'autofocus'> & {
+  label: string;
+  secret?: boolean;
+  suggestions?: readonly string[];
+};
+
+/** A required line of text. */
+export function TextField({ label, secret, suggestions, ...attributes }: FieldProps) {
+  const list = `${attributes.name}-suggestions`;
+  const shared = { required: true, spellcheck: false, autocomplete: 'off', ...attributes };
+  return (
+    <>
+      <label class="column">
+        {label}
+        {secret ? <input type="password" {...shared} /> : <input type="text" list={list} {...shared} />}
+      </label>
+      {!secret && (
+        <datalist id={list}>
+          {suggestions?.map(value => (
+            <option key={value} value={value} />
+          ))}
+        </datalist>
+      )}
+    </>
+  );
+}

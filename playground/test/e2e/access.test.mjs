@@ -1,0 +1,308 @@
+//! Signing in, switching databases, "view as" and the Access page, against a server with rules.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { after, afterEach, before, describe, test } from 'node:test';
+import { browser, open, Server, shot, shows, textOf, write } from './stage.mjs';
+
+const BLOG = `
+type User @collection @account(login: "email")
+  @access(to: [READ], role: "user")
+  @access(to: [CREATE], role: "user", where: { id: { eq: "$user.id" } }) {
+  id: ID!
+  email: Email! @unique @access(to: [CREATE, READ], role: "user", where: { id: { eq: "$user.id" } })
+}
+type Post @collection
+  @access(to: [READ], role: "public", where: { published: { eq: true } })
+  @access(to: [CREATE, READ, UPDATE, DELETE], role: "user", where: { author: { id: { eq: "$user.id" } } })
+  @access(to: [READ, UPDATE], role: "editor") {
+  id: ID!
+  title: String!
+  published: Boolean! @default(value: false)
+  fee: Int @access(to: [READ], role: "editor")
+  author: User! @relation @default(value: "$user.id") @readOnly
+}
+type Invoice @collection { id: ID! number: Int! @unique }`;
+const PASSWORD = 'correct horse battery';
+
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const confirm = (page, name) => button(page.getByRole('dialog'), name).click();
+const cell = (page, name) => page.getByRole('gridcell', { name, exact: true });
+const row = (page, hasText) => page.getByRole('row').filter({ hasText });
+const heading = (page, name) => page.getByRole('heading', { name }).waitFor();
+const tab = (page, name) => page.getByRole('tab', { name, exact: true }).click();
+const go = (page, hash) => page.evaluate(to => location.assign(to), hash);
+
+describe('access', () => {
+  let chrome;
+  let server;
+  before(async () => {
+    server = await new Server(BLOG).start();
+    await server.createKey('root', 'admin');
+    for (const name of ['ada', 'bob']) {
+      const account = await (await authenticate('sign-up', name)).json();
+      assert.equal(account.errors, undefined);
+      const query = `mutation { createPosts(data: [{ title: "Draft by ${name}" }, { title: "News by ${name}", published: true }]) { affectedCount } }`;
+      assert.equal((await (await server.send('/graphql', { query }, account.token)).json()).errors, undefined);
+    }
+    chrome = await browser();
+  });
+  afterEach(() => Promise.all(chrome.contexts().map(context => context.close())));
+  after(async () => {
+    await chrome?.close();
+    await server?.remove();
+  });
+
+  const authenticate = (action, name) =>
+    server.send(`/auth/${action}`, { email: `${name}@example.com`, password: PASSWORD });
+  const statusWith = async token => (await server.send('/graphql', { query: '{ __typename }' }, token)).status;
+
+  async function asAdmin(options) {
+    const watched = await open(chrome, server, { hash: `#key=${server.key}`, ...options });
+    await shows(watched.page, 'Operation', 'nodes');
+    return watched;
+  }
+
+  async function inspect(watched, name) {
+    for (const colorScheme of ['light', 'dark']) {
+      await watched.page.emulateMedia({ colorScheme });
+      await watched.page.locator(`html[data-theme=${colorScheme}]`).waitFor();
+      await shot(watched.page, `access-${name}-${colorScheme}`);
+      await watched.accessible(`${name}, ${colorScheme}`);
+    }
+  }
+
+  async function takeToken(page) {
+    const token = await page.getByLabel('Token').inputValue();
+    await confirm(page, 'Close');
+    return token;
+  }
+
+  test('an open database says so, and its first key signs this tab in', async t => {
+    const fresh = await new Server().start();
+    t.after(() => fresh.remove());
+    const watched = await open(chrome, fresh, { hash: '#/access' });
+    const { page } = watched;
+    await page.getByRole('link', { name: 'Create the first key' }).click();
+    await button(page, 'New key').click();
+    await inspect(watched, 'first-key');
+    await confirm(page, 'Create key');
+    const token = await takeToken(page);
+    await row(page, 'admin (this tab)').waitFor();
+    assert.equal(await page.getByText('This database is open').count(), 0);
+
+    await button(page, 'Signed in as admin').click();
+    await confirm(page, 'Sign out');
+    await button(page.getByRole('main'), 'Sign in').click();
+    await page.getByLabel('API key').fill('vivk_wrong');
+    await confirm(page, 'Sign in');
+    await page.getByRole('dialog').getByRole('alert').waitFor();
+    await inspect(watched, 'sign-in');
+    await page.getByLabel('API key').fill(token);
+    await page.keyboard.press('Enter');
+    await row(page, 'admin (this tab)').waitFor();
+    await watched.clean('401');
+  });
+
+  test('a visitor sees public records, and admin pages ask for a key', async () => {
+    const watched = await open(chrome, server, { hash: '#/data/Post' });
+    const { page } = watched;
+    await cell(page, 'News by ada').waitFor();
+    await page.getByText('You are not signed in.').waitFor();
+    assert.equal(await page.getByText(/Draft by|Invoice|Export|View as/).count(), 0);
+    await shot(page, 'access-visitor');
+    for (const name of ['Schema', 'Indexes', 'Access']) {
+      await page.getByRole('link', { name, exact: true }).click();
+      await heading(page, `The ${name} page needs an admin key`);
+    }
+    await inspect(watched, 'gate');
+    await go(page, `#key=${server.key}`);
+    await button(page, 'Signed in as root').waitFor();
+    assert.doesNotMatch(page.url(), /key=/);
+    await watched.clean();
+  });
+
+  test('the key of a link goes with uploads and downloads, and into no address, command or lasting storage', async () => {
+    const watched = await asAdmin();
+    const { page } = watched;
+    await page.keyboard.press('Control+Enter');
+    await shows(page, 'Result', 'Draft by bob');
+    await tab(page, 'curl');
+    const command = await page.getByLabel('The request for a shell').innerText();
+    assert.match(command, /Bearer \$VIVARIUM_KEY/);
+    await button(page, 'Share').click();
+    await page.getByText('Link copied').waitFor();
+    const addresses = await page.evaluate(async () => [
+      await navigator.clipboard.readText(),
+      ...navigation.entries().map(entry => entry.url),
+    ]);
+    const stored = await watched.context.storageState({ indexedDB: true });
+    assert.doesNotMatch(JSON.stringify([command, addresses, stored]), /vivk_/);
+
+    await go(page, '#/data/Invoice');
+    await button(page, 'Import').click();
+    await page
+      .locator('input[type=file]')
+      .setInputFiles({ name: 'invoices.csv', mimeType: 'text/csv', buffer: Buffer.from('number\n417\n') });
+    await confirm(page, /^Import/);
+    await cell(page, '417').waitFor();
+    await page.keyboard.press('Escape');
+    await button(page, 'Export').click();
+    const [download] = await Promise.all([page.waitForEvent('download'), confirm(page, 'Export')]);
+    assert.equal(JSON.parse(readFileSync(await download.path(), 'utf8')).number, 417);
+    await watched.clean();
+  });
+
+  test('a user signs in, edits under the rules, learns that the session ended, and signs out', async () => {
+    const watched = await open(chrome, server, { hash: '#/data/Post' });
+    const { page } = watched;
+    const signIn = async () => {
+      await button(page.getByRole('main'), 'Sign in').click();
+      await tab(page, 'User');
+      await page.getByLabel('Email').fill('ada@example.com');
+      await page.getByLabel('Password').fill(PASSWORD);
+      await confirm(page, 'Sign in');
+      await cell(page, 'Draft by ada').waitFor();
+    };
+    const retitle = async (from, to) => {
+      await cell(page, from).press('F2');
+      await page.getByLabel(/^title of/).fill(to);
+      await page.keyboard.press('Enter');
+    };
+    await signIn();
+    assert.equal(await cell(page, 'Draft by bob').count(), 0);
+    await retitle('News by ada', 'More news');
+    await page.getByLabel(/^title of/).waitFor({ state: 'detached' });
+    assert.equal(
+      (await server.data('{ posts(where: { title: { eq: "More news" } }) { totalCount } }')).posts.totalCount,
+      1,
+    );
+    await retitle('News by bob', 'Not mine');
+    await page.locator('#cell-fault').waitFor();
+    await shot(page, 'access-user');
+    await page.keyboard.press('Escape');
+
+    await server.admin('mutation { signOutUser(user: "ada@example.com") }');
+    await go(page, '#/data/Post?orderBy=title');
+    await heading(page, 'Your session has ended');
+    await signIn();
+    const { token } = await page.evaluate(() => JSON.parse(sessionStorage.getItem('credential.session')));
+    await button(page, 'Signed in as ada@example.com').click();
+    await confirm(page, 'Sign out');
+    await page.getByText('You are not signed in.').waitFor();
+    assert.equal(await statusWith(token), 401);
+    await watched.clean('401', '403');
+  });
+
+  test('completion, docs and Data follow a view, and mark what it hides', async () => {
+    const watched = await asAdmin();
+    const { page } = watched;
+    await button(page, 'View as').click();
+    await confirm(page, 'public');
+    await page.getByLabel('Documentation').getByText('invoices ⊘ hidden').waitFor();
+    await write(page, 'Operation', '{ posts { nodes { ');
+    await page.keyboard.press('Control+Space');
+    await page.getByRole('option', { name: /^title/ }).waitFor();
+    assert.equal(await page.getByRole('option', { name: /^fee/ }).count(), 0);
+
+    await button(page, 'View as').click();
+    await tab(page, 'User');
+    await page.getByLabel('Login or id').fill('nobody@example.com');
+    await confirm(page, 'View');
+    await page.getByRole('dialog').getByRole('alert').waitFor();
+    await inspect(watched, 'view-as');
+    await confirm(page, 'bob@example.com');
+    await page.getByText('Viewing as user bob@example.com').waitFor();
+    await go(page, '#/data/Post');
+    await cell(row(page, 'Draft by bob'), '⊘ hidden').waitFor();
+    await page.getByText('Invoice ⊘ hidden').waitFor();
+    assert.equal(await cell(page, 'Draft by ada').count(), 0);
+    await inspect(watched, 'hidden');
+    await button(page, 'User').click();
+    await page.getByText('2 records').waitFor();
+    assert.deepEqual(await page.locator('tbody td:nth-child(2)').allInnerTexts(), ['⊘ hidden', 'bob@example.com']);
+    await button(page, 'Stop viewing').click();
+    await cell(page, 'ada@example.com').waitFor();
+    await watched.clean('status of 40');
+  });
+
+  test('the Access page shows rules, manages keys and users, and lists the changes', async () => {
+    const watched = await asAdmin();
+    const { page } = watched;
+    await go(page, '#/access');
+    await row(page, /Post\s*public.*where.*published/).waitFor();
+    await row(page, /Invoice\s*No rule: admins only/).waitFor();
+    await inspect(watched, 'rules');
+
+    await tab(page, 'Keys');
+    await button(page, 'New key').click();
+    await page.getByLabel('Name').fill('newsroom');
+    await page.getByLabel('Roles').fill('editor');
+    await confirm(page, 'Create key');
+    const tokens = [await takeToken(page)];
+    await button(page, 'Rotate newsroom').click();
+    await confirm(page, 'Rotate key');
+    tokens.push(await takeToken(page));
+    await row(page, 'previous token').waitFor();
+    await inspect(watched, 'keys');
+    assert.deepEqual(await Promise.all(tokens.map(statusWith)), [200, 200]);
+    await button(page, 'Revoke newsroom').click();
+    await confirm(page, 'Revoke key');
+    await button(page, 'Revoke newsroom').waitFor({ state: 'detached' });
+    assert.deepEqual(await Promise.all(tokens.map(statusWith)), [401, 401]);
+
+    await tab(page, 'Users');
+    await button(page, 'Block bob@example.com').click();
+    await confirm(page, 'Block');
+    await row(page, '⊘ blocked').waitFor();
+    assert.equal((await authenticate('sign-in', 'bob')).ok, false);
+    await inspect(watched, 'users');
+    await button(page, 'Unblock bob@example.com').click();
+    await confirm(page, 'Unblock');
+    await page.getByText('Unblocked bob').waitFor();
+    const { token } = await (await authenticate('sign-in', 'bob')).json();
+    await button(page, 'Sign out by login').click();
+    await page.getByLabel('Login or id').fill('bob@example.com');
+    await confirm(page, 'Sign out');
+    await page.getByText('Signed out bob').waitFor();
+    assert.equal(await statusWith(token), 401);
+
+    await tab(page, 'Audit log');
+    await row(page, /root.*revoke.*newsroom/).waitFor();
+    await button(page, 'Verify').click();
+    await page.getByText('is intact').waitFor();
+    await inspect(watched, 'audit');
+    await page.setViewportSize({ width: 320, height: 640 });
+    await shot(page, 'access-narrow');
+    assert.equal(await page.locator('.top').evaluate(bar => bar.scrollWidth), 320);
+    await watched.clean();
+  });
+
+  test('each database has its own schema draft, and its admin key opens no other', async () => {
+    await server.admin('mutation { createDatabase(name: "music") { name } }');
+    const watched = await asAdmin();
+    const { page } = watched;
+    await go(page, '#/schema');
+    await write(page, 'Schema', '# a draft for main');
+    await button(page, /^Database: main/).click();
+    await button(page, 'music').waitFor();
+    await inspect(watched, 'databases');
+    await confirm(page, 'music');
+    await shows(page, 'Schema', 'type Artist');
+    assert.doesNotMatch(await textOf(page, 'Schema'), /draft for main/);
+
+    await go(page, `#key=${await server.createKey('musician', 'admin', '/db/music')}`);
+    await button(page, 'Signed in as musician').waitFor();
+    await go(page, '#/access/keys');
+    await row(page, 'musician (this tab)').waitFor();
+    await go(page, '#/schema');
+    await button(page, /^Apply/).click();
+    await page.locator('.health', { hasText: 'schema v1' }).waitFor();
+    await watched.clean();
+    await button(page, /^Database: music/).click();
+    await page.getByRole('dialog').getByLabel('Name').fill('main');
+    await confirm(page, 'Open');
+    await heading(page, 'Your key is not valid for main');
+    await watched.clean('401');
+  });
+});
