@@ -114,9 +114,12 @@ impl Start<'_> {
         if is_of_cursor && self.database.node().store().is_ok_and(|store| store.position().version < version) {
             runtime::sometimes("a cursor leads a read to a newer state");
         }
-        match self.database.node().begin(consistency, self.deadline.min(runtime::now() + VERSION_WAIT)).await {
+        // An admin's cursor is trusted to name a version that this node will get.
+        let is_trusted = is_of_cursor && drafted.as_ref().is_ok_and(|ready| ready.caller.policy().is_none());
+        let deadline = if is_trusted { self.deadline } else { self.deadline.min(runtime::now() + VERSION_WAIT) };
+        match self.database.node().begin(consistency, deadline).await {
             Ok(_) if self.bounds_staleness() => Ok(self.transaction(Consistency::Within(REVOCATION_LAG_MAX)).await?),
-            Err(Error::DeadlineExceeded) => match self.transaction(Consistency::Strong).await? {
+            Err(Error::DeadlineExceeded) if !is_trusted => match self.transaction(Consistency::Strong).await? {
                 newest if newest.version() >= version => Ok(newest),
                 _ if is_of_cursor => Err(foreign_cursor().into()),
                 _ => Err(unknown_version(version).into()),
