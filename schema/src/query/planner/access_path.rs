@@ -1,6 +1,6 @@
 //! Access paths: how the records of a select are located, and which filter remains to be applied to them.
 
-use crate::filter::Filter;
+use crate::filter::{Filter, Predicate};
 use crate::view::IndexRef;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
@@ -108,6 +108,11 @@ impl AccessPath {
             unreachable!("only index and link accesses read entries")
         };
         IndexRef::new(index, self.collection)
+    }
+
+    /// True if only the read rule can still reject a row. It usually rejects few.
+    pub(crate) fn leaves_only_read_rule(&self) -> bool {
+        matches!(&self.residual, Some(Filter { root: Predicate::All(parts), requires: None, .. }) if parts.is_empty())
     }
 
     /// True if its rows arrive as sorted streams that can be read lazily.

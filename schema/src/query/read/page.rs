@@ -212,7 +212,11 @@ impl Reader<'_> {
             return Ok(SliceRecords { records, skipped, more });
         };
         let (mut records, mut skipped) = (Vec::new(), 0);
-        let mut batch = (2 * (count + 1)).clamp(16, BATCH);
+        let mut batch = if access_path.leaves_only_read_rule() {
+            (offset + count + usize::from(more_wanted)).clamp(1, BATCH)
+        } else {
+            (2 * (count + 1)).clamp(16, BATCH)
+        };
         if mutant("idx-07") {
             let rows = stream.next(&mut self.view, offset + count + usize::from(more_wanted)).await?;
             let more = rows.len() > offset + count;

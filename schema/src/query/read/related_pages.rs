@@ -6,6 +6,7 @@ use super::selection::Page;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
 use crate::Abort;
+use crate::catalog::AccessOperation;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::key_ranges::key_ranges;
@@ -38,13 +39,15 @@ impl Reader<'_> {
             Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
             _ => Vec::new(),
         };
-        let window = &list.window;
-        let plain = list.access_path.residual.is_none() && window.after.is_none() && window.before.is_none();
-        let mut pages = if list.access_path.ordered && plain {
-            self.index_order_pages(list, outputs, &elements, &distinct).await?
-        } else {
-            self.top_k_pages(list, &elements, &distinct).await?
-        };
+        let (access_path, window) = (&list.access_path, &list.window);
+        let is_unfiltered = access_path.residual.is_none() || access_path.leaves_only_read_rule() && !outputs.total;
+        let is_plain = access_path.ordered && is_unfiltered && window.after.is_none() && window.before.is_none();
+        let mut pages =
+            if is_plain && let Some(pages) = self.index_order_pages(list, outputs, &elements, &distinct).await? {
+                pages
+            } else {
+                self.top_k_pages(list, &elements, &distinct).await?
+            };
         self.record_step(&list.access_path, 0, began);
         if outputs.cursors {
             pages.keys = self.sort_keys(&list.order, &pages.records).await?;
@@ -58,14 +61,14 @@ impl Reader<'_> {
         Ok(pages)
     }
 
-    /// Pages that are the first or last entries under each parent.
+    /// Pages that are the first or last entries under each parent; `None` if one of those records is hidden.
     async fn index_order_pages(
         &mut self,
         list: &SelectPlan,
         outputs: Outputs,
         elements: &[Element],
         parents: &[DocumentId],
-    ) -> Result<Pages, Abort> {
+    ) -> Result<Option<Pages>, Abort> {
         let (access_path, window) = (&list.access_path, &list.window);
         // One extra entry shows whether there is another page. Most totals are small enough for the same batch.
         let shown = window.offset + window.count + 1;
@@ -78,7 +81,9 @@ impl Reader<'_> {
             };
         let scans: Vec<Scan> = parents.iter().map(scan).collect();
         let rows = self.view.entries(access_path.index(), &scans).await?;
-        let mut ids = Vec::new();
+        let may_be_hidden = access_path.residual.is_some();
+        // Entries that are skipped or only counted shape the page too, so they must be visible.
+        let (mut ids, mut unfetched) = (Vec::new(), Vec::new());
         let mut pages = Vec::with_capacity(parents.len());
         for (rows, scan) in rows.iter().zip(&scans) {
             let mut total = rows.len() as u64;
@@ -93,19 +98,29 @@ impl Reader<'_> {
             for entry in shown {
                 ids.push(entry.id()?);
             }
+            if may_be_hidden {
+                let fetched = if outputs.records { shown.len() } else { 0 };
+                for entry in rows[..passed].iter().chain(&rows[passed + fetched..]) {
+                    unfetched.push(entry.id()?);
+                }
+            }
             if window.backward {
                 ids[start..].reverse();
             }
             let (next, previous) = if window.backward { (skipped, more) } else { (more, skipped) };
             pages.push(Page { start, count: shown.len(), next, previous, total });
         }
-        let records = if outputs.records {
-            let found = self.view.records(access_path.collection, &ids).await?;
-            require_all(found)?
-        } else {
-            Vec::new()
-        };
-        Ok(Pages { records, keys: Vec::new(), pages })
+        if !unfetched.is_empty() {
+            let visible = self.view.permitted(access_path.collection, AccessOperation::Read, unfetched.clone()).await?;
+            if unfetched.iter().any(|id| visible.binary_search(id).is_err()) {
+                return Ok(None);
+            }
+        }
+        let found = if outputs.records { self.view.records(access_path.collection, &ids).await? } else { Vec::new() };
+        if may_be_hidden && found.iter().any(Option::is_none) {
+            return Ok(None);
+        }
+        Ok(Some(Pages { records: require_all(found)?, keys: Vec::new(), pages }))
     }
 
     /// Pages that need a filter, a sort or a cursor: all related records are read.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tokio::runtime::{Builder, Runtime};
 use vivarium_schema::access::Principal;
 use vivarium_schema::database::ApplyOptions;
+use vivarium_schema::plan::Limits;
 use vivarium_schema::{GlobalId, Request, Response, Session};
 
 pub const BLOG: &str = include_str!("blog.graphql");
@@ -44,8 +45,12 @@ pub struct Client<'a> {
 
 impl App {
     pub fn open(schema: &str) -> App {
+        App::with(schema, Limits::default())
+    }
+
+    pub fn with(schema: &str, limits: Limits) -> App {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-        App { server: runtime.block_on(Server::open(schema)), runtime }
+        App { server: runtime.block_on(Server::with(schema, limits)), runtime }
     }
 
     /// [`BLOG`] with [`BLOG_DATA`].

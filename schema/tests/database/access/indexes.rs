@@ -3,6 +3,7 @@
 use super::fixture::{App, Client};
 use insta::assert_snapshot;
 use regex::Regex;
+use vivarium_schema::plan::Limits;
 
 const TASKS: &str = r#"
 type User @collection @account(login: "name") { id: ID! name: String! @unique teams: [Team!]! @relation(inverse: "members") }
@@ -50,6 +51,27 @@ fn several_rules_are_a_union_of_indexes() {
           index published on Post [= true]
           index author on Post [= a record]
     ");
+}
+
+#[test]
+fn a_page_of_visible_records_reads_no_further_although_no_index_proves_the_rule() {
+    let schema = r#"
+      type List @collection @access(to: [READ], role: "public") { id: ID! n: Int! @unique items: [Item!]! @relation(inverse: "list") }
+      type Item @collection @access(to: [READ], role: "public", where: { open: { eq: true } })
+        { id: ID! open: Boolean! list: List! @relation(inverse: "items") }"#;
+    let app = App::with(schema, Limits { rows_read_max: 30, ..Limits::default() });
+    app.admin().write("createList(data: { n: 1 })");
+    for _ in 0..5 {
+        app.admin()
+            .write(&format!("createItems(data: [{}])", "{ open: true, list: { connect: { n: 1 } } }".repeat(10)));
+    }
+    let (public, page) = (app.public(), "{ nodes { open } pageInfo { hasNextPage } }");
+    assert_eq!(public.values(&format!("{{ items(first: 20) {page} }}")), ["true"; 21].join(" "));
+    assert_eq!(
+        public.values(&format!("{{ list(by: {{ n: 1 }}) {{ items(first: 5) {page} }} }}")),
+        ["true"; 6].join(" ")
+    );
+    assert_eq!(public.codes("{ items { totalCount } }"), "QUERY_TOO_COMPLEX", "the limit is below the whole list");
 }
 
 fn tasks() -> App {
