@@ -1,11 +1,12 @@
 //! Differential test: a real database and a reference model answer random operations on random data alike.
 //!
 //! `VIVARIUM_DIFFERENTIAL_SEED` and `VIVARIUM_DIFFERENTIAL_ROUNDS` repeat a run or make a long one. A round sends about
-//! 150 queries to two databases, one of which has no indexes.
+//! 150 queries to two databases, one of which has no indexes. `access` adds random rules and callers.
 
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, clippy::print_stdout, missing_docs)]
 #![allow(clippy::explicit_auto_deref, reason = "`pick` from a list of texts is not inferred without it")]
 
+mod access;
 mod compare;
 mod generate;
 mod model;
@@ -16,6 +17,7 @@ mod query;
 mod regressions;
 mod rng;
 mod round;
+mod rule;
 mod schema;
 mod server;
 mod shrink;

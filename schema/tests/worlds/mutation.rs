@@ -12,7 +12,7 @@ pub struct Write {
     pub action: Action,
     /// The `if` precondition of an update or a delete.
     pub condition: Option<Where>,
-    /// Of the record in the payload.
+    /// Of the record in the payload, which is not selected if there are none.
     pub selections: Vec<Selection>,
     /// Selections of the payload's `query`.
     pub query: Vec<Selection>,
@@ -92,6 +92,19 @@ pub struct UpdateOperators {
     pub pulls: Vec<(String, Vec<Value>)>,
 }
 
+impl WriteInput {
+    pub fn fields(&self) -> impl Iterator<Item = &str> {
+        self.values.iter().map(|(name, _)| name.as_str()).chain(self.relations.iter().map(|(name, _)| name.as_str()))
+    }
+}
+
+impl UpdateOperators {
+    pub fn fields(&self) -> impl Iterator<Item = &str> {
+        let lists = self.pushes.iter().chain(&self.pulls).map(|(name, _)| name.as_str());
+        self.increments.iter().map(|(name, _)| name.as_str()).chain(lists)
+    }
+}
+
 impl Write {
     pub fn is_create(&self) -> bool {
         matches!(self.action, Action::Create(..) | Action::CreateOne(..) | Action::Upsert { .. })
@@ -99,6 +112,9 @@ impl Write {
 
     /// Takes the ids that the server gave from its answer.
     pub fn adopt_ids(&mut self, payload: &Json) {
+        if self.selections.is_empty() {
+            return;
+        }
         let id = |record: &Json| record["itsId"].as_str().map(str::to_owned);
         match &mut self.action {
             Action::CreateOne(given, _) => *given = id(&payload["record"]),

@@ -22,10 +22,13 @@ impl Round {
         let abstract_type = &SCHEMA.abstract_types[0];
         let object = if self.rng.percent(20) { abstract_type } else { objects[*self.rng.pick(&[0, 0, 0, 1, 4, 4])] };
         let mut list = self.first_page(object);
+        if self.world.policy.as_ref().is_some_and(|policy| !policy.accepts_list(object, &list)) {
+            return;
+        }
         let backward = list.last.is_some();
         let disturb = self.rng.percent(40);
         let style = self.rng.next();
-        let before = self.world.clone();
+        let before = self.world.visible().into_owned();
         let mut seen = [BTreeMap::new(), BTreeMap::new()];
         let mut pages: Vec<Vec<Id>> = Vec::new();
         loop {

@@ -99,6 +99,23 @@ pub struct Groups {
     pub group_by: GroupBy,
 }
 
+impl Operation {
+    /// All lists that begin or end at a cursor.
+    pub fn lists_with_cursors(&self) -> Vec<&List> {
+        let mut found = Vec::new();
+        collect_lists(&self.selections, &mut found);
+        found
+    }
+}
+
+impl Key {
+    /// The fields of a unique key; none for an id.
+    pub fn fields(&self) -> impl Iterator<Item = &str> {
+        let parts = if let Key::Unique(parts) = self { parts.as_slice() } else { &[] };
+        parts.iter().map(|(name, ..)| name.as_str())
+    }
+}
+
 pub fn leaf(name: &str) -> Selection {
     select(name, Vec::new())
 }
@@ -109,4 +126,20 @@ pub fn select(name: &str, selections: Vec<Selection>) -> Selection {
 
 pub fn select_with(name: &str, arguments: Arguments, selections: Vec<Selection>) -> Selection {
     Selection::Field(Field { alias: None, name: name.to_owned(), arguments, condition: None, selections })
+}
+
+fn collect_lists<'o>(selections: &'o [Selection], found: &mut Vec<&'o List>) {
+    for selection in selections {
+        match selection {
+            Selection::Field(field) => {
+                if let Arguments::List(list) = &field.arguments
+                    && (list.after.is_some() || list.before.is_some())
+                {
+                    found.push(list);
+                }
+                collect_lists(&field.selections, found);
+            }
+            Selection::Fragment(fragment) => collect_lists(&fragment.selections, found),
+        }
+    }
 }

@@ -3,18 +3,19 @@
 use crate::compare::{Mismatch, compare, substitute_placeholders};
 use crate::generate::filter::Generator;
 use crate::generate::query::QueryGenerator;
+use crate::generate::restricted::Restricted;
+use crate::generate::transaction::random_writes;
 use crate::model::query::Evaluator;
 use crate::model::world::World;
 use crate::mutation::Write;
-use crate::print::document::Printer;
 use crate::print::mutation::print_mutation;
+use crate::print::rule::{directive, with_rules};
 use crate::query::{Arguments, List, Operation, Selection, leaf, select, select_with};
 use crate::rng::Rng;
+use crate::rule::Rule;
 use crate::schema::{Kind, Object, SCHEMA, SDL, without_indexes};
 use crate::server::Server;
 use crate::shrink::shrink;
-use crate::value::Id;
-use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Fragments of plans that identify access paths. A default run covers each.
@@ -58,17 +59,24 @@ pub struct Round {
     /// The second server has the indexes.
     swapped: bool,
     pub world: World,
+    /// The access rules of both schemas.
+    pub rules: Vec<Rule>,
     pub servers: [Server; 2],
 }
 
 impl Round {
     pub async fn open(seed: u64) -> Round {
+        Round::open_with(seed, "without indexes", &without_indexes()).await
+    }
+
+    /// A round whose second server has this name and schema.
+    pub async fn open_with(seed: u64, name: &'static str, schema: &str) -> Round {
         let mut rng = Rng::new(seed);
         // Worlds are small, so only a low limit makes plans switch to their fallback.
         let gather_max = *rng.pick(&[0, 1, 3, 5_000]);
-        let with_indexes = Server::open("with indexes", SDL, seed, gather_max).await;
+        let first = Server::open("with indexes", SDL, seed, gather_max).await;
         // Another seed, so that the second server never generates an id that it was given from the first.
-        let without_indexes = Server::open("without indexes", &without_indexes(), !seed, gather_max).await;
+        let second = Server::open(name, schema, !seed, gather_max).await;
         Round {
             seed,
             operations: 0,
@@ -78,7 +86,8 @@ impl Round {
             many: false,
             swapped: false,
             world: World::default(),
-            servers: [with_indexes, without_indexes],
+            rules: Vec::new(),
+            servers: [first, second],
         }
     }
 
@@ -124,42 +133,16 @@ impl Round {
 
     /// Runs a random mutation of a few fields.
     pub async fn mutate(&mut self) {
-        let count = self.rng.between(1, 3);
-        let mut writes = Vec::new();
-        // Tracks updates and deletes, so that later fields name existing records. Created records have no ids yet.
-        let mut ahead = self.world.clone();
-        for _ in 0..count {
-            let objects: Vec<&Object> = SCHEMA.collections().collect();
-            let object = objects[*self.rng.pick(&[0, 0, 0, 1, 2, 3, 4, 4])];
-            let generator = Generator { world: &ahead };
-            let rng = &mut self.rng;
-            if rng.percent(10)
-                && let Some(exchange) = Write::exchange(generator, object, rng)
-            {
-                exchange.iter().for_each(|write| drop(write.apply(&mut ahead)));
-                writes.extend(exchange);
-                continue;
-            }
-            let write = match rng.below(12) {
-                10 | 11 => Write::upsert(generator, object, rng),
-                0..3 => {
-                    let count = rng.between(1, 3);
-                    Write::create(generator, object, count, rng)
-                }
-                3..7 => Write::update(generator, object, rng),
-                7 => Write::update_many(generator, object, rng),
-                8 if rng.percent(50) => Write::delete_many(generator, object, rng),
-                _ => Write::delete(generator, object, rng),
-            };
-            let Some(write) = write else { continue };
-            let fits = write.is_create() || write.apply(&mut ahead).is_ok();
-            writes.push(write);
-            if !fits {
-                break;
-            }
-        }
-        if !writes.is_empty() {
+        if let Some(writes) = self.draw_mutation() {
             self.write(writes).await;
+        }
+    }
+
+    /// A random mutation that is valid in the caller's API.
+    pub fn draw_mutation(&mut self) -> Option<Vec<Write>> {
+        match self.world.policy {
+            Some(_) => Restricted::new(&self.world, &self.world.visible(), &mut self.rng).mutation(),
+            None => Some(random_writes(&self.world, &mut self.rng)).filter(|writes| !writes.is_empty()),
         }
     }
 
@@ -178,29 +161,16 @@ impl Round {
                     write.adopt_ids(&answer["data"][format!("w{number}")]);
                 }
             }
-            let mut world = self.world.clone();
-            let mut payloads = serde_json::Map::new();
-            let mut refused = None;
-            for (number, write) in writes.iter().enumerate() {
-                // A duplicate key that is pending when a later field fails is reported first.
-                let open = world.clone().check_unique_keys().err();
-                match write.apply(&mut world) {
-                    Ok(payload) => {
-                        payloads.insert(format!("w{number}"), payload);
-                    }
-                    Err(code) => {
-                        refused = Some(open.unwrap_or(code));
-                        break;
-                    }
-                }
-            }
-            refused = refused.or_else(|| world.check_unique_keys().err());
-            let expected = match refused {
-                Some(code) => code.to_owned(),
-                None => Json::Object(payloads.clone()).to_string(),
-            };
+            let outcome = self.world.after(&writes);
+            let refused = outcome.as_ref().err().copied();
             let mut found = answer["data"].clone();
-            substitute_placeholders(&Json::Object(payloads), &mut found, &mut BTreeMap::new());
+            let expected = match &outcome {
+                Ok((_, payloads)) => {
+                    substitute_placeholders(payloads, &mut found, &mut BTreeMap::new());
+                    payloads.to_string()
+                }
+                Err(code) => code.to_string(),
+            };
             // The database reports every error of the failing field's input; the model stops at one of them.
             let errors = answer["errors"].as_array().into_iter().flatten();
             let mut of_field = errors.filter(|error| error["path"] == answer["errors"][0]["path"]);
@@ -212,14 +182,12 @@ impl Round {
             };
             assert!(
                 expected == shown,
-                "seed {}: a mutation was answered wrongly {}\n{}\nvariables {}\nexpected {expected}\nfound    {shown}\nwhole    {answer}",
-                self.seed,
+                "{}: a mutation was answered wrongly {}\n{text}\nexpected {expected}\nfound    {shown}\nwhole    {answer}",
+                self.context(),
                 self.servers[at].name,
-                text.query,
-                text.variables,
             );
             done = refused.is_none();
-            if done && at + 1 == self.servers.len() {
+            if let (Ok((world, _)), true) = (outcome, at + 1 == self.servers.len()) {
                 self.world = world;
             }
         }
@@ -234,7 +202,7 @@ impl Round {
         let generator = Generator { world: &self.world };
         let generator = QueryGenerator::new(generator, Rng::new(seed));
         let operation = if self.many { generator.for_large_world().operation() } else { generator.operation() };
-        self.check(operation).await;
+        self.check_against(&self.world.clone(), operation).await;
     }
 
     /// Compares every field and relation of every record with the model.
@@ -245,17 +213,17 @@ impl Round {
             fields.push(leaf("id"));
             whole_list(object.root_fields().1, object, fields, &mut number)
         });
-        self.check(Operation { selections: selections.collect(), style: 0 }).await;
+        self.check_against(&self.world.clone(), Operation { selections: selections.collect(), style: 0 }).await;
     }
 
-    /// Panics with a shrunk query if a response differs from the model's.
-    async fn check(&mut self, operation: Operation) {
-        let Some(mut mismatch) = self.difference(&operation).await else { return };
+    /// Panics with a shrunk query if a response differs from the model's on `world`.
+    pub async fn check_against(&mut self, world: &World, operation: Operation) {
+        let Some(mut mismatch) = self.difference(world, &operation).await else { return };
         let mut smallest = operation;
         loop {
             let (mut at, mut shrunk) = (0, false);
             while let Some(smaller) = shrink(&smallest, at) {
-                match self.difference(&smaller).await {
+                match self.difference(world, &smaller).await {
                     // A different error code would be a different bug.
                     Some(found) if found.refused == mismatch.refused => {
                         (smallest, mismatch, shrunk) = (smaller, found, true);
@@ -280,9 +248,9 @@ impl Round {
             }
         }
         format!(
-            "seed {}: answered wrongly {}; run again with VIVARIUM_DIFFERENTIAL_SEED={} VIVARIUM_DIFFERENTIAL_ROUNDS=1\n\
+            "{}: answered wrongly {}; run again with VIVARIUM_DIFFERENTIAL_SEED={} VIVARIUM_DIFFERENTIAL_ROUNDS=1\n\
              records:\n{records}links: {:?}\nplan:\n{}\n{}\nvariables {}\nexpected {}\nfound    {}",
-            self.seed,
+            self.context(),
             mismatch.by,
             self.seed,
             self.world.links,
@@ -295,18 +263,14 @@ impl Round {
     }
 
     /// What is wrong with the answer to an operation, if anything is.
-    async fn difference(&mut self, operation: &Operation) -> Option<Mismatch> {
-        let expected = Evaluator::new(&self.world).query(&operation.selections);
-        let mut with_cursors = Vec::new();
-        lists(&operation.selections, &mut with_cursors);
+    async fn difference(&mut self, world: &World, operation: &Operation) -> Option<Mismatch> {
+        let expected = Evaluator::new(world).query(&operation.selections);
         for server in &mut self.servers {
-            for list in &with_cursors {
-                server.fetch_cursors(list).await;
+            let text = server.print(operation).await;
+            if self.rules.is_empty() {
+                let plan = server.explain(&text).await;
+                self.paths.extend(ACCESS_PATHS.iter().filter(|path| plan.contains(**path)));
             }
-            let cursor = |list: &List, id: &Id| server.cursor(list, id);
-            let text = Printer::new(operation.style, &cursor).query(operation);
-            let plan = server.explain(&text).await;
-            self.paths.extend(ACCESS_PATHS.iter().filter(|path| plan.contains(**path)));
             if let Some(mismatch) = compare(server, text, &expected, &mut BTreeMap::new()).await {
                 return Some(mismatch);
             }
@@ -316,11 +280,25 @@ impl Round {
 
     /// Gives indexes to the one and takes them from the other.
     pub async fn swap_indexes(&mut self) {
+        self.swapped = !self.swapped;
+        self.apply_schemas().await;
+    }
+
+    /// Applies the current rules, and the indexes to the server that is to have them.
+    pub async fn apply_schemas(&mut self) {
         let [one, other] = &mut self.servers;
         let (one, other) = if self.swapped { (other, one) } else { (one, other) };
-        one.apply("without its indexes", &without_indexes()).await;
-        other.apply("with new indexes", SDL).await;
-        self.swapped = !self.swapped;
+        one.apply("with indexes", &with_rules(SDL, &self.rules)).await;
+        other.apply("without indexes", &with_rules(&without_indexes(), &self.rules)).await;
+    }
+
+    /// For the message of a failure: the caller's rules, if any, and the seed.
+    pub fn context(&self) -> String {
+        let Some(policy) = &self.world.policy else { return format!("seed {}", self.seed) };
+        let line =
+            |rule: &Rule| format!("{} {} {}\n", rule.collection, rule.field.unwrap_or_default(), directive(rule));
+        let rules: String = policy.rules.iter().map(line).collect();
+        format!("{:?}\n{rules}hidden: {:?}\nseed {}", policy.caller, self.world.hidden(), self.seed)
     }
 
     /// Checks the integrity of both stores.
@@ -333,23 +311,6 @@ impl Round {
     /// How many records there are.
     pub fn size(&self) -> usize {
         self.world.records.values().map(BTreeMap::len).sum()
-    }
-}
-
-/// All lists that begin or end at a cursor.
-fn lists<'o>(selections: &'o [Selection], found: &mut Vec<&'o List>) {
-    for selection in selections {
-        match selection {
-            Selection::Field(field) => {
-                if let Arguments::List(list) = &field.arguments
-                    && (list.after.is_some() || list.before.is_some())
-                {
-                    found.push(list);
-                }
-                lists(&field.selections, found);
-            }
-            Selection::Fragment(fragment) => lists(&fragment.selections, found),
-        }
     }
 }
 

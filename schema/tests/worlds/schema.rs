@@ -126,6 +126,10 @@ impl Field {
     pub fn is_own_reference(&self) -> bool {
         matches!(self.kind, Kind::Reference { .. })
     }
+    /// Whether the value is part of the record, rather than of other records or of links.
+    pub fn is_stored(&self) -> bool {
+        !self.is_relation() || self.is_own_reference()
+    }
     pub fn is_to_one(&self) -> bool {
         matches!(self.kind, Kind::Reference { .. } | Kind::InverseToOne { .. })
     }
@@ -136,6 +140,29 @@ impl Object {
     pub fn root_fields(&self) -> (&str, &str) {
         let (one, many) = self.roots.as_ref().expect("a collection has root fields");
         (one, many)
+    }
+
+    /// The field on the other side of a relation.
+    pub fn inverse(&self, declared: &Field) -> Option<String> {
+        let target = declared.target();
+        match &declared.kind {
+            Kind::InverseToOne { field } | Kind::InverseToMany { field } => Some(field.clone()),
+            Kind::Reference { .. } => {
+                let refers = |field: &&Field| {
+                    let here = match &field.kind {
+                        Kind::InverseToOne { field } | Kind::InverseToMany { field } => field,
+                        _ => return false,
+                    };
+                    field.of == self.name && *here == declared.name
+                };
+                target.fields.iter().find(refers).map(|field| field.name.clone())
+            }
+            Kind::Links { name, forward } => {
+                let other = Kind::Links { name: name.clone(), forward: !forward };
+                target.fields.iter().find(|field| field.kind == other).map(|field| field.name.clone())
+            }
+            _ => None,
+        }
     }
 
     pub fn field(&self, name: &str) -> &Field {

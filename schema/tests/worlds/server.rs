@@ -1,8 +1,8 @@
 //! The database under test, on a real node in a temporary folder.
 
-use crate::print::document::RequestText;
+use crate::print::document::{Printer, RequestText};
 use crate::print::input::order_literal;
-use crate::query::List;
+use crate::query::{List, Operation};
 use crate::schema::SCHEMA;
 use crate::value::Id;
 use serde_json::Value as Json;
@@ -11,7 +11,7 @@ use vivarium_consensus::{Node, NodeOptions};
 use vivarium_oracle::order::OrderKey;
 use vivarium_schema::database::{ApplyOptions, verify};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Database, Request, Session};
+use vivarium_schema::{Database, Request, Response, Session};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
 
@@ -27,6 +27,7 @@ const RECORDS_MAX: usize = 10_000;
 pub struct Server {
     pub name: &'static str,
     pub database: Database,
+    session: Session,
     cursors: BTreeMap<(String, String), BTreeMap<Id, String>>,
     _dir: tempfile::TempDir,
 }
@@ -54,13 +55,13 @@ impl Server {
         };
         let database = Database::open(node, DATABASE, limits).await.unwrap();
         database.apply_schema(schema, ApplyOptions::default()).await.unwrap();
-        Server { name, database, cursors: BTreeMap::new(), _dir: dir }
+        Server { name, database, session: Session::admin(), cursors: BTreeMap::new(), _dir: dir }
     }
 
     /// Applies another schema to the records that are there.
     pub async fn apply(&mut self, name: &'static str, schema: &str) {
         let options = ApplyOptions { force: true, ..ApplyOptions::default() };
-        self.database.apply_schema(schema, options).await.unwrap();
+        self.database.apply_schema(schema, options).await.unwrap_or_else(|error| panic!("{schema}\n{error:?}"));
         self.name = name;
     }
 
@@ -68,16 +69,28 @@ impl Server {
         Request { query: text.query.clone(), variables: Some(text.variables.to_string()), ..Request::default() }
     }
 
+    /// Sets the caller of all further requests.
+    pub fn act_as(&mut self, session: Session) {
+        self.session = session;
+        self.forget_cursors();
+    }
+
+    pub async fn send(&self, text: &RequestText) -> Response {
+        self.database.execute(Self::request(text), &self.session).await
+    }
+
     /// The whole answer.
     pub async fn ask(&self, text: &RequestText) -> Json {
-        let response = self.database.execute(Self::request(text), &Session::admin()).await;
+        let response = self.send(text).await;
         serde_json::from_slice(&response.body)
             .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&response.body)))
     }
 
     /// How a query is going to be answered.
     pub async fn explain(&self, text: &RequestText) -> String {
-        match self.database.explain(Self::request(text), &Session::admin()).await {
+        let mut session = self.session.clone();
+        session.diagnostics = true;
+        match self.database.explain(Self::request(text), &session).await {
             Ok(plan) => plan,
             Err(response) => String::from_utf8_lossy(&response.body).into_owned(),
         }
@@ -93,8 +106,17 @@ impl Server {
         self.cursors.clear();
     }
 
+    /// A query with this server's cursors.
+    pub async fn print(&mut self, operation: &Operation) -> RequestText {
+        for list in operation.lists_with_cursors() {
+            self.fetch_cursors(list).await;
+        }
+        let cursor = |list: &List, id: &Id| self.cursors[&cursor_key(&list.collection, &list.order)][id].clone();
+        Printer::new(operation.style, &cursor).query(operation)
+    }
+
     /// Fetches and caches the cursors of all records in a list's order.
-    pub async fn fetch_cursors(&mut self, list: &List) {
+    async fn fetch_cursors(&mut self, list: &List) {
         let key = cursor_key(&list.collection, &list.order);
         if self.cursors.contains_key(&key) {
             return;
@@ -110,11 +132,6 @@ impl Server {
         let text = |value: &Json| value.as_str().unwrap().to_owned();
         let cursors = edges.iter().map(|edge| (text(&edge["node"]["id"]), text(&edge["cursor"]))).collect();
         self.cursors.insert(key, cursors);
-    }
-
-    /// The cached cursor of a record.
-    pub fn cursor(&self, list: &List, id: &Id) -> String {
-        self.cursors[&cursor_key(&list.collection, &list.order)][id].clone()
     }
 }
 

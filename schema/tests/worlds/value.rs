@@ -8,7 +8,7 @@ use vivarium_oracle::scalar::Scalar;
 pub type Id = String;
 
 /// What a field holds.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     Null,
     Scalar(Arc<Scalar>),

@@ -121,6 +121,14 @@ impl Predicate {
 }
 
 impl Quantifier {
+    /// The filter that it applies to each element, if it has one.
+    pub fn filter(&self) -> Option<&Where> {
+        match self {
+            Quantifier::Some(filter) | Quantifier::Every(filter) | Quantifier::None(filter) => Some(filter),
+            Quantifier::Count(_) | Quantifier::IsNull(_) => None,
+        }
+    }
+
     fn on_relation<R: Record>(&self, targets: &[R]) -> bool {
         match self {
             Quantifier::Some(filter) => targets.iter().any(|target| filter.matches(*target)),

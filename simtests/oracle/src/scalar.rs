@@ -4,8 +4,8 @@ use crate::literal::Literal;
 use serde_json::{Value as Json, json};
 use std::cmp::Ordering;
 
-/// A non-null value.
-#[derive(Clone, Debug)]
+/// A non-null value. `==` also compares how it is written, unlike [`Scalar::equals`].
+#[derive(Clone, Debug, PartialEq)]
 pub struct Scalar {
     /// What filters and orders compare.
     pub comparable: Comparable,

@@ -5,4 +5,7 @@ pub mod filter;
 mod index;
 mod mutation;
 pub mod query;
+pub mod restricted;
+mod rule;
 mod scalar;
+pub mod transaction;

@@ -205,7 +205,7 @@ fn edits(generator: Generator<'_>, object: &Object, change: &WriteInput, rng: &m
 }
 
 /// A client-generated id. Its first bytes identify the collection.
-fn client_id(world: &World, object: &Object, rng: &mut Rng) -> Option<Id> {
+pub(super) fn client_id(world: &World, object: &Object, rng: &mut Rng) -> Option<Id> {
     let (known, _) = world.all(&object.name).next()?;
     let mut id = URL_SAFE_NO_PAD.decode(known).unwrap()[..4].to_vec();
     id.extend(rng.next().to_be_bytes());
@@ -253,34 +253,11 @@ fn on_conflict(
         }
     }
     let update = rng.percent(60);
-    let stored = |field: &&Field| !field.computed && (!field.is_relation() || field.is_own_reference());
+    let stored = |field: &&Field| !field.computed && field.is_stored();
     let names: Vec<String> = object.fields.iter().filter(stored).map(|field| field.name.clone()).collect();
     let fields = rng.percent(40).then(|| (0..rng.between(1, 4)).map(|_| rng.pick(&names).clone()).collect());
     let filter = rng.percent(30).then(|| generator.filter(object, 1, rng));
     OnConflict { key, update, fields, filter }
-}
-
-/// The field on the other side of a relation.
-fn inverse(object: &Object, declared: &Field) -> Option<String> {
-    let target = declared.target();
-    match &declared.kind {
-        Kind::InverseToOne { field } | Kind::InverseToMany { field } => Some(field.clone()),
-        Kind::Reference { .. } => {
-            let refers = |field: &&Field| {
-                let here = match &field.kind {
-                    Kind::InverseToOne { field } | Kind::InverseToMany { field } => field,
-                    _ => return false,
-                };
-                field.of == object.name && *here == declared.name
-            };
-            target.fields.iter().find(refers).map(|field| field.name.clone())
-        }
-        Kind::Links { name, forward } => {
-            let other = Kind::Links { name: name.clone(), forward: !forward };
-            target.fields.iter().find(|field| field.kind == other).map(|field| field.name.clone())
-        }
-        _ => None,
-    }
 }
 
 /// A record that is created through a relation, under an id that the client has made.
@@ -294,7 +271,7 @@ fn nested(
     let target = declared.target();
     let id = client_id(generator.world, target, rng)?;
     let mut change = change(generator, target, None, depth - 1, rng)?;
-    if let Some(inverse) = inverse(object, declared) {
+    if let Some(inverse) = object.inverse(declared) {
         change.values.retain(|(name, _)| *name != inverse);
         change.relations.retain(|(name, _)| *name != inverse);
     }

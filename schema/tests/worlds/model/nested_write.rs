@@ -2,11 +2,14 @@
 //!
 //! A failed write leaves the world half changed; the caller discards it.
 
-use super::world::{ErrorCode, World};
+use super::access::Permit;
+use super::world::{ErrorCode, Link, World};
 use crate::mutation::{RelationWrite, ToMany, UpdateOperators, WriteInput};
-use crate::schema::{Field, Kind, Object};
+use crate::rule::Right;
+use crate::schema::{Field, Kind, Object, SCHEMA};
 use crate::value::{Document, Id, Value, field};
 use std::collections::BTreeSet;
+use vivarium_oracle::Record;
 use vivarium_oracle::relation::Relink;
 
 /// The parent of a nested create: its type, relation field and id.
@@ -22,27 +25,35 @@ impl World {
         parent: Option<Parent<'_>>,
     ) -> Result<(), ErrorCode> {
         let created = self.create_referenced(object, change)?;
-        if self.get(&object.name, id).is_some() {
-            return Err("UNIQUE_VIOLATION");
-        }
-        self.check_references(object, change)?;
         let mut record: Document = change.values.iter().cloned().collect();
         record.extend(created);
-        let mut linked = None;
+        let mut links = Vec::new();
         match parent.map(|(_, declared, from)| (&declared.kind, from)) {
             Some((Kind::InverseToOne { field } | Kind::InverseToMany { field }, from)) => {
                 record.insert(field.clone(), Value::Reference(from.to_owned()));
             }
-            Some((Kind::Links { name, forward }, from)) => linked = Some((name, pair(*forward, from, id))),
+            Some((Kind::Links { name, forward }, from)) => links.push((name.clone(), pair(*forward, from, id))),
             _ => {}
         }
-        self.write(object, id, record)?;
-        if let Some((name, pair)) = linked {
-            self.links.entry(name.clone()).or_default().insert(pair);
+        let permit = self.permit(Right::Create, object, id, &Vec::from_iter(record.keys().map(String::as_str)))?;
+        if self.get(&object.name, id).is_some() {
+            return Err("UNIQUE_VIOLATION");
+        }
+        self.check_embedded_references(change)?;
+        let (connected, far_ends) = self.first_links(object, id, change)?;
+        links.extend(connected);
+        self.check_own_references(object, change)?;
+        self.write(object, id, record, &permit, &links)?;
+        self.permits.insert((object.name.clone(), id.to_owned()), permit);
+        far_ends.iter().try_for_each(|permit| self.confirm(permit))?;
+        if let Some((parent, Field { kind: Kind::Links { .. }, .. }, from)) = parent {
+            self.reconfirm(parent, from)?;
         }
         // Connects run before nested creates.
         for (name, relate) in &change.relations {
-            if let RelationWrite::ToMany(many) = relate {
+            if let Kind::Links { .. } = object.field(name).kind {
+                self.reconfirm(object, id)?;
+            } else if let RelationWrite::ToMany(many) = relate {
                 let connects = ToMany { create: Vec::new(), ..many.as_ref().clone() };
                 self.relate_many(object, id, name, &connects)?;
             } else if let RelationWrite::One(_) = relate {
@@ -63,6 +74,31 @@ impl World {
         Ok(())
     }
 
+    /// The links that a new record connects, which its rule can read, and the permits of their far ends.
+    fn first_links(
+        &self,
+        object: &Object,
+        id: &str,
+        change: &WriteInput,
+    ) -> Result<(Vec<Link>, Vec<Permit>), ErrorCode> {
+        let (mut links, mut permits) = (Vec::new(), Vec::new());
+        for (name, relate) in &change.relations {
+            let declared = object.field(name);
+            let (Kind::Links { name, forward }, RelationWrite::ToMany(many)) = (&declared.kind, relate) else {
+                continue;
+            };
+            for other in &many.connect {
+                // Only an admin can link a new record to itself.
+                if other != id || self.policy.is_some() {
+                    self.check_exists(declared.target(), other)?;
+                }
+                permits.push(self.permit(Right::Link, declared.target(), other, &[])?);
+                links.push((name.clone(), pair(*forward, id, other)));
+            }
+        }
+        Ok((links, permits))
+    }
+
     pub fn update(
         &mut self,
         object: &Object,
@@ -70,6 +106,7 @@ impl World {
         change: &WriteInput,
         edits: &UpdateOperators,
     ) -> Result<(), ErrorCode> {
+        let permit = self.permit(Right::Update, object, id, &Vec::from_iter(change.fields().chain(edits.fields())))?;
         self.check_embedded_references(change)?;
         let created = self.create_referenced(object, change)?;
         let Some(mut record) = self.get(&object.name, id).cloned() else { return Err("NOT_FOUND") };
@@ -79,19 +116,22 @@ impl World {
                 && matches!(relate, RelationWrite::UpdateOne(_) | RelationWrite::DeleteOne)
             {
                 let Value::Reference(other) = field(&record, name) else { return Err("NOT_FOUND") };
+                self.check_exists(object.field(name).target(), other)?;
                 targets.push((name, relate, other.clone()));
             }
         }
-        self.check_own_references(object, change)?;
         record.extend(change.values.iter().cloned());
         record.extend(created);
-        for (name, relate, _) in &targets {
+        for (name, relate, other) in &targets {
             if let RelationWrite::DeleteOne = relate {
+                self.permit_delete(object.field(name).target(), other)?;
                 record.insert((*name).clone(), Value::Null);
             }
         }
+        self.check_own_references(object, change)?;
         edits.apply(object, &mut record)?;
-        self.write(object, id, record)?;
+        self.write(object, id, record, &permit, &[])?;
+        self.permits.insert((object.name.clone(), id.to_owned()), permit);
         for (name, relate, other) in targets {
             let target = object.field(name).target();
             self.change_related(target, relate, &other)?;
@@ -118,13 +158,8 @@ impl World {
         Ok(created)
     }
 
-    fn check_references(&self, object: &Object, change: &WriteInput) -> Result<(), ErrorCode> {
-        self.check_embedded_references(change)?;
-        self.check_own_references(object, change)
-    }
-
     /// References inside embedded values lead to records.
-    fn check_embedded_references(&self, change: &WriteInput) -> Result<(), ErrorCode> {
+    pub(super) fn check_embedded_references(&self, change: &WriteInput) -> Result<(), ErrorCode> {
         let is_own = |value: &Value| matches!(value, Value::Reference(_));
         let inside = change.values.iter().map(|(_, value)| value).filter(|value| !is_own(value));
         let all = inside.flat_map(|value| self.ids_in(value)).all(|id| self.exists_in_any_collection(&id));
@@ -150,11 +185,12 @@ impl World {
     }
 
     fn exists_in_any_collection(&self, id: &str) -> bool {
-        self.records.values().any(|records| records.contains_key(id))
+        SCHEMA.collections().any(|object| self.is_visible(object, id))
     }
 
-    fn check_exists(&self, object: &Object, id: &str) -> Result<(), ErrorCode> {
-        if self.get(&object.name, id).is_some() { Ok(()) } else { Err("NOT_FOUND") }
+    /// A hidden record does not exist for the caller.
+    pub(super) fn check_exists(&self, object: &Object, id: &str) -> Result<(), ErrorCode> {
+        if self.is_visible(object, id) { Ok(()) } else { Err("NOT_FOUND") }
     }
 
     /// A nested delete must not cascade to its parent.
@@ -179,12 +215,15 @@ impl World {
         if let RelationWrite::One(Some(wanted)) = relate {
             self.check_exists(target, wanted)?;
         }
-        let existing = self.referrer(&declared.of, field, id);
+        let existing = self.referrer(&declared.of, field, id).filter(|holder| self.is_visible(target, holder));
         // A required reference cannot be cleared: it stays as a duplicate until a later write moves it.
         let stays = target.field(field).required && !matches!(relate, RelationWrite::One(None));
         match relate {
             RelationWrite::UpdateOne(_) | RelationWrite::DeleteOne => {
                 let Some(existing) = existing else { return Err("NOT_FOUND") };
+                if let RelationWrite::DeleteOne = relate {
+                    self.permit_delete(target, &existing)?;
+                }
                 self.change_related(target, relate, &existing)?;
                 self.check_not_deleted(object, id)
             }
@@ -230,16 +269,20 @@ impl World {
         }
         let mut to_delete: BTreeSet<Id> = many.delete.iter().cloned().collect();
         if let Some(filter) = &many.delete_many {
-            let related = self.relatives(object, id, name);
-            to_delete.extend(related.into_iter().filter(|other| filter.matches(self.record(target, other))));
+            let visible = self.visible();
+            let matches = |other: &Id| {
+                filter.matches(visible.record(target, other)) && self.has_right(Right::Delete, target, other)
+            };
+            to_delete.extend(self.visible_relatives(object, id, name).into_iter().filter(matches));
         }
         if !to_delete.is_empty() {
             let to_delete: Vec<Id> = to_delete.into_iter().collect();
+            to_delete.iter().try_for_each(|other| self.permit_delete(target, other))?;
             self.delete(target, &to_delete)?;
         }
         self.check_not_deleted(object, id)?;
         for other in added() {
-            self.check_exists(target, other)?;
+            self.get(&target.name, other).ok_or("NOT_FOUND")?;
         }
         self.connect((object, declared, id), many)?;
         for (new, change) in &many.create {
@@ -252,7 +295,17 @@ impl World {
     fn connect(&mut self, (object, declared, id): Parent<'_>, many: &ToMany) -> Result<(), ErrorCode> {
         let target = declared.target();
         let relink = Relink { set: many.set.as_deref(), connect: &many.connect, disconnect: &many.disconnect };
-        let (added, removed) = (relink.added(), relink.removed(self.relatives(object, id, &declared.name)));
+        let related = self.relatives(object, id, &declared.name);
+        let mut added = Vec::from_iter(relink.added());
+        added.retain(|other| !related.contains(other));
+        let mut removed = relink.removed(related);
+        removed.retain(|other| self.is_visible(target, other) || many.disconnect.contains(other));
+        // Each record is checked as it is written, so the order counts.
+        added.sort_by_cached_key(|other| self.record(target, other).id_sort_key());
+        match many.set {
+            Some(_) => removed.sort_by_cached_key(|other| self.record(target, other).id_sort_key()),
+            None => removed.sort_by_key(|other| many.disconnect.iter().position(|named| named == other)),
+        }
         match &declared.kind {
             Kind::InverseToMany { field } => {
                 for other in &removed {
@@ -263,6 +316,11 @@ impl World {
                 }
             }
             Kind::Links { name, forward } => {
+                let far_ends = removed
+                    .iter()
+                    .chain(added.iter().copied())
+                    .map(|other| self.permit(Right::Link, target, other, &[]));
+                let far_ends = far_ends.collect::<Result<Vec<Permit>, ErrorCode>>()?;
                 let pairs = self.links.entry(name.clone()).or_default();
                 for other in &removed {
                     pairs.remove(&pair(*forward, id, other));
@@ -270,6 +328,8 @@ impl World {
                 for other in added {
                     pairs.insert(pair(*forward, id, other));
                 }
+                far_ends.iter().try_for_each(|permit| self.confirm(permit))?;
+                self.reconfirm(object, id)?;
             }
             _ => panic!("{} leads to one", declared.name),
         }

@@ -90,16 +90,19 @@ impl<'a> Evaluator<'a> {
         match key {
             Key::Id(id) => self.world.get(&object.name, id).map(|_| id.clone()),
             Key::Unique(parts) => {
-                let has = |record: &Document, (name, _, part): &(String, String, KeyPart)| match (
+                let has = |id: &Id, record: &Document, (name, _, part): &(String, String, KeyPart)| match (
                     part,
                     field(record, name),
                 ) {
                     (KeyPart::Scalar(wanted, _), Value::Scalar(found)) => wanted.equals(found),
                     (KeyPart::Reference(wanted), Value::Reference(found)) => wanted == found,
+                    (KeyPart::Reference(wanted), _) => {
+                        self.world.hidden_key_parts.contains(&(id.clone(), wanted.clone()))
+                    }
                     _ => false,
                 };
                 let mut all = self.world.all(&object.name);
-                all.find(|(_, record)| parts.iter().all(|part| has(record, part))).map(|(id, _)| id.clone())
+                all.find(|(id, record)| parts.iter().all(|part| has(id, record, part))).map(|(id, _)| id.clone())
             }
         }
     }

@@ -1,10 +1,11 @@
 //! The oracle's view of the world's records.
 
-use super::world::World;
+use super::world::{Link, World, linked};
 use crate::schema::{Field, Kind, Object, SCHEMA};
 use crate::value::{Document, Value, field};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use std::collections::BTreeSet;
 use vivarium_oracle::{FieldValue, Record};
 
 /// The leading bytes of an id, which identify its collection.
@@ -17,6 +18,8 @@ pub struct RecordRef<'a> {
     object: &'a Object,
     id: Option<&'a str>,
     values: &'a Document,
+    /// Links that only this record has so far.
+    new_links: &'a [Link],
 }
 
 impl World {
@@ -24,7 +27,18 @@ impl World {
     pub fn record<'a>(&'a self, object: &'a Object, id: &str) -> RecordRef<'a> {
         let object = self.collection_of(object, id);
         let (id, values) = self.records[&object.name].get_key_value(id).expect("the record exists");
-        RecordRef { world: self, object, id: Some(id), values }
+        RecordRef { world: self, object, id: Some(id), values, new_links: &[] }
+    }
+
+    /// The next version of a record, which the world does not contain yet.
+    pub(super) fn draft<'a>(
+        &'a self,
+        object: &'a Object,
+        id: &'a str,
+        values: &'a Document,
+        new_links: &'a [Link],
+    ) -> RecordRef<'a> {
+        RecordRef { world: self, object, id: Some(id), values, new_links }
     }
 
     /// All records of a collection or an abstract type.
@@ -42,7 +56,12 @@ impl<'a> RecordRef<'a> {
     /// The targets of a to-many relation.
     pub fn relatives(self, name: &str) -> Vec<Self> {
         let target = self.object.field(name).target();
-        self.world.relatives(self.object, self.id(), name).iter().map(|id| self.world.record(target, id)).collect()
+        let mut ids = self.world.relatives(self.object, self.id(), name);
+        if let Kind::Links { name, forward } = &self.object.field(name).kind {
+            let pairs = self.new_links.iter().filter(|(table, _)| table == name).map(|(_, pair)| pair);
+            ids.extend(linked(pairs, *forward, self.id()).collect::<BTreeSet<_>>());
+        }
+        ids.iter().map(|id| self.world.record(target, id)).collect()
     }
 
     fn resolve(self, declared: &Field, value: &'a Value) -> FieldValue<Self> {

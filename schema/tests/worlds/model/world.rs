@@ -1,9 +1,13 @@
 //! The expected contents of the database, as plain maps: records, links, and unique keys.
 
+use super::access::Permit;
+use super::policy::Policy;
 use crate::mutation::UpdateOperators;
+use crate::rule::Right;
 use crate::schema::{Field, Kind, Object, SCHEMA};
 use crate::value::{Document, Id, Value, equal, field};
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use vivarium_oracle::relation::{self, Deletion, OnDelete, Reference};
 use vivarium_oracle::scalar::{self, Comparable};
 
@@ -12,12 +16,21 @@ use vivarium_oracle::scalar::{self, Comparable};
 pub struct World {
     pub records: BTreeMap<String, BTreeMap<Id, Document>>,
     pub links: BTreeMap<String, BTreeSet<(Id, Id)>>,
+    /// The caller's rules; `None` for an admin.
+    pub policy: Option<Rc<Policy>>,
+    /// Records, each with a hidden record that its unique key refers to. As documented, that key still finds it.
+    pub hidden_key_parts: BTreeSet<(Id, Id)>,
+    /// The permit under which the current mutation last wrote each record, by collection and id.
+    pub(super) permits: BTreeMap<(String, Id), Permit>,
     /// For each unique key written by the current mutation: its sequence number, and the error if it stays duplicated.
     claims: BTreeMap<Claim, (usize, ErrorCode)>,
 }
 
 /// A collection, a record, and the fields of a unique key.
 type Claim = (String, Id, Vec<String>);
+
+/// The name of a link table, and a pair in it.
+pub(super) type Link = (String, (Id, Id));
 
 /// The code of an error.
 pub type ErrorCode = &'static str;
@@ -56,11 +69,7 @@ impl World {
         let relation = object.field(name);
         match &relation.kind {
             Kind::InverseToMany { field } => self.referring(&relation.of, field, id),
-            Kind::Links { name, forward } => {
-                let pairs = self.links.get(name).into_iter().flatten();
-                let ends = pairs.map(|(one, other)| if *forward { (one, other) } else { (other, one) });
-                ends.filter(|(here, _)| *here == id).map(|(_, existing)| existing.clone()).collect()
-            }
+            Kind::Links { name, forward } => linked(self.links.get(name).into_iter().flatten(), *forward, id).collect(),
             _ => panic!("{name} leads to one"),
         }
     }
@@ -88,6 +97,14 @@ impl World {
 
     /// Checks the deferred unique constraints at the end of a mutation.
     pub fn check_unique_keys(&mut self) -> Result<(), ErrorCode> {
+        let duplicate = self.duplicate_key();
+        self.claims.clear();
+        self.permits.clear();
+        duplicate.map_or(Ok(()), Err)
+    }
+
+    /// The error of the first unique key that the current mutation has left duplicated.
+    pub fn duplicate_key(&self) -> Option<ErrorCode> {
         let mut first: Option<(usize, ErrorCode)> = None;
         for ((collection, id, key), claim) in &self.claims {
             let Some(record) = self.get(collection, id) else { continue };
@@ -99,8 +116,7 @@ impl World {
                 first = Some(*claim);
             }
         }
-        self.claims.clear();
-        first.map_or(Ok(()), |(_, code)| Err(code))
+        first.map(|(_, code)| code)
     }
 
     /// A required one-to-one reference could not be cleared for its replacement. If the duplicate remains, the error is
@@ -113,29 +129,43 @@ impl World {
         }
     }
 
-    pub fn write(&mut self, object: &Object, id: &str, mut record: Document) -> Result<(), ErrorCode> {
+    /// Checks a record, and writes it together with `links`.
+    pub(super) fn write(
+        &mut self,
+        object: &Object,
+        id: &str,
+        mut record: Document,
+        permit: &Permit,
+        links: &[Link],
+    ) -> Result<(), ErrorCode> {
         super::computed::compute(object, &mut record);
+        permit.check(Some(self.draft(object, id, &record, links)))?;
+        let one_to_one = || object.fields.iter().filter(|one| matches!(one.kind, Kind::Reference { unique: true, .. }));
+        let has =
+            |other: &Document, key: &[String]| key.iter().all(|name| equal(field(&record, name), field(other, name)));
         let mut keys = object.keys.clone();
-        for one in &object.fields {
-            if !matches!(one.kind, Kind::Reference { unique: true, .. }) {
-                continue;
-            }
-            keys.push(vec![one.name.clone()]);
-            if let (Value::Reference(to), false) = (field(&record, &one.name), one.required) {
+        keys.extend(one_to_one().map(|one| vec![one.name.clone()]));
+        keys.retain(|key| self.get(&object.name, id).is_none_or(|before| !has(before, key)));
+        // A key may be shared until the mutation ends only with a record that the caller can change.
+        let holders = keys.iter().filter_map(|key| self.find_by_key(&object.name, key, |other| has(other, key)));
+        if holders.into_iter().any(|holder| !self.may_change(object, &holder)) {
+            return Err("UNIQUE_VIOLATION");
+        }
+        for one in one_to_one().filter(|one| !one.required) {
+            if let Value::Reference(to) = field(&record, &one.name) {
                 for other in self.referring(&object.name, &one.name, to).iter().filter(|other| *other != id) {
                     self.set_reference(object, other, &one.name, None)?;
                 }
             }
         }
-        let before = self.get(&object.name, id).cloned().unwrap_or_default();
         for key in keys {
-            if !key.iter().all(|name| equal(field(&record, name), field(&before, name))) {
-                let when = self.claims.values().map(|(when, _)| *when).max().unwrap_or(0) + 1;
-                self.claims.insert((object.name.clone(), id.to_owned(), key), (when, "UNIQUE_VIOLATION"));
-            }
+            let when = self.claims.values().map(|(when, _)| *when).max().unwrap_or(0) + 1;
+            self.claims.insert((object.name.clone(), id.to_owned(), key), (when, "UNIQUE_VIOLATION"));
         }
-        debug_assert!(SCHEMA.object(&object.name).roots.is_some());
         self.records.entry(object.name.clone()).or_default().insert(id.to_owned(), record);
+        for (name, pair) in links {
+            self.links.entry(name.clone()).or_default().insert(pair.clone());
+        }
         Ok(())
     }
 
@@ -147,12 +177,13 @@ impl World {
         name: &str,
         to: Option<&str>,
     ) -> Result<(), ErrorCode> {
+        let permit = self.permit(Right::Update, object, holder, &[name])?;
         if to.is_none() && object.field(name).required {
             return Err("REFERENCE_VIOLATION");
         }
         let mut record = self.get(&object.name, holder).unwrap().clone();
         record.insert(name.to_owned(), to.map_or(Value::Null, |to| Value::Reference(to.to_owned())));
-        self.write(object, holder, record)
+        self.write(object, holder, record, &permit, &[])
     }
 
     /// Deletes records and does to others what `onDelete` says.
@@ -219,6 +250,16 @@ impl UpdateOperators {
     }
 }
 
+/// The other ends of those pairs that have `id` on one side.
+pub(super) fn linked<'a>(
+    pairs: impl Iterator<Item = &'a (Id, Id)>,
+    forward: bool,
+    id: &str,
+) -> impl Iterator<Item = Id> {
+    let ends = pairs.map(move |(one, other)| if forward { (one, other) } else { (other, one) });
+    ends.filter(move |(here, _)| *here == id).map(|(_, there)| there.clone())
+}
+
 fn references_in(declared: &Field, value: &Value) -> Vec<(Id, OnDelete)> {
     match (value, &declared.kind) {
         (Value::Reference(id), Kind::Reference { on_delete, .. }) => vec![(id.clone(), *on_delete)],
@@ -230,7 +271,7 @@ fn references_in(declared: &Field, value: &Value) -> Vec<(Id, OnDelete)> {
     }
 }
 
-fn clear_references(value: &mut Value, other: &BTreeSet<Id>) {
+pub(super) fn clear_references(value: &mut Value, other: &BTreeSet<Id>) {
     match value {
         Value::Reference(id) if other.contains(id) => *value = Value::Null,
         Value::List(items) => items.iter_mut().for_each(|item| clear_references(item, other)),

@@ -7,6 +7,7 @@ use crate::schema::SCHEMA;
 use crate::value::Id;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
+use std::fmt;
 use vivarium_oracle::group::GroupOrder;
 use vivarium_oracle::literal::Literal;
 use vivarium_oracle::order::Direction;
@@ -15,6 +16,12 @@ use vivarium_oracle::order::Direction;
 pub struct RequestText {
     pub query: String,
     pub variables: Json,
+}
+
+impl fmt::Display for RequestText {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}\nvariables {}", self.query, self.variables)
+    }
 }
 
 /// The real cursor of a record in the order of a list.

@@ -79,6 +79,7 @@ pub fn print_mutation(writes: &[Write], style: u64) -> RequestText {
             if several { (format!("records: {many}"), " affectedCount") } else { (format!("record: {one}"), "") };
         let shown = match write.action {
             Action::DeleteMany(..) => "deletedIds".to_owned(),
+            _ if write.selections.is_empty() => String::new(),
             _ => format!("{records} {{ itsId: id\n{}  }}", printer.selections(&write.selections, 2)),
         };
         let query = match write.query.as_slice() {
