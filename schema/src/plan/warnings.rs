@@ -30,7 +30,11 @@ impl Binder<'_> {
         warnings: &mut Vec<String>,
     ) -> Result<(), Failure> {
         if access_path.scans {
-            let what = if access_path.residual.is_some() { "filter" } else { "order" };
+            let what = match access_path.residual {
+                Some(_) if access_path.leaves_only_read_rule() => "access rule",
+                Some(_) => "filter",
+                None => "order",
+            };
             let what = format!("The {what} of \"{name}\"");
             self.report_scan(&what, access_path, order, warnings)?;
         }
