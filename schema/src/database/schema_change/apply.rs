@@ -12,11 +12,16 @@ use super::transition;
 use super::validate::Validator;
 use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff};
 use crate::{Catalog, sdl};
+use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Node};
-use vivarium_storage::DatabaseId;
+use vivarium_storage::{DatabaseId, runtime};
 
 /// How many earlier schemas `only_newer` compares with: more than any fleet of servers lags behind.
 const OUTDATED_MAX: usize = 100;
+
+/// The first pause after a conflict, in which the winning commit gets applied. A place in the leader's retry queue would hold up
+/// other writers while the data is validated again.
+const BACKOFF: Duration = Duration::from_millis(10);
 
 /// The result of one attempt.
 enum Attempt {
@@ -37,11 +42,11 @@ pub async fn apply(
     options: ApplyOptions,
 ) -> Result<Applied, Error> {
     let mut unconfirmed: Option<Vec<Change>> = None;
-    for _ in 0..TRIES_MAX {
+    for attempt in 0..TRIES_MAX {
         resume(node, database, report).await?;
         match try_apply((node, database, report), sdl, &options, &mut unconfirmed).await? {
             Attempt::Done(applied) => return Ok(applied),
-            Attempt::Retry => {}
+            Attempt::Retry => runtime::sleep(BACKOFF * (1 << attempt)).await,
         }
     }
     Err(Error::Consensus(vivarium_consensus::Error::Conflict))

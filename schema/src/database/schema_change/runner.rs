@@ -10,7 +10,7 @@ use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
 use super::{Error, compatibility, transition};
 use crate::catalog::{Catalog, Conversion};
-use vivarium_consensus::{CommitOptions, Consistency, Node};
+use vivarium_consensus::{CommitOptions, Consistency, Node, RetryTicket};
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
 
 /// Attempts per step, for conflicts with concurrent schema changes.
@@ -175,6 +175,7 @@ async fn switch_catalog(
     history_version: u32,
     switch: &CatalogSwitch,
 ) -> Result<(), Error> {
+    let mut ticket = RetryTicket::default();
     for _ in 0..TRIES_MAX {
         let deadline = deadline();
         let mut transaction = node.begin(Consistency::Strong, deadline).await?;
@@ -192,7 +193,7 @@ async fn switch_catalog(
             catalog_store::put_history(&mut transaction, database, &switch.catalog, node.runtime().now_micros());
         }
         catalog_store::put_pending(&mut transaction, database, &switch.pending);
-        match transaction.commit(CommitOptions::default(), deadline).await {
+        match transaction.commit_with_ticket(CommitOptions::default(), &mut ticket, deadline).await {
             Ok(_) => return Ok(()),
             Err(vivarium_consensus::Error::Conflict | vivarium_consensus::Error::UnknownOutcome) => {}
             Err(other) => return Err(other.into()),
