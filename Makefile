@@ -42,7 +42,7 @@ $(LAST_BINARY):
 ROUNDS ?= 500
 worlds: ## ROUNDS=500: over 100,000 random operations, without and with access rules, against a model and a twin database
 	VIVARIUM_DIFFERENTIAL_ROUNDS=$(ROUNDS) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture answers_are
-	VIVARIUM_DIFFERENTIAL_ROUNDS=$$((($(ROUNDS) + 3) / 4)) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture access::
+	VIVARIUM_DIFFERENTIAL_ROUNDS=$$((($(ROUNDS) + 2) / 3)) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture access::
 
 MINUTES ?= 10
 fuzz: ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure
