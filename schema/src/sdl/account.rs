@@ -4,9 +4,9 @@ use super::directive::DirectiveUse;
 use super::ids::Ids;
 use super::report::Report;
 use super::shape::Shapes;
-use crate::access::{Coverage, PUBLIC, Roles, USER};
+use crate::access::{self, Coverage, PUBLIC, Roles, USER};
 use crate::catalog::AccessOperation::{Create, Update};
-use crate::catalog::{Account, Catalog, Collection, Field, FieldKind, Scalar};
+use crate::catalog::{Account, Catalog, Collection, Field, FieldKind, Rule, Scalar};
 use vivarium_storage::FieldId;
 
 /// The account collection, if one is declared.
@@ -39,6 +39,22 @@ pub(super) fn check_escalation(catalog: &Catalog, shapes: &Shapes<'_>, report: &
     let shape = shapes.objects.iter().find(|shape| *shape.name == *users.name).expect("the collection was declared");
     for (field, written) in users.fields.iter().zip(&shape.fields) {
         let is = |id: Option<FieldId>| id == Some(field.id);
+        if is(account.login)
+            && account.verified.is_none()
+            && field.kind == FieldKind::Scalar(Scalar::Email)
+            && any_user.coverage(&users.rules, Create) != Coverage::None
+            && catalog
+                .rules()
+                .flat_map(Rule::conditions)
+                .flat_map(access::parameters)
+                .any(|used| used == format!("$user.{}", field.name))
+        {
+            let message = format!(
+                "A rule trusts $user.{}, but users can sign up with any address: add verified: \"FIELD\" to @account.",
+                field.name
+            );
+            report.add(written.name.location(), "access-escalation", message);
+        }
         let purpose = if is(account.role) {
             "holds their roles"
         } else if is(account.subject) {

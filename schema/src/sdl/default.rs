@@ -39,7 +39,7 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
             report.add(
                 each.place(""),
                 "behaviour-conflict",
-                format!("{name} is required, so it must be given: remove @readOnly."),
+                format!("{name} is required, so it must be given: remove @readOnly. To let users set it only once, write @access(to: [CREATE, READ])."),
             );
         }
         return;

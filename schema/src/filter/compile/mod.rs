@@ -320,7 +320,13 @@ impl<'a> Compiler<'a> {
         let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
         let fields: &Fields = fields;
         if fields.is_empty() && self.empty == EmptyConditions::Refused {
-            return Err(self.failure("The filter is empty: give a condition, or leave the filter out."));
+            return Err(self.failure(match self.source {
+                Source::Client => "The filter is empty: give a condition, or leave the filter out.",
+                // Leaving it out would open more.
+                Source::Rule | Source::RuleTemplate => {
+                    "The filter is empty: give a condition. For `none: {}`, write count: { eq: 0 }."
+                }
+            }));
         }
         let mut compiled = Vec::with_capacity(fields.len());
         for (name, value) in fields {

@@ -9,4 +9,5 @@ mod reads;
 mod requests;
 mod role_api;
 mod schema_change;
+mod teams;
 mod writes;

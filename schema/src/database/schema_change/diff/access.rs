@@ -1,7 +1,7 @@
 //! What a schema change opens and closes. Neither counts as breaking: closing access must never need `--force`.
 
 use super::{Differ, Safety};
-use crate::access::Grant;
+use crate::access::{Grant, PUBLIC};
 use crate::catalog::{Catalog, Rule};
 
 impl Differ<'_> {
@@ -25,7 +25,7 @@ pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String
     }
     for collection in &next.collections {
         let known = previous.collection(collection.id);
-        let sentences = compare(known.map_or(&[], |known| &known.rules), &collection.rules);
+        let sentences = compare(None, known.map_or(&[], |known| &known.rules), &collection.rules);
         changes.extend(sentences.map(|sentence| (collection.name.clone(), sentence)));
         for field in &collection.fields {
             // A field whose values are converted has a new ID.
@@ -34,7 +34,7 @@ pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String
             let mut sentences = Vec::new();
             if !field.rules.is_empty() {
                 sentences.extend(before.is_empty().then(|| "Closes the field, except for its own rules.".to_owned()));
-                sentences.extend(compare(before, &field.rules));
+                sentences.extend(compare(Some(&field.name), before, &field.rules));
             } else if !before.is_empty() || old.is_none() && known.is_some() && !collection.rules.is_empty() {
                 sentences.push(format!("Opens the field to every caller that the rules of {} admit.", collection.name));
             }
@@ -46,8 +46,8 @@ pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String
     changes
 }
 
-fn compare(before: &[Rule], after: &[Rule]) -> impl Iterator<Item = String> + use<> {
-    let (before, after) = (Grant::of("", None, before), Grant::of("", None, after));
+fn compare(field: Option<&str>, before: &[Rule], after: &[Rule]) -> impl Iterator<Item = String> + use<> {
+    let (before, after) = (Grant::of("", field, before), Grant::of("", field, after));
     describe("Closes", &before, &after).into_iter().chain(describe("Opens", &after, &before))
 }
 
@@ -56,7 +56,8 @@ fn describe(verb: &str, grants: &[Grant], others: &[Grant]) -> Vec<String> {
     let changed: Vec<&Grant> = grants.iter().filter(|grant| !others.contains(grant)).collect();
     let sentence = |group: &[&Grant]| {
         let operations: Vec<&str> = group.iter().map(|grant| grant.operation.name()).collect();
-        let Grant { role, filter, check, .. } = group[0];
+        let Grant { role, field, filter, check, .. } = group[0];
+        let role = if field.is_some() && role == PUBLIC { "the callers that the type admits" } else { role };
         let filter = filter.as_ref().map(|filter| format!(" where {filter}")).unwrap_or_default();
         let check = check.as_ref().map(|check| format!(" with the check {check}")).unwrap_or_default();
         format!("{verb} {} to {role}{filter}{check}.", operations.join(", "))
