@@ -25,4 +25,5 @@ done
 for workload in append bank register set index pagination unique relation counter schema import; do
   "$sim" run --reports --profile mix --seeds 8 --time 10s --workload "$workload" --images 20 --budget-s 12
 done
+"$sim" marks --reports --workload access --seeds 12 --time 10s --images 10 --budget-s 30
 "$sim" mutants --max-seeds 100

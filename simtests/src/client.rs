@@ -160,13 +160,16 @@ impl Client {
     /// Does the steps of one client.
     pub async fn run(mut self, steps: Vec<Step>) {
         let begun = Duration::from_micros(trace::micros());
-        for step in steps {
+        for mut step in steps {
             let worked = Duration::from_micros(trace::micros()) - begun;
             let quiet = Duration::from_millis(step.at_ms).saturating_sub(worked);
             if !quiet.is_zero() {
                 sleep(quiet).await;
             }
             sleep(Duration::from_micros(step.pause_micros)).await;
+            if let Action::Access(task) = &mut step.action {
+                self.shared.with_history(|history| task.resolve(history));
+            }
             match step.sent {
                 Sent::Once => self.walk(step).await,
                 // A repetition must be answered as the first one was, whether that answer arrived or not.

@@ -171,7 +171,8 @@ impl History {
         let last = |call: &Call| call.ended.unwrap_or(call.begun).order;
         history.order = history.calls.iter().map(last).max().unwrap_or(0);
         let names_none = |call: &Call| {
-            matches!(call.end, End::Done { version: None, .. }) || matches!(call.action, Action::Import(_))
+            matches!(call.end, End::Done { version: None, .. })
+                || matches!(call.action, Action::Import(_) | Action::Access(_))
         };
         history.forgets_versions = history.calls.iter().any(names_none);
         Ok(history)

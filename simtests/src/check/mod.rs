@@ -1,5 +1,6 @@
 //! The checkers, and the violations that they report.
 
+pub mod access;
 pub mod certificate;
 pub mod content;
 pub mod dump;
@@ -27,7 +28,8 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 20] = [
+pub const CHECKERS: [&str; 21] = [
+    "access",
     "bank",
     "certificate",
     "counter",

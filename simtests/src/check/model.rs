@@ -138,7 +138,7 @@ impl State {
                 self.schema = next;
                 Ok(Answer::Data(answer))
             }
-            Action::Import(_) => unreachable!("versions are forgotten where there are imports"),
+            Action::Import(_) | Action::Access(_) => unreachable!("these workloads run without the certificate"),
             _ if action.is_mutation() => {
                 let mut next = self.clone();
                 let answer = next.write(action)?;

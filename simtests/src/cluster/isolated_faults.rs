@@ -127,7 +127,7 @@ impl Cluster {
         self.members.iter().filter_map(|index| self.slots[*index].machine.status()).map(|status| status.term).max()
     }
 
-    async fn poll_for(&mut self, time: Duration) -> Result<(), Violation> {
+    pub(super) async fn poll_for(&mut self, time: Duration) -> Result<(), Violation> {
         let until = now() + time;
         while now() < until {
             sleep(POLL_INTERVAL).await;

@@ -6,6 +6,7 @@ mod heal;
 mod images;
 mod inject;
 mod isolated_faults;
+mod isolated_revocation;
 mod lost_majority;
 mod membership;
 mod set_up;
@@ -153,6 +154,7 @@ impl Cluster {
         self.probe("healed", &self.members.clone()).await?;
         self.inject_isolated_faults().await?;
         self.abandon_schema_change().await?;
+        self.revoke_behind_partition().await?;
         timeline::stage("audit");
         self.audit().await?;
         self.check_resources().await?;

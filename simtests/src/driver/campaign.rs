@@ -124,7 +124,11 @@ pub fn marks(run: &Run) -> Result<bool, String> {
     for (name, count) in &totals.marks {
         print_info(&format!("{count:>10}  {name}"));
     }
-    let known = marks::required(run.scenario.profile, run.seeds);
+    let known = run
+        .scenario
+        .workload
+        .and_then(marks::of_workload)
+        .unwrap_or_else(|| marks::required(run.scenario.profile, run.seeds));
     let missed: Vec<_> = known.iter().filter(|name| !totals.marks.contains_key(*name)).collect();
     for name in &missed {
         print_info(&format!("     never  {name}"));

@@ -1,6 +1,7 @@
 //! Coverage marks: which `runtime::sometimes` sites the runs of a profile must reach. marks.toml lists every site.
 
 use crate::plan::Profile;
+use crate::workload::Workload;
 use std::collections::BTreeMap;
 
 /// From this many swarm runs on, the rarest marks are required too.
@@ -21,6 +22,11 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
     };
     let groups = groups();
     names.iter().flat_map(|name| groups[*name].clone()).collect()
+}
+
+/// The marks of a workload that has a group of its own. They replace those of the profile.
+pub(super) fn of_workload(workload: Workload) -> Option<Vec<String>> {
+    groups().remove(&workload.word())
 }
 
 fn groups() -> BTreeMap<String, Vec<String>> {

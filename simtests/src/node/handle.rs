@@ -4,7 +4,7 @@ use super::{ANSWER_TIME_MAX, RETRY};
 use crate::check::replica::Dump;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
-use crate::workload::{Action, ReadOptions, Reply, Workload};
+use crate::workload::{Action, ReadOptions, Reply, Workload, access};
 use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
@@ -18,6 +18,7 @@ use vivarium_storage::Version;
 pub(super) enum NodeRequest {
     Execute(Box<Request>, oneshot::Sender<Response>),
     Import(BulkBatch, oneshot::Sender<Reply>),
+    Access(access::Task, Box<Request>, oneshot::Sender<Reply>),
     Verify(oneshot::Sender<Result<VerifyReport, String>>),
     Declare(oneshot::Sender<Result<(), String>>),
     Schema(oneshot::Sender<Result<String, String>>),
@@ -105,7 +106,11 @@ impl NodeHandle {
             };
             return self.ask(|answer| NodeRequest::Import(batch, answer)).await.map(Ok);
         }
-        self.execute(request(action, key, asked)).await
+        let request = request(action, key, asked);
+        if let Action::Access(task) = action {
+            return self.ask(|answer| NodeRequest::Access(task.clone(), Box::new(request), answer)).await.map(Ok);
+        }
+        self.execute(request).await
     }
 
     /// The schema that is declared. `None` when no answer came.

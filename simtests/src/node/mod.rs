@@ -2,6 +2,7 @@
 //!
 //! The node dies with its simulated machine; the handle then returns no responses.
 
+mod access;
 mod handle;
 
 pub use handle::{AdminResult, NodeHandle};
@@ -197,6 +198,9 @@ async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot:
                 }
                 NodeRequest::Import(batch, answer) => {
                     let _ = answer.send(import(&database, &batch).await);
+                }
+                NodeRequest::Access(task, request, answer) => {
+                    let _ = answer.send(Box::pin(access::run(&database, &task, *request)).await);
                 }
                 NodeRequest::Verify(answer) => {
                     let _ = answer.send(database.verify().await.map_err(|error| error.to_string()));

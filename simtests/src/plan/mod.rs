@@ -210,7 +210,7 @@ impl Plan {
             profile => profile,
         };
         let workload = match options.workload {
-            None if is_swarm => *rng.pick(<Workload as clap::ValueEnum>::value_variants()),
+            None if is_swarm => *rng.pick(&Workload::of_swarm()),
             given => given.unwrap_or_default(),
         };
         let bursts = Bursts::draw(options.time_s, &mut Rng::stream(seed, "rhythm"));
@@ -254,9 +254,9 @@ impl Plan {
         }
     }
 
-    /// True when versions that answers name are forgotten: those of imports name none.
+    /// True when versions that answers name are forgotten: those of imports and of `access` name none.
     pub fn forgets_versions(&self) -> bool {
-        self.black_box || self.knobs.workload == Workload::Import
+        self.black_box || matches!(self.knobs.workload, Workload::Import | Workload::Access)
     }
 
     /// True when wall clocks jump in the run.
@@ -403,7 +403,7 @@ mod tests {
     #[test]
     fn a_swarm_has_one_of_everything() {
         let plans: Vec<Plan> = (0..300).map(|seed| Plan::draw(seed, &of(Profile::Swarm))).collect();
-        for workload in <Workload as clap::ValueEnum>::value_variants() {
+        for workload in &Workload::of_swarm() {
             assert!(plans.iter().any(|plan| plan.knobs.workload == *workload), "{workload:?}");
         }
         for nodes in 1..=7 {

@@ -2,6 +2,7 @@
 //!
 //! The documents are few and everything else is a variable, so that the plan cache is used as an application uses it.
 
+use super::access;
 use super::import;
 use super::rows::Operation;
 use super::schema_change;
@@ -177,6 +178,7 @@ pub enum Action {
     Schema(schema_change::Task),
     #[serde(rename = "town")]
     Import(import::Task),
+    Access(access::Task),
 }
 
 impl Action {
@@ -186,6 +188,7 @@ impl Action {
             Action::Rows(operation) => operation.writes(),
             Action::Schema(task) => task.writes(),
             Action::Import(task) => task.writes(),
+            Action::Access(task) => task.writes(),
             _ => self.document().starts_with("mutation"),
         }
     }
@@ -228,6 +231,7 @@ impl Action {
             Action::Schema(schema_change::Task::Declare(declaration)) => format!("Declare {:?}", declaration.toggles),
             Action::Schema(task) => format!("{} needs {:?}", word(task), task.needs()),
             Action::Import(task) => task.kind(),
+            Action::Access(task) => task.kind(),
             _ => word(self),
         }
     }
@@ -258,6 +262,7 @@ impl Action {
             Action::Rows(operation) => return Cow::Owned(operation.document()),
             Action::Schema(task) => return task.document(),
             Action::Import(task) => return task.document(),
+            Action::Access(task) => task.document(),
             Action::CreateItem { .. } => concat!(
                 "mutation($data: ItemCreate!) { createItem(data: $data) { item { ",
                 item_parts!(),
@@ -359,6 +364,7 @@ impl Action {
             Action::Rows(operation) => operation.variables(),
             Action::Schema(task) => task.variables(),
             Action::Import(task) => task.variables(),
+            Action::Access(task) => task.variables(),
         }
     }
 }

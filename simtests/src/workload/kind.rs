@@ -4,7 +4,9 @@ use super::rows::filter::OrderKey;
 use super::rows::table::Table;
 use super::rows::{self, NewRow, Operation, Query};
 use super::task::{Part, Task};
-use super::{Action, Freshness, Sent, Step, counter, import, index, pagination, relation, schema_change, unique};
+use super::{
+    Action, Freshness, Sent, Step, access, counter, import, index, pagination, relation, schema_change, unique,
+};
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
@@ -60,9 +62,20 @@ pub enum Workload {
     Schema,
     /// Files that are imported, and imported again.
     Import,
+    /// Keys, sessions, roles and rules that are revoked while they are in use.
+    Access,
 }
 
 impl Workload {
+    /// The workloads that the swarm draws from. Adding one would change the plan of every seed.
+    pub fn of_swarm() -> Vec<Workload> {
+        <Workload as clap::ValueEnum>::value_variants()
+            .iter()
+            .copied()
+            .filter(|workload| *workload != Workload::Access)
+            .collect()
+    }
+
     /// Its name on the command line.
     pub fn word(self) -> String {
         clap::ValueEnum::to_possible_value(&self).map(|value| value.get_name().to_owned()).unwrap_or_default()
@@ -74,6 +87,7 @@ impl Workload {
             Workload::Mixed => super::SCHEMA,
             Workload::Schema => schema_change::SCHEMA,
             Workload::Import => import::SCHEMA,
+            Workload::Access => access::SCHEMA,
             Workload::Append | Workload::Bank | Workload::Register | Workload::Set => include_str!("tasks.graphql"),
             _ => rows::SCHEMA,
         }
@@ -100,6 +114,7 @@ impl Workload {
                 Workload::Counter => Action::Rows(counter::draw(client, number, rng)),
                 Workload::Schema => Action::Schema(schema_change::draw(client, number, rng)),
                 Workload::Import => Action::Import(import::draw(client, number, rng)),
+                Workload::Access => Action::Access(access::draw(rng)),
             };
             // The first client creates the initial data.
             let later = if client > 1 && number == 1 { SET_UP_MICROS } else { 0 };
@@ -110,7 +125,9 @@ impl Workload {
             let often = [Sent::Once, Sent::Once, Sent::Once, Sent::Again, Sent::Twice];
             let repeats = key.is_some() && action.declares().is_none();
             let sent = if repeats { *rng.pick(&often) } else { Sent::Once };
-            Step { pause_micros, at_ms: 0, key, sent, freshness: Freshness::Newest, action }
+            let freshness =
+                if self == Workload::Access && key.is_none() { Freshness::draw(rng) } else { Freshness::Newest };
+            Step { pause_micros, at_ms: 0, key, sent, freshness, action }
         };
         let mut steps: Vec<Step> = (1..).zip(all).map(step).collect();
         if matches!(self, Workload::Counter | Workload::Schema) {
@@ -134,6 +151,7 @@ impl Workload {
                 Action::Schema(schema_change::Task::Create { name: format!("probe{number}"), said })
             }
             Workload::Import => Action::Import(import::Task::probe(number)),
+            Workload::Access => Action::Access(access::Task::Probe),
             _ => {
                 let rows = vec![NewRow::new(format!("probe{number}"), [])];
                 Action::Rows(Operation::of(vec![rows::Part::Create { of: Table::Gate, rows }]))
@@ -152,6 +170,7 @@ impl Workload {
                 Action::Schema(schema_change::Task::List { least, renamed, extra, worth, rate, several })
             }
             Workload::Import => Action::Import(import::Task::read_probe()),
+            Workload::Access => Action::Access(access::Task::List),
             _ => {
                 let order = vec![OrderKey::up("name")];
                 let some = Query { of: Table::Gate, first: 1, counted: true, order, filter: None, below: None };

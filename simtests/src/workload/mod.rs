@@ -2,6 +2,7 @@
 //!
 //! Steps are drawn before the run and independently of what was written, so many of them are refused: that is checked too.
 
+pub mod access;
 mod action;
 mod counter;
 mod freshness;

@@ -6,7 +6,7 @@ use super::rows::filter::OrderKey;
 use super::rows::table::Table;
 use super::rows::{self, Operation, Query, Walk, WalkDirection};
 use super::task::{Part, Task};
-use super::{Action, Workload, import};
+use super::{Action, Workload, access, import};
 use crate::history::{Call, History};
 use std::collections::BTreeSet;
 
@@ -40,6 +40,7 @@ impl Workload {
             }
             Workload::Counter => return read_tables(&[Table::Counter, Table::Tick]),
             Workload::Import => return tenants(past),
+            Workload::Access => return access::overview(past),
             Workload::Append => transactions(past),
             Workload::Bank => vec![Task::ReadAccounts, Task::ReadAccountsByBalance],
             Workload::Register => registers(past),

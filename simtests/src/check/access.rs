@@ -1,0 +1,90 @@
+//! The checker of the workload `access`: a grant works from its acknowledgement until its revocation begins, no call
+//! that begins after an acknowledged revocation succeeds (a stale read: 10 s after), and no write commits after one.
+
+use super::Violation;
+use crate::history::{Call, End, History};
+use crate::workload::Action;
+use crate::workload::access::{Grant, Task, Usage};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use vivarium_storage::runtime::sometimes;
+
+/// How long after a revocation a stale read may still succeed.
+pub const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
+
+/// Checks all calls of this workload.
+///
+/// # Errors
+/// The first violation.
+pub fn check(history: &History) -> Result<(), Violation> {
+    // Forced recovery takes acknowledgements back, and nothing is known of such a grant.
+    let issued: BTreeSet<String> = history.calls.iter().filter_map(Grant::issued_by).map(|grant| grant.name).collect();
+    let mut revocations: BTreeMap<&str, Vec<&Call>> = issued.iter().map(|name| (name.as_str(), Vec::new())).collect();
+    for call in &history.calls {
+        if let Action::Access(Task::Use(Usage::Revoke, grant)) = &call.action
+            && let Some(calls) = revocations.get_mut(grant.name.as_str())
+        {
+            calls.push(call);
+        }
+    }
+    for call in &history.calls {
+        let (Action::Access(task), Some(data)) = (&call.action, answer(call)) else { continue };
+        let listed = data["entries"]["nodes"].as_array().into_iter().flatten();
+        for entry in listed.chain([&data["createEntry"]["entry"]]) {
+            if let Some(revocations) = entry["grant"].as_str().and_then(|name| revocations.get(name)) {
+                check_commit(call, entry, revocations)?;
+            }
+        }
+        let Task::Use(usage, grant) = task else { continue };
+        match revocations.get(grant.name.as_str()).filter(|_| *usage != Usage::Revoke) {
+            Some(revocations) if data.is_null() => check_denied(call, grant, revocations)?,
+            Some(revocations) => check_allowed(call, grant, revocations)?,
+            None => {}
+        }
+    }
+    Ok(())
+}
+
+fn check_commit(call: &Call, entry: &Value, revocations: &[&Call]) -> Result<(), Violation> {
+    let version = entry["_meta"]["version"].as_str().and_then(|text| text.parse::<u64>().ok());
+    let version = version.ok_or_else(|| Violation::new("workload", "no-version", entry.to_string()))?;
+    for revocation in revocations {
+        if let Some(revoked) = answer(revocation).and_then(Value::as_u64).filter(|revoked| *revoked < version) {
+            let detail = format!("grant {} wrote at {version}, and was revoked by {revoked}", entry["grant"]);
+            return Err(Violation::new("access", "commit-after-revocation", detail).about([*revocation, call]));
+        }
+    }
+    Ok(())
+}
+
+fn check_denied(call: &Call, grant: &Grant, revocations: &[&Call]) -> Result<(), Violation> {
+    if revocations.iter().any(|revocation| call.ended.is_some_and(|ended| revocation.begun.order < ended.order)) {
+        sometimes("a revoked grant is denied");
+        return Ok(());
+    }
+    let detail = format!("grant {} ({:?}) was denied, and no revocation had begun", grant.name, grant.kind);
+    Err(Violation::new("access", "wrongly-denied", detail).about([call]))
+}
+
+fn check_allowed(call: &Call, grant: &Grant, revocations: &[&Call]) -> Result<(), Violation> {
+    for revocation in revocations.iter().filter(|revocation| answer(revocation).is_some()) {
+        let Some(acknowledged) = revocation.ended.filter(|ended| ended.order < call.begun.order) else { continue };
+        let lag = Duration::from_micros(call.begun.micros.saturating_sub(acknowledged.micros));
+        let bound = call.asked.bound_ms.map_or(Duration::MAX, Duration::from_millis).min(REVOCATION_LAG_MAX);
+        if !call.asked.stale || lag > bound {
+            let class = if call.asked.stale { "stale-beyond-bound" } else { "allowed-after-revocation" };
+            let detail = format!("grant {} ({:?}) still worked {lag:?} after its revocation", grant.name, grant.kind);
+            return Err(Violation::new("access", class, detail).about([*revocation, call]));
+        }
+        sometimes("a stale read succeeds shortly after a revocation");
+    }
+    Ok(())
+}
+
+fn answer(call: &Call) -> Option<&Value> {
+    match &call.end {
+        End::Done { reply, .. } => Some(&reply.data),
+        _ => None,
+    }
+}

@@ -1,0 +1,139 @@
+//! Runs the tasks of the workload `access` on a node, as the server's routes would.
+
+use crate::workload::Reply;
+use crate::workload::access::{Grant, GrantKind, Task, Usage};
+use madsim::time::timeout;
+use serde_json::{Value, json};
+use std::time::Duration;
+use vivarium_consensus::Consistency;
+use vivarium_schema::auth::{Expiry, NewKey, Scope, Secret, SignedUp, Token};
+use vivarium_schema::database::{ApplyOptions, Error};
+use vivarium_schema::{Abort, Code, Database, Request, Session};
+use vivarium_storage::runtime::now;
+use vivarium_storage::{DatabaseId, Version};
+
+/// For all transactions of one task together.
+const TASK_TIME_MAX: Duration = Duration::from_secs(35);
+/// Added to a database's id, this names its revocation marker (docs/format.md, "Credentials").
+const REVOCATION_MARKER: u32 = 1 << 30;
+/// How a caller without the right is refused: its token is invalid, or its API has no entries.
+const DENIALS: [&str; 2] = ["UNAUTHENTICATED", "GRAPHQL_VALIDATION_FAILED"];
+
+/// The code and message of an error.
+struct TaskError(String, String);
+
+impl TaskError {
+    fn unknown(reason: impl ToString) -> TaskError {
+        TaskError("UNAVAILABLE".into(), reason.to_string())
+    }
+}
+
+impl From<Abort> for TaskError {
+    fn from(abort: Abort) -> TaskError {
+        let failure = abort.into_failure();
+        TaskError(json!(failure.code).as_str().unwrap_or_default().to_owned(), failure.message)
+    }
+}
+
+/// `request` is the task's GraphQL operation, if it has one.
+pub(super) async fn run(database: &Database, task: &Task, request: Request) -> Reply {
+    let answer = async {
+        match task {
+            Task::Issue(kind) => Ok(json!(issue(database, *kind).await?)),
+            Task::Use(Usage::Revoke, grant) => Ok(json!(revoke(database, grant).await?)),
+            Task::Use(usage, grant) => use_grant(database, *usage, grant, request).await,
+            Task::Probe | Task::List => Ok(execute(database, request, &Session::admin()).await?.data),
+            Task::UseRecent(..) => unreachable!("the client has chosen a grant"),
+        }
+    };
+    match timeout(TASK_TIME_MAX, answer).await.unwrap_or_else(|elapsed| Err(TaskError::unknown(elapsed))) {
+        Ok(data) => Reply { data, errors: Vec::new(), version: None },
+        Err(TaskError(code, message)) => Reply { data: Value::Null, errors: vec![(code, message)], version: None },
+    }
+}
+
+async fn use_grant(database: &Database, usage: Usage, grant: &Grant, mut request: Request) -> Result<Value, TaskError> {
+    request.idempotency_key.take_if(|_| usage == Usage::Write);
+    request.at_least = (usage == Usage::ReadAtLeast).then_some(Version(1));
+    match execute(database, request, &session(grant)).await {
+        Err(TaskError(code, _)) if DENIALS.contains(&code.as_str()) => Ok(Value::Null),
+        reply => Ok(reply?.data),
+    }
+}
+
+async fn issue(database: &Database, kind: GrantKind) -> Result<Grant, TaskError> {
+    let name = format!("g{:x}", database.node().runtime().random());
+    let token = if matches!(kind, GrantKind::Key | GrantKind::Rule) {
+        ignore(create_key(database, Scope::Cluster, "root", "admin").await, Code::UniqueViolation)?;
+        let role = if kind == GrantKind::Rule { &name } else { "member" };
+        create_key(database, Scope::Database, &name, role).await?
+    } else {
+        match database.sign_up(&name, &Secret::new("hash".into()), None).await? {
+            SignedUp::SignedIn(signed_in) => signed_in.token,
+            SignedUp::Pending(_) => unreachable!("the schema does not verify logins"),
+        }
+    };
+    if kind == GrantKind::Rule {
+        edit_schema(database, "role: [", &format!("role: [\"{name}\", ")).await?;
+    }
+    Ok(Grant { kind, name, token: token.expose().to_owned() })
+}
+
+/// Revokes a grant, unless it is revoked already. Returns the revocation's version, or a later one.
+async fn revoke(database: &Database, grant: &Grant) -> Result<Version, TaskError> {
+    let (admin, name) = (Session::admin(), &grant.name);
+    let user = format!("where: {{ name: {{ eq: \"{name}\" }} }}");
+    match grant.kind {
+        GrantKind::Key => ignore(database.revoke_key(&admin, Scope::Database, name).await, Code::NotFound)?,
+        GrantKind::Session => ignore(database.sign_out(&session(grant)).await, Code::Unauthenticated)?,
+        GrantKind::Block => ignore(database.block_user(&admin, name).await, Code::NotFound)?,
+        GrantKind::User => return mutate(database, &format!("deleteUsers({user})")).await,
+        GrantKind::Role => return mutate(database, &format!("updateUsers({user}, data: {{ role: null }})")).await,
+        GrantKind::Rule => edit_schema(database, &format!("\"{name}\", "), "").await?,
+    }
+    // The snapshot's own version would hide a write that commits right after the revocation.
+    let cell = DatabaseId(database.id().0 + if grant.kind == GrantKind::Rule { 0 } else { REVOCATION_MARKER });
+    let transaction = database.node().begin(Consistency::Strong, now() + TASK_TIME_MAX).await.map_err(Abort::from)?;
+    Ok(transaction.peek_catalog_version(cell))
+}
+
+async fn create_key(database: &Database, scope: Scope, name: &str, role: &str) -> Result<Secret, Abort> {
+    let new = NewKey { name: name.into(), roles: [role.into()].into(), expiry: Expiry::Default };
+    Ok(database.create_key(&Session::admin(), scope, new).await?.token)
+}
+
+/// Replaces a piece of the schema's text, without undoing a concurrent edit.
+async fn edit_schema(database: &Database, from: &str, to: &str) -> Result<(), TaskError> {
+    loop {
+        let (sdl, version) = database.schema().await.map_err(TaskError::unknown)?;
+        let options = ApplyOptions { force: true, expected_version: Some(version), ..ApplyOptions::default() };
+        match database.apply_schema(&sdl.replace(from, to), options).await {
+            Err(Error::VersionMismatch { .. }) => {}
+            applied => return applied.map(drop).map_err(TaskError::unknown),
+        }
+    }
+}
+
+async fn mutate(database: &Database, field: &str) -> Result<Version, TaskError> {
+    let request = Request { query: format!("mutation {{ {field} {{ affectedCount }} }}"), ..Request::default() };
+    Ok(Version(execute(database, request, &Session::admin()).await?.version.expect("a mutation has a version")))
+}
+
+async fn execute(database: &Database, request: Request, session: &Session) -> Result<Reply, TaskError> {
+    let response = database.execute(request, session).await;
+    let mut reply =
+        Reply::parse(&response.body, response.version.map(|version| version.0)).expect("a response is JSON");
+    reply.errors.pop().map_or(Ok(reply), |(code, message)| Err(TaskError(code, message)))
+}
+
+fn session(grant: &Grant) -> Session {
+    Session::token(Token::parse(&grant.token).expect("a node issued the token"))
+}
+
+/// Accepts the refusal that means that an earlier call has done the work.
+fn ignore<T>(result: Result<T, Abort>, code: Code) -> Result<(), Abort> {
+    match result {
+        Err(Abort::Failed(failure)) if failure.code == code => Ok(()),
+        result => result.map(drop),
+    }
+}

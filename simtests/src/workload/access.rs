@@ -1,0 +1,154 @@
+//! The workload `access`: clients issue grants, read and write with them, and revoke them.
+//!
+//! A grant is a token with the right to use entries. Every attempt to issue one makes a new one, and a revoked grant
+//! never returns, so late and duplicated requests need no special handling.
+
+use super::Action;
+use super::action::word;
+use crate::history::{Call, End, History};
+use crate::rng::Rng;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// The schema that it begins with.
+pub const SCHEMA: &str = include_str!("access.graphql");
+
+/// How a grant is revoked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum GrantKind {
+    /// An API key is revoked.
+    Key,
+    /// A session signs out.
+    Session,
+    /// A user is blocked.
+    Block,
+    /// A user's record is deleted.
+    User,
+    /// A user loses its role.
+    Role,
+    /// A key's role is removed from the schema's rule.
+    Rule,
+}
+
+/// An issued grant.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Grant {
+    /// How it is revoked.
+    pub kind: GrantKind,
+    /// The unique name of its key or user.
+    pub name: String,
+    /// Its bearer token.
+    pub token: String,
+}
+
+/// What a client does with a grant. A denied read or write is answered with null `data`, not as an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Usage {
+    /// Counts the entries.
+    Read,
+    /// The same with a minimum version that every node has.
+    ReadAtLeast,
+    /// Creates an entry.
+    Write,
+    /// The same under an idempotency key, so that a repetition may be a replay.
+    IdempotentWrite,
+    /// Revokes it. `data` is a version by which the revocation was committed.
+    Revoke,
+}
+
+/// One step.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Task {
+    /// Issues a grant, which is the answer's `data`.
+    Issue(GrantKind),
+    /// In plans: uses the grant that is this many places before the newest when the step begins.
+    UseRecent(Usage, usize),
+    /// Uses a grant.
+    Use(Usage, Grant),
+    /// An admin creates an entry.
+    Probe,
+    /// An admin lists the entries that grants have created.
+    List,
+}
+
+impl GrantKind {
+    /// All kinds.
+    pub const ALL: [GrantKind; 6] = [Self::Key, Self::Session, Self::Block, Self::User, Self::Role, Self::Rule];
+}
+
+impl Grant {
+    /// The grant that a call was issued, if any.
+    pub fn issued_by(call: &Call) -> Option<Grant> {
+        let (Action::Access(Task::Issue(_)), End::Done { reply, .. }) = (&call.action, &call.end) else { return None };
+        Grant::deserialize(&reply.data).ok()
+    }
+}
+
+impl Task {
+    /// Chooses the grant of a planned step. While there is none, the step issues one.
+    pub fn resolve(&mut self, history: &History) {
+        if let Task::UseRecent(usage, back) = *self {
+            let grant = history.calls.iter().rev().filter_map(Grant::issued_by).take(back + 1).last();
+            *self = grant.map_or(Task::Issue(GrantKind::Session), |grant| Task::Use(usage, grant));
+        }
+    }
+
+    pub(super) fn writes(&self) -> bool {
+        match self {
+            Task::UseRecent(usage, _) | Task::Use(usage, _) => !matches!(usage, Usage::Read | Usage::ReadAtLeast),
+            Task::Issue(_) | Task::Probe => true,
+            Task::List => false,
+        }
+    }
+
+    pub(super) fn kind(&self) -> String {
+        match self {
+            Task::Issue(kind) => format!("Issue {kind:?}"),
+            Task::Use(usage, grant) => format!("{usage:?} {:?}", grant.kind),
+            _ => word(self),
+        }
+    }
+
+    /// Empty for the tasks that are not GraphQL operations.
+    pub(super) fn document(&self) -> &'static str {
+        match self {
+            Task::Issue(_) | Task::UseRecent(..) | Task::Use(Usage::Revoke, _) => "",
+            Task::Use(Usage::Read | Usage::ReadAtLeast, _) => "query { entries { totalCount } }",
+            Task::Use(Usage::Write | Usage::IdempotentWrite, _) | Task::Probe => {
+                "mutation($grant: String! = \"\") { createEntry(data: { grant: $grant }) { entry { grant _meta { version } } } }"
+            }
+            Task::List => {
+                "query { entries(where: { grant: { ne: \"\" } }, first: 1000) { nodes { grant _meta { version } } } }"
+            }
+        }
+    }
+
+    pub(super) fn variables(&self) -> Value {
+        match self {
+            Task::Use(Usage::Write | Usage::IdempotentWrite, grant) => json!({ "grant": grant.name }),
+            _ => json!({}),
+        }
+    }
+}
+
+/// Most steps use the newest grant, so that writes race with its revocation.
+pub(super) fn draw(rng: &mut Rng) -> Task {
+    let usage = match rng.below(16) {
+        0..=2 => return Task::Issue(*rng.pick(&GrantKind::ALL)),
+        3..=4 => Usage::Revoke,
+        5..=8 => Usage::Write,
+        9..=10 => Usage::IdempotentWrite,
+        11 => Usage::ReadAtLeast,
+        _ => Usage::Read,
+    };
+    Task::UseRecent(usage, *rng.pick(&[0, 0, 0, 0, 1, 1, 2, 5]))
+}
+
+/// Reads with every grant of a history, and lists the entries.
+pub(super) fn overview(past: &History) -> Vec<Action> {
+    let reads = past.calls.iter().filter_map(Grant::issued_by).map(|grant| Task::Use(Usage::Read, grant));
+    reads.chain([Task::List]).map(Action::Access).collect()
+}
