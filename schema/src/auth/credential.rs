@@ -69,7 +69,9 @@ impl Verifier<'_> {
     }
 
     pub(super) fn api_key(&mut self, digest: Digest) -> Result<Credential, Refusal> {
-        for (owner, prefix) in [(self.directory.database, "key"), (CLUSTER, "cluster-key")] {
+        // A planted bug: the keys of the first database open all others.
+        let database = if mutant("acc-32") { DatabaseId(1) } else { self.directory.database };
+        for (owner, prefix) in [(database, "key"), (CLUSTER, "cluster-key")] {
             let cell = CellKind::ApiKey.key(owner, &digest.0);
             if let Some(key) = meta::peek::<ApiKey>(self.transaction, &cell)? {
                 if key.has_expired(self.now) {

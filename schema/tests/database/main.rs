@@ -4,6 +4,7 @@
 
 mod access;
 mod api;
+mod auth;
 mod examples;
 mod fixtures;
 mod mutations;

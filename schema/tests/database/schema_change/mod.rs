@@ -2,7 +2,7 @@
 
 mod apply;
 mod auto_increment;
-mod cluster;
+pub mod cluster;
 mod conversions;
 mod online;
 mod relations;

@@ -1,0 +1,51 @@
+//! Credentials and databases on three nodes.
+
+use super::fixture::*;
+use crate::schema_change::cluster::Cluster;
+use vivarium_consensus::{Consistency, FeatureLevel};
+use vivarium_schema::auth::Scope;
+use vivarium_schema::database::Databases;
+use vivarium_schema::{Code, Session};
+use vivarium_storage::Space;
+
+#[test]
+fn changes_hold_on_every_node_and_keys_work_without_a_leader() {
+    run(async {
+        let cluster = Cluster::of(3).await;
+        let [one, two, three] =
+            [1, 2, 3].map(|node| Databases::new(cluster.nodes[&node].node().clone(), Default::default()));
+        let root = key(one.main(), Scope::Cluster, "root", "admin").await;
+        two.create(&root, "shop", Default::default()).await.unwrap();
+        let (here, there) = (one.get("shop").await.unwrap().unwrap(), three.get("shop").await.unwrap().unwrap());
+        let ci = key(&here, Scope::Database, "ci", "ci").await;
+        there.identify(&ci, Consistency::Stale).await.unwrap();
+        here.revoke_key(&root, Scope::Database, "ci").await.unwrap();
+        assert!(!accepts(&there, &ci).await);
+        for stopped in [one, two] {
+            stopped.main().node().close().await.unwrap();
+        }
+        assert!(three.main().identify_local(&root).await.unwrap().is_cluster_monitor());
+        assert_eq!(code(there.identify_local(&ci).await), Code::Unauthenticated);
+    });
+}
+
+#[test]
+fn keys_and_databases_wait_for_a_member_of_feature_level_1() {
+    run(async {
+        let mut cluster = Cluster::of(3).await;
+        let leader = cluster.leader().await;
+        let (node, older) = (cluster.nodes[&leader].node().clone(), leader % 3 + 1);
+        cluster.nodes.remove(&older).unwrap().node().close().await.unwrap();
+        until("the stopped member counts as level 1", || async {
+            let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+            transaction.put(Space::Meta, [&[0x10][..], &older.to_be_bytes()].concat().into(), vec![1, 1]);
+            commits(transaction).await && node.members_below(FeatureLevel::ACCESS_CONTROL).await.unwrap() == [older]
+        })
+        .await;
+        assert!(node.outdated_members().await.unwrap().is_empty(), "the features of level 1 stay available");
+        let (databases, admin) = (Databases::new(node, Default::default()), Session::admin());
+        let refused = databases.main().create_key(&admin, Scope::Cluster, new_key("root", "admin")).await;
+        assert!(refused.err().unwrap().into_failure().message.ends_with(&format!("not known to run on node {older}.")));
+        assert_eq!(code(databases.create(&admin, "shop", Default::default()).await), Code::PreconditionFailed);
+    });
+}

@@ -1,0 +1,67 @@
+//! JWTs that the server has verified.
+
+use super::fixture::*;
+use std::sync::Arc;
+use vivarium_schema::Session;
+use vivarium_schema::auth::{Digest, Jwt};
+
+fn claims(host: &Host, subject: &str) -> Jwt {
+    let runtime = host.node().runtime();
+    Jwt {
+        digest: Digest::of(&runtime.random().to_be_bytes()),
+        subject: subject.to_owned(),
+        roles: ["admin", "monitor", "editor"].map(str::to_owned).into(),
+        claims: Arc::default(),
+        issued_at: Some(runtime.now_micros()),
+        expires_at: runtime.now_micros() + 3_600_000_000,
+    }
+}
+
+fn issue(host: &Host, subject: &str) -> Session {
+    Session::jwt(Arc::new(claims(host, subject)))
+}
+
+#[test]
+fn a_jwt_grants_no_admin_role_follows_its_subject_and_expires() {
+    run(async {
+        let host = Host::open(USERS).await;
+        let jwt = issue(&host, "s");
+        let identity = host.identify(&jwt).await;
+        assert!(identity.principal.roles.iter().eq(["editor", "user"]) && identity.user.is_none());
+        mutate(&host.main, r#"createUser(data: { email: "a@b.c", subject: "s" })"#).await;
+        assert!(host.identify(&jwt).await.user.is_some());
+        mutate(&host.main, r#"updateUser(by: { subject: "s" }, data: { subject: "t" })"#).await;
+        assert_eq!(host.identify(&jwt).await.user, None);
+        host.travel_to(DAY / 24);
+        assert!(!host.accepts(&jwt).await);
+    });
+}
+
+#[test]
+fn signing_out_a_subject_ends_its_earlier_tokens() {
+    run(async {
+        let host = Host::open(NOTES).await;
+        let (jwt, other) = (issue(&host, "s"), issue(&host, "t"));
+        let undated = Session::jwt(Arc::new(Jwt { issued_at: None, ..claims(&host, "s") }));
+        let pending = pending_write(&host.main, &undated).await;
+        host.main.sign_out(&jwt).await.unwrap();
+        host.databases.clean_up().await.unwrap();
+        assert!(!commits(pending).await && !host.accepts(&jwt).await && !host.accepts(&undated).await);
+        assert!(host.accepts(&other).await && host.accepts(&issue(&host, "s")).await);
+        host.main.sign_out_subject(&Session::admin(), "t").await.unwrap();
+        assert!(!host.accepts(&other).await);
+    });
+}
+
+#[test]
+fn a_blocked_user_is_refused_with_new_tokens_too() {
+    run(async {
+        let host = Host::open(USERS).await;
+        mutate(&host.main, r#"createUser(data: { email: "a@b.c", subject: "s" })"#).await;
+        host.main.block_user(&Session::admin(), "s").await.unwrap();
+        host.databases.clean_up().await.unwrap();
+        assert!(!host.accepts(&issue(&host, "s")).await);
+        host.main.unblock_user(&Session::admin(), "s").await.unwrap();
+        assert!(host.accepts(&issue(&host, "s")).await);
+    });
+}
