@@ -2,7 +2,7 @@
 //!
 //! A member without a row counts as level 0. Releases of level 0 replicate these rows and never read them.
 
-use vivarium_storage::{Cell, Error, Key, Result};
+use vivarium_storage::{Cell, Error, Key, KeyRange, Result};
 
 /// The first byte of the rows' keys in [`vivarium_storage::Space::Meta`]; the node id follows, big-endian.
 const PREFIX: u8 = 0x10;
@@ -25,6 +25,11 @@ impl FeatureLevel {
     /// The key of the row with the level that a joining node must have. No member has the id 0.
     pub(crate) fn required_key() -> Key {
         FeatureLevel::key(0)
+    }
+
+    /// The keys of all rows.
+    pub(crate) fn rows() -> KeyRange {
+        KeyRange::prefix(&[PREFIX])
     }
 
     /// The key of a member's row.

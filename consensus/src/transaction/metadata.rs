@@ -3,7 +3,7 @@
 use super::{Transaction, tombstone};
 use crate::Result;
 use crate::conflict_check::uncommitted_cell;
-use crate::state_machine::{FeatureLevel, member_scan};
+use crate::state_machine::FeatureLevel;
 use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
 
 impl Transaction {
@@ -45,13 +45,14 @@ impl Transaction {
         Ok(added > removed)
     }
 
-    /// From this commit on, a node below `level` cannot join. The commit conflicts with a concurrent join.
+    /// From this commit on, a node below `level` cannot join. The commit conflicts with a concurrent change of a member's level, which a
+    /// join is too.
     ///
     /// # Errors
     /// As [`Transaction::peek`].
     pub fn require_level(&mut self, level: FeatureLevel) -> Result<()> {
         if self.required_level()? < level {
-            self.read_set.range(Space::Meta, member_scan().range);
+            self.read_set.range(Space::Meta, FeatureLevel::rows());
             self.put(Space::Meta, FeatureLevel::required_key(), level.encode());
         }
         Ok(())
