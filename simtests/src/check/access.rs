@@ -4,7 +4,7 @@
 use super::Violation;
 use crate::history::{Call, End, History};
 use crate::workload::Action;
-use crate::workload::access::{Grant, Task, Usage};
+use crate::workload::access::{Grant, GrantKind, Task, Usage};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,6 +29,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
         }
     }
     for call in &history.calls {
+        check_issue(call)?;
         let (Action::Access(task), Some(data)) = (&call.action, answer(call)) else { continue };
         let listed = data["entries"]["nodes"].as_array().into_iter().flatten();
         for entry in listed.chain([&data["createEntry"]["entry"]]) {
@@ -39,9 +40,23 @@ pub fn check(history: &History) -> Result<(), Violation> {
         let Task::Use(usage, grant) = task else { continue };
         match revocations.get(grant.name.as_str()).filter(|_| *usage != Usage::Revoke) {
             Some(revocations) if data.is_null() => check_denied(call, grant, revocations)?,
+            // The token is still valid, so its holder may learn that its own earlier write was committed. `check_commit`
+            // has shown that this is such a replay.
+            Some(_) if *usage == Usage::IdempotentWrite && matches!(grant.kind, GrantKind::Role | GrantKind::Rule) => {}
             Some(revocations) => check_allowed(call, grant, revocations)?,
             None => {}
         }
+    }
+    Ok(())
+}
+
+/// Every call draws a new name, so only its own commit can have taken that name.
+fn check_issue(call: &Call) -> Result<(), Violation> {
+    if let (Action::Access(Task::Issue(kind)), End::Refused(reply)) = (&call.action, &call.end)
+        && reply.errors.iter().any(|(code, _)| code == "UNIQUE_VIOLATION")
+    {
+        let detail = format!("a grant ({kind:?}) was committed, and then refused as a duplicate of itself");
+        return Err(Violation::new("access", "token-lost", detail).about([call]));
     }
     Ok(())
 }

@@ -11,6 +11,9 @@ use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Retr
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::{self, Instant};
 
+/// The answer that an attempt stores under its idempotency key.
+const COMMITTED: [u8; 1] = [1];
+
 /// The attempts of one call, until its deadline.
 pub(crate) struct Retry<'a> {
     database: &'a Database,
@@ -57,17 +60,34 @@ impl<'a> Retry<'a> {
 
     /// Commits an attempt. Returns false if the call has to make another.
     pub(crate) async fn commit(&mut self, attempt: Attempt<'_>) -> Result<bool, Abort> {
-        // With a key, the node resends a commit whose answer was lost. Otherwise a leader change could leave a key in
-        // force whose token no client has received.
+        if attempt.transaction.is_read_only() {
+            return Ok(true);
+        }
+        // With a key, the node resends a commit whose answer was lost. Otherwise a leader change could leave an API key
+        // in force whose token no client has received.
         let runtime = self.database.node().runtime();
-        let key = || IdempotencyKey([runtime.random().to_be_bytes(), runtime.random().to_be_bytes()].concat());
-        let options =
-            CommitOptions { idempotency: (!attempt.transaction.is_read_only()).then(key), answer: Vec::new() };
+        let key = IdempotencyKey([runtime.random().to_be_bytes(), runtime.random().to_be_bytes()].concat());
+        let options = CommitOptions { idempotency: Some(key.clone()), answer: COMMITTED.to_vec() };
         match attempt.transaction.commit_with_ticket(options, &mut self.ticket, self.deadline).await {
             Ok(_) => Ok(true),
-            Err(Error::Conflict | Error::Reopened) if runtime::now() < self.deadline => Ok(false),
+            Err(Error::Conflict) => Ok(self.settle(key).await.map_err(|_| Error::UnknownOutcome)?),
+            Err(Error::Reopened) if runtime::now() < self.deadline => Ok(false),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Whether an attempt has committed despite its conflict: a resent commit can conflict with its own first copy. An
+    /// empty commit under the same key either returns that copy's outcome, or keeps it from committing later.
+    async fn settle(&self, key: IdempotencyKey) -> Result<bool, Error> {
+        while runtime::now() < self.deadline {
+            let transaction = self.database.node().begin(Consistency::Strong, self.deadline).await?;
+            let options = CommitOptions { idempotency: Some(key.clone()), answer: Vec::new() };
+            match transaction.commit_with_ticket(options, &mut RetryTicket::default(), self.deadline).await {
+                Err(Error::Conflict | Error::Reopened) => {}
+                outcome => return Ok(outcome?.answer == COMMITTED),
+            }
+        }
+        Err(Error::DeadlineExceeded)
     }
 
     /// Runs and commits a call that needs no privilege, and whose body does not wait.
