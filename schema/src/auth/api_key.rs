@@ -196,6 +196,22 @@ impl KeyRing {
         ))
     }
 
+    /// Revoking a cluster admin key must leave another that is valid for at least as long.
+    pub(crate) fn check_revocable(&self, name: &str, now: u64) -> Result<(), Failure> {
+        let is_admin = |key: &ApiKey| key.is_cluster_admin() && key.is_current(now);
+        let end = |key: &ApiKey| key.expires_at.unwrap_or(u64::MAX);
+        let key = self.named(name)?;
+        if !is_admin(key) || self.0.iter().any(|other| other.name != name && is_admin(other) && end(other) >= end(key))
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "No other cluster admin key is valid for as long as {name}: create one first. If its token has leaked, run \
+             `vivarium key rotate {name} --cluster --no-grace`."
+        );
+        Err(Failure::new(Code::PreconditionFailed, message))
+    }
+
     /// Revokes all keys of a name, rotated ones included.
     pub(crate) fn revoke(&self, transaction: &mut Transaction, name: &str, now: u64) {
         self.0.iter().filter(|key| key.name == name).for_each(|key| key.revoke(transaction, now));

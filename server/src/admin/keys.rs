@@ -92,27 +92,33 @@ impl KeyMutation {
         Ok(IssuedKey::of(issued, file, context.data()?))
     }
 
-    /// Gives a key a new token. The old one stays valid for 24 hours.
+    /// Gives a key a new token. The old one stays valid for 24 hours, unless `grace` is false.
     async fn rotate_key(
         &self,
         context: &Context<'_>,
         name: String,
         #[graphql(default)] cluster: bool,
+        #[graphql(default = true)] grace: bool,
     ) -> Result<IssuedKey> {
+        let grace = if grace { ROTATION_GRACE } else { Duration::ZERO };
         let is_saved = cluster && is_saved(context, &name).await?;
-        let rotated =
-            database_of(context)?.rotate_key(session_of(context)?, scope(cluster), &name, ROTATION_GRACE).await;
+        let rotated = database_of(context)?.rotate_key(session_of(context)?, scope(cluster), &name, grace).await;
         let issued = rotated.map_err(refused)?;
         let file = if is_saved { save(key_file(context)?, issued.token.clone()).await } else { None };
         Ok(IssuedKey::of(issued, file, context.data()?))
     }
 
-    /// Revokes a key on all nodes, and returns true. The last cluster admin key cannot be revoked.
+    /// Revokes a key on all nodes, and returns true. A cluster admin key that outlives all others cannot be revoked.
     async fn revoke_key(&self, context: &Context<'_>, name: String, #[graphql(default)] cluster: bool) -> Result<bool> {
         let is_saved = cluster && is_saved(context, &name).await?;
         database_of(context)?.revoke_key(session_of(context)?, scope(cluster), &name).await.map_err(refused)?;
-        if is_saved && let Err(error) = std::fs::remove_file(key_file(context)?) {
-            tracing::warn!(%error, "cannot delete the revoked admin key from the data folder");
+        if is_saved {
+            match std::fs::remove_file(key_file(context)?) {
+                Ok(()) => {
+                    tracing::warn!("deleted the revoked admin key from the data folder: local commands need another")
+                }
+                Err(error) => tracing::warn!(%error, "cannot delete the revoked admin key from the data folder"),
+            }
         }
         Ok(true)
     }

@@ -56,6 +56,8 @@ pub struct KeySummary {
     pub database: Option<String>,
     /// Its roles.
     pub roles: Vec<String>,
+    /// Whether this is the old token of a rotated key, which is valid until its grace period ends.
+    pub rotated: bool,
 }
 
 /// Builds a summary from a stream of chunks.
@@ -111,8 +113,9 @@ impl Contents {
     }
     /// A table of the keys.
     pub fn key_table(&self) -> String {
-        let row = |KeySummary { name, database, roles }: &KeySummary| {
-            [name.clone(), database.as_deref().unwrap_or("(cluster)").to_owned(), roles.join(",")]
+        let row = |KeySummary { name, database, roles, rotated }: &KeySummary| {
+            let name = if *rotated { format!("{name} (old token)") } else { name.clone() };
+            [name, database.as_deref().unwrap_or("(cluster)").to_owned(), roles.join(",")]
         };
         terminal::table(["key", "database", "roles"], self.keys.iter().map(row))
     }
@@ -154,7 +157,7 @@ impl ContentsBuilder {
                                 .insert(database, serde_json::from_slice(value).map_err(|error| damaged(&error))?);
                         }
                         self.databases.extend(DatabaseInfo::from_cell(key, value).map(|info| (info.id, info)));
-                        self.keys.extend(KeyInfo::from_cell(key, value).filter(|key| !key.rotated));
+                        self.keys.extend(KeyInfo::from_cell(key, value));
                     }
                 }
                 _ => {}
@@ -183,6 +186,7 @@ impl ContentsBuilder {
         let summary = |key: &KeyInfo| KeySummary {
             name: key.name.clone(),
             database: key.database.map(|id| self.database_name(id)),
+            rotated: key.rotated,
             roles: key.roles.iter().cloned().collect(),
         };
         let mut keys: Vec<KeySummary> = self.keys.iter().map(summary).collect();

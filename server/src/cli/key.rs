@@ -27,7 +27,7 @@ pub enum Key {
     /// List the keys of the cluster and of one database, without their tokens
     List(List),
     /// Give a key a new token; the old one stays valid for 24 hours
-    Rotate(Selection),
+    Rotate(Rotate),
     /// Revoke a key on all nodes
     Revoke(Selection),
 }
@@ -62,6 +62,15 @@ pub struct List {
     /// Print JSON
     #[arg(long)]
     json: bool,
+}
+
+#[derive(Args)]
+pub struct Rotate {
+    #[command(flatten)]
+    key: Selection,
+    /// Revoke the key's old tokens immediately, for example after a leak
+    #[arg(long)]
+    no_grace: bool,
 }
 
 #[derive(Args)]
@@ -107,7 +116,7 @@ impl Key {
         match self {
             Key::Create(create) => create.run(),
             Key::List(list) => list.run(),
-            Key::Rotate(key) => key.rotate(),
+            Key::Rotate(Rotate { key, no_grace }) => key.rotate(!no_grace),
             Key::Revoke(key) => key.revoke(),
         }
     }
@@ -218,19 +227,24 @@ impl List {
 }
 
 impl Selection {
-    fn rotate(self) -> Result<(), Failure> {
+    fn rotate(self, grace: bool) -> Result<(), Failure> {
         let client = self.server.client()?;
         let mutation = format!(
-            "mutation ($name: String!, $cluster: Boolean!) {{
-               rotateKey(name: $name, cluster: $cluster) {{ token first file key {{ {FIELDS} }} }} }}"
+            "mutation ($name: String!, $cluster: Boolean!, $grace: Boolean!) {{
+               rotateKey(name: $name, cluster: $cluster, grace: $grace) {{ token first file key {{ {FIELDS} }} }} }}"
         );
-        let variables = json!({ "name": self.name, "cluster": self.is_cluster_key(&client)? });
+        let variables = json!({ "name": self.name, "cluster": self.is_cluster_key(&client)?, "grace": grace });
         let issued: IssuedKey = client.admin_field(&mutation, &variables)?;
         if self.json {
             return output::json(&issued);
         }
         issued.print("Rotated")?;
-        output::print_info("The old token stays valid for up to 24 hours. If it has leaked, revoke the key instead.");
+        output::print_info(if grace {
+            "The old token stays valid for up to 24 hours. If it has leaked, rotate again with --no-grace."
+        } else {
+            "The key's old tokens are revoked."
+        });
+        output::print_info("Update every copy of the old token, such as the files of --key-file and --admin-key-file.");
         Ok(())
     }
 
@@ -238,7 +252,15 @@ impl Selection {
         let client = self.server.client()?;
         let mutation = "mutation ($name: String!, $cluster: Boolean!) { revokeKey(name: $name, cluster: $cluster) }";
         let key = json!({ "name": self.name, "cluster": self.is_cluster_key(&client)? });
+        let saved = client.local_key_file().filter(|file| file.exists());
         client.admin_field::<bool>(mutation, &key)?;
+        if let Some(file) = saved.filter(|file| !file.exists()) {
+            output::print_info(&format!(
+                "Warning: the server deleted {}, which held this key. Commands that relied on it, such as scheduled \
+                 backups, now fail. Save another cluster admin key in that file with mode 600, or pass them --key-file.",
+                file.display()
+            ));
+        }
         if self.json {
             return output::json(&key);
         }

@@ -6,14 +6,14 @@ mod target;
 pub use credential::Credential;
 
 use crate::terminal::{Exit, Failure, output};
-use crate::{https, local_servers};
+use crate::{admin_key, https, local_servers};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use target::Target;
 use tokio_rustls::rustls;
@@ -146,6 +146,12 @@ impl Client {
     /// The server's URL.
     pub fn url(&self) -> &str {
         &self.target.base
+    }
+
+    /// Where the server keeps its admin key, if it runs on this machine.
+    pub fn local_key_file(&self) -> Option<PathBuf> {
+        let address = local_server(&self.target.loopback_addresses())?;
+        Some(local_servers::data_folder(address)?.join(admin_key::FILE_NAME))
     }
 
     /// Sends an operation to the control plane.

@@ -46,11 +46,12 @@ fn a_restore_lists_the_keys_that_return_and_ends_all_sessions() {
     instance.add_notes("blog");
     let session = instance.session("sign-up", "ada@example.org");
     let key = instance.cli("key create contractor --role admin").succeed();
+    instance.cli("key rotate contractor").succeed();
     instance.cli("backup --out backup").succeed();
     instance.cli("key revoke contractor").succeed();
     let dir = instance.stop();
     let (_, message) = cli(&dir, "restore backup --data restored").exit(0);
-    assert!(message.contains("contractor") && message.contains("All sessions have ended"), "{message}");
+    assert!(message.contains("contractor (old token)") && message.contains("All sessions have ended"), "{message}");
     let restored = Instance::serve(dir, "restored");
     assert!(!restored.accepts(&session));
     assert!(restored.accepts(&restored.session("sign-in", "ada@example.org")));

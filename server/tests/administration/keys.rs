@@ -92,7 +92,8 @@ fn the_key_file_follows_its_key() {
     instance.cli("key create second --role admin").succeed();
     instance.cli("key rotate second").succeed();
     assert_eq!(saved_key(&instance.dir), rotated);
-    instance.cli("key revoke admin").succeed();
+    let (_, message) = instance.cli("key revoke admin").exit(0);
+    assert!(message.contains("data/admin-key, which held this key"), "{message}");
     assert!(!instance.dir.path("data/admin-key").exists());
 }
 
@@ -123,4 +124,27 @@ fn commands_verify_the_certificate_of_an_https_server() {
     instance.cli("key list --ca-file key.pem").fail(8, "not a PEM file of certificates");
     assert_eq!(column(&instance.cli("key list --ca-file authority.pem").json(), "name"), ["admin"]);
     instance.cli("backup --ca-file authority.pem --out backup").succeed();
+}
+
+#[test]
+fn an_old_token_cannot_change_keys_and_ends_with_a_rotation_without_grace() {
+    let instance = Instance::closed();
+    for (name, scope) in [("root", ""), ("owner", " --database main")] {
+        let old = instance.cli(&format!("key create {name} --role admin{scope}")).succeed();
+        let (new, message) = instance.cli(&format!("key rotate {name}")).key(&old).exit(0);
+        assert!(message.contains("--admin-key-file"), "{message}");
+        for change in ["create more --role reader", &format!("rotate {name}"), &format!("revoke {name}")] {
+            instance.cli(&format!("key {change}")).key(&old).fail(4, "use the new token");
+        }
+        let newest = instance.cli(&format!("key rotate {name} --no-grace")).key(&new).succeed();
+        assert_eq!([old, new, newest].map(|token| instance.accepts(&token)), [false, false, true]);
+    }
+}
+
+#[test]
+fn revoking_leaves_an_admin_key_that_lives_as_long() {
+    let instance = Instance::closed();
+    instance.cli("key create temporary --role admin --expires 1h").succeed();
+    instance.cli("key revoke admin").fail(4, "--no-grace");
+    instance.cli("key revoke temporary").succeed();
 }

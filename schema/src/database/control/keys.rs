@@ -1,10 +1,12 @@
 //! Creating, listing, rotating and revoking API keys. The first key closes all databases for good.
+//!
+//! A token that rotation has replaced cannot change keys (`FORBIDDEN`): it could otherwise outlive its grace period.
 
 use super::{Attempt, Retry};
 use crate::access::ADMIN;
 use crate::auth::api_key::{ApiKey, KeyRing, RevokedKey};
 use crate::auth::cells::CellKind;
-use crate::auth::{self, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Scope, Token, TokenKind};
+use crate::auth::{self, Claim, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Scope, Token, TokenKind};
 use crate::database::registry;
 use crate::meta::{self, CLUSTER, Marker};
 use crate::{Abort, Code, Database, Failure, Session};
@@ -31,6 +33,7 @@ impl Database {
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin_as_admin(session, scope).await?;
+            attempt.refuse_rotated_token(session)?;
             let key = ApiKey::new(attempt.owner, digest, new.clone(), attempt.now)?;
             let ring = attempt.key_ring().await?;
             if ring.named(&key.name).is_ok() {
@@ -45,7 +48,8 @@ impl Database {
         }
     }
 
-    /// Gives a key a new token and restarts its lifetime. The old token stays valid for `grace`.
+    /// Gives a key a new token and restarts its lifetime. The old token stays valid for `grace`; zero also
+    /// revokes the tokens of earlier rotations.
     ///
     /// # Errors
     /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` at the limit of keys.
@@ -60,8 +64,13 @@ impl Database {
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin_as_admin(session, scope).await?;
+            attempt.refuse_rotated_token(session)?;
             let ring = attempt.key_ring().await?;
-            ring.check_room()?;
+            if grace.is_zero() {
+                ring.revoke(&mut attempt.transaction, name, attempt.now);
+            } else {
+                ring.check_room()?;
+            }
             let key = ring.named(name)?.rotate(&mut attempt.transaction, digest, grace, attempt.now);
             attempt.audit("key.rotate", name)?;
             if retry.commit(attempt).await? {
@@ -73,17 +82,14 @@ impl Database {
     /// Revokes a key, with its rotated tokens.
     ///
     /// # Errors
-    /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` for the last cluster admin key.
+    /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` for a cluster admin key that outlives all others.
     pub async fn revoke_key(&self, session: &Session, scope: Scope, name: &str) -> Result<(), Abort> {
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin_as_admin(session, scope).await?;
+            attempt.refuse_rotated_token(session)?;
             let (ring, now) = (attempt.key_ring().await?, attempt.now);
-            let is_admin = |key: &ApiKey| key.is_cluster_admin() && key.is_current(now);
-            if is_admin(ring.named(name)?) && ring.0.iter().filter(|key| is_admin(key)).count() == 1 {
-                let message = format!("{name} is the cluster's last admin key: create another one first.");
-                return Err(Failure::new(Code::PreconditionFailed, message).into());
-            }
+            ring.check_revocable(name, now)?;
             ring.revoke(&mut attempt.transaction, name, now);
             attempt.audit("key.revoke", name)?;
             if retry.commit(attempt).await? {
@@ -125,6 +131,18 @@ impl Database {
 impl Attempt<'_> {
     async fn key_ring(&mut self) -> Result<KeyRing, Abort> {
         Ok(KeyRing::read(&mut self.transaction, self.owner).await?)
+    }
+
+    fn refuse_rotated_token(&mut self, session: &Session) -> Result<(), Abort> {
+        let Claim::Token(token) = &session.claim else { return Ok(()) };
+        for owner in [CLUSTER, self.database.id()] {
+            let key: Option<ApiKey> = meta::get(&mut self.transaction, &CellKind::ApiKey.key(owner, &token.digest.0))?;
+            if key.is_some_and(|key| key.rotated) {
+                let message = "The old token of a rotated key cannot create, rotate or revoke keys: use the new token.";
+                return Err(Failure::new(Code::Forbidden, message).into());
+            }
+        }
+        Ok(())
     }
 
     /// Writes a new key. Returns whether it is the first.
