@@ -1,5 +1,6 @@
 //! The admin key that a data folder keeps for the command line on its machine.
 
+use crate::text_file;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -14,7 +15,7 @@ pub const PENDING_FILE_NAME: &str = "admin-key.pending";
 /// # Errors
 /// I/O errors.
 pub fn read(path: &Path) -> io::Result<String> {
-    Ok(std::fs::read_to_string(path)?.trim().to_owned())
+    Ok(text_file::read(path)?.trim().to_owned())
 }
 
 /// Replaces a one-line file atomically and durably, with mode 600.

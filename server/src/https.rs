@@ -1,5 +1,6 @@
 //! TLS settings for outgoing HTTPS requests.
 
+use crate::text_file;
 use std::path::Path;
 use std::sync::Arc;
 use tokio_rustls::rustls::crypto::ring;
@@ -25,7 +26,9 @@ pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, String> {
 }
 
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let pem = std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    let pem = text_file::read(path)
+        .map(String::into_bytes)
+        .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
     match CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         _ => Err(format!("{} is not a PEM file of certificates", path.display())),

@@ -1,14 +1,29 @@
 //! Sets up tracing to standard error, as text or JSON.
 
 use crate::config::{LogFormat, LogSettings};
+use crate::redact;
 use crate::terminal::{Exit, Failure};
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
 use tracing_subscriber::EnvFilter;
 
 /// Levels, as a filter names them.
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 /// Where events come from: parts of this program, and the libraries that log.
 const SOURCES: [&str; 9] = ["vivarium", "audit", "raft", "fjall", "lsm_tree", "sfa", "poem", "h2", "tungstenite"];
+
+/// Standard error without secrets. The subscriber writes each event in one call, so no token is split.
+struct RedactedStderr;
+
+impl Write for RedactedStderr {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        io::stderr().write_all(redact::secrets(&String::from_utf8_lossy(event)).as_bytes())?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
+}
 
 /// Installs the process's one subscriber.
 ///
@@ -20,7 +35,7 @@ pub fn install(settings: &LogSettings) -> Result<(), Failure> {
     let filter = filter.add_directive("ureq=off".parse().expect("the directive is valid"));
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(io::stderr)
+        .with_writer(|| RedactedStderr)
         // These would go to standard error too, and panic if it is closed.
         .log_internal_errors(false);
     match settings.format {

@@ -17,6 +17,7 @@ mod local_servers;
 mod logging;
 mod metrics;
 mod query_stats;
+mod redact;
 mod resources;
 mod schema_file;
 mod serve;
@@ -24,6 +25,7 @@ mod shutdown;
 mod startup_keys;
 mod state;
 mod terminal;
+mod text_file;
 
 /// Requests allocate many small buffers on many threads, which is what mimalloc is made for.
 #[global_allocator]

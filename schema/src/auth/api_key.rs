@@ -2,7 +2,7 @@
 
 use super::cells::CellKind;
 use super::time::{self, DAY};
-use super::{Digest, Secret, activity};
+use super::{Digest, Secret, Token, activity};
 use crate::access::{ADMIN, MONITOR, USER};
 use crate::meta::{self, CLUSTER, Marker};
 use crate::{Code, Failure};
@@ -230,6 +230,9 @@ impl KeyRing {
 /// # Errors
 /// `BAD_USER_INPUT`.
 pub fn check_key_name(name: &str) -> Result<(), Failure> {
+    if Token::parse(name).is_some() {
+        return Err(Failure::new(Code::BadUserInput, "A token cannot name a key or a role: choose another name."));
+    }
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte);
     if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
         return Ok(());

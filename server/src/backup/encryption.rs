@@ -2,9 +2,9 @@
 
 use super::DecodeError;
 use crate::terminal::{Exit, Failure};
+use crate::text_file;
 use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor, Identity, IdentityFile, Recipient};
-use std::fs::File;
 use std::io::{self, BufReader, Cursor, Read, Write};
 use std::path::PathBuf;
 
@@ -31,7 +31,7 @@ impl Recipients {
         let mut recipients =
             keys.iter().map(|key| parse_recipient(key, "--recipient")).collect::<Result<Vec<_>, _>>()?;
         for path in files {
-            let text = std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))?;
+            let text = text_file::read(path).map_err(|error| Failure::file("read", path, &error))?;
             let before = recipients.len();
             for (line, number) in text.lines().map(str::trim).zip(1..) {
                 if !line.is_empty() && !line.starts_with('#') {
@@ -84,8 +84,9 @@ impl Identities {
     pub fn load(files: &[PathBuf]) -> Result<Identities, Failure> {
         let mut identities = Vec::new();
         for path in files {
-            let read = File::open(path)
-                .and_then(|file| IdentityFile::from_buffer(BufReader::new(file)))
+            let read = text_file::read(path)
+                .map(|text| Vec::from_iter(text.lines().map(str::trim)).join("\n"))
+                .and_then(|text| IdentityFile::from_buffer(text.as_bytes()))
                 .and_then(|file| file.into_identities().map_err(io::Error::other));
             identities.extend(read.map_err(|error| Failure::file("read", path, &error))?);
         }

@@ -24,7 +24,8 @@ mod server_args;
 mod status;
 mod user;
 
-use crate::terminal::output;
+use crate::redact;
+use crate::terminal::{Exit, output};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::process::ExitCode;
 
@@ -89,8 +90,15 @@ enum Command {
 
 /// Parses the command line, runs the command and reports its failure.
 pub fn run() -> ExitCode {
-    let matches = environment::without_empty(Cli::command()).get_matches();
-    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let matches = environment::without_empty(Cli::command()).try_get_matches();
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
+        Ok(cli) => cli,
+        Err(error) if error.use_stderr() && redact::has_secret(&error.to_string()) => {
+            output::print_info(&redact::secrets(&error.to_string()));
+            return Exit::Usage.into();
+        }
+        Err(error) => error.exit(),
+    };
     let ended = match cli.command {
         Command::Serve(serve) => serve.run(),
         Command::Demo(demo) => demo.run(),
@@ -116,7 +124,7 @@ pub fn run() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if !failure.message.is_empty() {
-                output::print_info(&format!("error: {failure}"));
+                output::print_info(&format!("error: {}", redact::secrets(&failure.message)));
             }
             failure.exit.into()
         }

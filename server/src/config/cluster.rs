@@ -1,6 +1,7 @@
 //! Cluster settings: peer addresses, TLS files and the rate limit of state transfers.
 
 use crate::terminal::{Exit, Failure};
+use crate::text_file;
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -34,7 +35,9 @@ impl PeerTlsFiles {
     /// # Errors
     /// When only some of the three are given, or one is unreadable.
     pub fn read(&self) -> Result<Option<PeerTls>, Failure> {
-        let read = |path: &PathBuf| std::fs::read(path).map_err(|error| Failure::file("read", path, &error));
+        let read = |path: &PathBuf| {
+            text_file::read(path).map(String::into_bytes).map_err(|error| Failure::file("read", path, &error))
+        };
         match (&self.certificate, &self.key, &self.authority) {
             (None, None, None) => Ok(None),
             (Some(certificate), Some(key), Some(authority)) => {

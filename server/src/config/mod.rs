@@ -15,6 +15,7 @@ pub use cluster::{PeerTlsFiles, cluster};
 pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::Flags;
 
+use crate::redact;
 use crate::terminal::{Exit, Failure};
 use cluster::{with_rate_limit, with_seeds};
 use file::ConfigFile;
@@ -215,7 +216,7 @@ impl Settings {
         let dev = flags.dev || file.dev.unwrap_or(false);
         let auth = AuthSettings {
             dev: dev || flags.dev_access,
-            admin_key_file: flags.admin_key_file.or(file.auth.admin_key_file.clone()).map(expand_home).transpose()?,
+            admin_key_file: flags.admin_key_file.or(file.auth.admin_key_file.clone()).map(key_path).transpose()?,
             providers: file.auth.providers().map_err(|message| Failure::new(Exit::Usage, message))?,
         };
         let cluster = cluster(
@@ -308,6 +309,15 @@ impl HttpSettings {
     pub fn drain_max(&self) -> Duration {
         Duration::from_millis(self.drain_ms_max)
     }
+}
+
+/// Refuses a token in place of the admin key's path: the server would create a file of that name.
+fn key_path(path: PathBuf) -> Result<PathBuf, Failure> {
+    if redact::has_secret(&path.to_string_lossy()) {
+        let message = "--admin-key-file (auth.admin_key_file) takes a path, not a token. Save the token in a file.";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    expand_home(path)
 }
 
 /// Expands a leading `~/`: shells do so, configuration files and service managers do not.

@@ -4,6 +4,7 @@
 
 use crate::config::TlsFiles;
 use crate::terminal::{Exit, Failure};
+use crate::text_file;
 use arc_swap::ArcSwap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -84,7 +85,8 @@ impl Tls {
 
 impl PemPair {
     fn read(certificate: &Path, key: &Path) -> Result<PemPair, Failure> {
-        let read = |path| std::fs::read(path).map_err(|error| Failure::file("read", path, &error));
+        let read =
+            |path| text_file::read(path).map(String::into_bytes).map_err(|error| Failure::file("read", path, &error));
         Ok(PemPair { certificate: read(certificate)?, key: read(key)? })
     }
 

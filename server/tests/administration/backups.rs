@@ -1,14 +1,14 @@
 //! Backups with keys, sessions, several databases and encryption.
 
 use crate::harness::TestDir;
-use crate::instance::{Instance, READ_NOTES, TODOS, cli, column};
+use crate::instance::{Instance, READ_NOTES, TODOS, cli, column, convert_to_utf16};
 use age::secrecy::ExposeSecret;
 
 /// Writes an identity file and returns its recipient.
 #[expect(deprecated, reason = "`age-keygen` generates X25519 keys by default")]
 fn generate_identity(dir: &TestDir, name: &str) -> String {
     let identity = age::x25519::Identity::generate();
-    dir.write(name, &format!("# a comment\n{}\n", identity.to_string().expose_secret()));
+    dir.write(name, &format!("\u{feff}# a comment\n{} \n", identity.to_string().expose_secret()));
     identity.to_public().to_string()
 }
 
@@ -22,6 +22,7 @@ fn an_encrypted_backup_needs_an_identity_and_detects_damage() {
     instance.cli("backup --out backup --recipients-file first").fail(2, "Line 2");
     assert!(!instance.dir.path("backup").exists());
     instance.dir.write("recipients", &second);
+    convert_to_utf16(&instance.dir, "recipients");
     instance.cli(&format!("backup --out backup --recipient {first} --recipients-file recipients")).succeed();
 
     let dir = instance.stop();

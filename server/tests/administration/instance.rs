@@ -126,3 +126,9 @@ impl Invocation {
         assert!(!message.contains("vivk_") && !message.contains("AGE-SECRET-KEY"), "{message}");
     }
 }
+
+/// Rewrites a file as Windows PowerShell saves text.
+pub fn convert_to_utf16(dir: &TestDir, name: &str) {
+    let text = format!("\u{feff}{}", std::fs::read_to_string(dir.path(name)).unwrap().replace('\n', "\r\n"));
+    std::fs::write(dir.path(name), Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
+}

@@ -2,7 +2,7 @@
 
 use crate::harness::certificates::Authority;
 use crate::harness::{Server, TestDir};
-use crate::instance::{Instance, READ_NOTES, cli, column};
+use crate::instance::{Instance, READ_NOTES, cli, column, convert_to_utf16};
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
@@ -117,6 +117,9 @@ fn commands_verify_the_certificate_of_an_https_server() {
     let dir = TestDir::new();
     Authority::new().sign("127.0.0.1", &dir.path(""));
     cli(&dir, "key create admin --role admin --data data").succeed();
+    for name in ["certificate.pem", "key.pem", "authority.pem", "data/admin-key"] {
+        convert_to_utf16(&dir, name);
+    }
     let [data, certificate, key] = ["data", "certificate.pem", "key.pem"].map(|name| dir.text(name));
     let server = Server::start(&["--data", &data, "--tls-certificate", &certificate, "--tls-key", &key]);
     let instance = Instance { server, dir };
@@ -147,4 +150,24 @@ fn revoking_leaves_an_admin_key_that_lives_as_long() {
     instance.cli("key create temporary --role admin --expires 1h").succeed();
     instance.cli("key revoke admin").fail(4, "--no-grace");
     instance.cli("key revoke temporary").succeed();
+}
+
+#[test]
+fn a_token_in_place_of_a_path_or_name_is_neither_echoed_nor_logged() {
+    let dir = TestDir::new();
+    let server = Server::start(&["--data", &dir.text("data"), "--log-filter", "info,vivarium=debug"]);
+    let instance = Instance { server, dir };
+    let token = instance.cli("key create admin --role admin").succeed();
+    for (command, code, text) in [
+        ("key revoke", 4, "[redacted]"),
+        ("key list", 2, "[redacted]"),
+        ("status --key-file", 8, "[redacted]"),
+        ("key create --role admin", 4, "another name"),
+        ("serve --data data --listen 127.0.0.1:0 --admin-key-file", 2, "takes a path"),
+    ] {
+        instance.cli(&format!("{command} {token}")).fail(code, text);
+    }
+    instance.dir.write("wrong.toml", &format!("admin_key = {token:?}"));
+    instance.cli("serve --data data --listen 127.0.0.1:0 --config wrong.toml").fail(2, "[redacted]");
+    assert!(!instance.stop().path(&token).exists());
 }

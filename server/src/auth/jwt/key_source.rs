@@ -2,7 +2,7 @@
 
 use super::IssuerSettings;
 use super::key_set::KeySet;
-use crate::https;
+use crate::{https, text_file};
 use std::fs::File;
 use std::io::{self, Read};
 use std::time::Duration;
@@ -38,7 +38,8 @@ impl KeySource {
     pub fn load(&self) -> Result<KeySet, String> {
         let (KeySource::File(location) | KeySource::Url(location, _)) = self;
         let json = self.read().map_err(|error| format!("cannot read the JWKS {location}: {error}"))?;
-        KeySet::parse(&json).map_err(|reason| format!("{location} is not a JWKS: {reason}"))
+        KeySet::parse(text_file::decode(&json).as_bytes())
+            .map_err(|reason| format!("{location} is not a JWKS: {reason}"))
     }
 
     fn read(&self) -> io::Result<Vec<u8>> {

@@ -4,6 +4,7 @@ use super::failure;
 use super::node_commands::NodeCommands;
 use crate::config;
 use crate::terminal::{Exit, Failure, output};
+use crate::text_file;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -93,7 +94,7 @@ impl Join {
 
     fn read_token(&self) -> Result<Token, Failure> {
         let text = match (&self.token, &self.token_file) {
-            (_, Some(file)) => std::fs::read_to_string(file).map_err(|error| Failure::file("read", file, &error))?,
+            (_, Some(file)) => text_file::read(file).map_err(|error| Failure::file("read", file, &error))?,
             (Some(token), None) => token.clone(),
             (None, None) => {
                 let message = "Say with --token or --token-file, or in VIVARIUM_TOKEN, what `vivarium cluster token` prints \
