@@ -38,7 +38,7 @@ pub enum Limit<'a> {
     AccountSignIns(DatabaseId, &'a str),
     Public,
     User(DatabaseId, &'a str),
-    Database { id: DatabaseId, per_second: u32 },
+    Database { id: DatabaseId, per_second: u32, public: bool },
 }
 
 impl<'a> RequestContext<'a> {

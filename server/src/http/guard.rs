@@ -210,6 +210,7 @@ fn missing_credential(privilege: Privilege) -> Refusal {
 }
 
 /// The caller's own limit comes first, so that its refused requests do not use up the database's quota.
+/// Public callers have a bucket of their own, so that they cannot lock out keys and users.
 fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<(), Refusal> {
     if is_public(caller) {
         context.charge(Limit::Public)?;
@@ -218,7 +219,9 @@ fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) ->
     }
     // Admins must be able to revoke the key that exhausts the quota.
     match database.quotas().requests_per_second.filter(|_| context.route.is_for_apps()) {
-        Some(per_second) => context.charge(Limit::Database { id: database.id(), per_second }),
+        Some(per_second) => {
+            context.charge(Limit::Database { id: database.id(), per_second, public: is_public(caller) })
+        }
         None => Ok(()),
     }
 }

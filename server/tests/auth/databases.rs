@@ -57,3 +57,11 @@ fn quotas_bound_their_own_database() {
     data(&app.post("/graphql", None, &query("{ __typename }")));
     data(&app.post("/db/other/admin/graphql", Some(&owner), &query("{ keys { name } }")));
 }
+
+#[test]
+fn anonymous_requests_leave_the_quota_of_other_callers() {
+    let app = App::start(UNLIMITED);
+    app.administer("", r#"mutation { setQuotas(name: "main", quotas: { requestsPerSecond: 1 }) { name } }"#);
+    assert!((0..20).any(|_| app.post("/graphql", None, &query("{ __typename }")).status == 429));
+    data(&app.post("/graphql", Some(&app.admin), &query("{ __typename }")));
+}
