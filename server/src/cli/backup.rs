@@ -90,7 +90,7 @@ impl Backup {
             Some(folder) => back_up_folder(folder, self.server.database.as_deref(), writer)?,
             None => {
                 let client = self.server.client()?;
-                let copy = client.download("/admin/backup")?;
+                let copy = client.download("/admin/backup").map_err(suggest_offline_backup)?;
                 save(copy, writer, |fault, failure_note| {
                     let message = format!(
                         "The backup of {} was broken off: {fault}. Its log says why. {failure_note}",
@@ -105,6 +105,13 @@ impl Backup {
         }
         Ok(())
     }
+}
+
+fn suggest_offline_backup(mut failure: Failure) -> Failure {
+    if failure.exit == Exit::Unreachable {
+        failure.message += "\nIf the server's release has no `backup` command, stop it and pass --data DIR.";
+    }
+    failure
 }
 
 /// Opens a folder as a server would, and copies it. Returns what was copied, as a sentence.

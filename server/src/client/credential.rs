@@ -63,7 +63,7 @@ pub(super) fn advice(code: &str, credential: Option<&Credential>) -> Option<Stri
         )),
         ("UNAUTHENTICATED", Some(source)) => Some(format!(
             "The key in {source} is unknown, expired or revoked, or belongs to another database (select it with \
-             --database NAME). {LOST}"
+             --database NAME). The commands `database`, `cluster` and `status` need a cluster key. {LOST}"
         )),
         ("FORBIDDEN", Some(source)) => Some(format!(
             "The request used the key in {source}. To use another, set {VARIABLE} or pass --key-file FILE."

@@ -19,6 +19,7 @@ use target::Target;
 use tokio_rustls::rustls;
 use ureq::RequestBuilder;
 use ureq::config::IpFamily;
+use vivarium_schema::auth::invalid_token;
 
 /// The connect timeout.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -271,6 +272,8 @@ impl Client {
 
     fn refused(&self, AdminError { message, extensions }: &AdminError) -> Failure {
         match extensions["code"].as_str().and_then(|code| self.advice(code)) {
+            // The server's message tells users of apps to sign in, which does not apply to a key.
+            Some(advice) if *message == invalid_token().message => Failure::new(Exit::Refused, advice),
             Some(advice) => Failure::new(Exit::Refused, format!("{message}\n{advice}")),
             None => Failure::new(Exit::Refused, message),
         }
@@ -336,6 +339,11 @@ impl Client {
             Exit::Unreachable
         };
         let advice = match (tls_error(error), error) {
+            // rustls has no variant for this error of its verifier.
+            (Some(tls), _) if format!("{tls:?}").contains("CaUsedAsEndEntity") => {
+                "The server presents the certificate of a certificate authority. Give it a server certificate: with \
+                 `openssl req -x509`, add `-addext basicConstraints=critical,CA:FALSE -addext subjectAltName=DNS:HOST`."
+            }
             (Some(rustls::Error::InvalidCertificate(_)), _) => {
                 "The certificate must be valid for this host. To trust a private certificate authority, pass --ca-file FILE."
             }

@@ -3,6 +3,8 @@
 use crate::harness::TestDir;
 use crate::instance::{Instance, READ_NOTES, TODOS, cli, column, convert_to_utf16};
 use age::secrecy::ExposeSecret;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
 
 /// Writes an identity file and returns its recipient.
 #[expect(deprecated, reason = "`age-keygen` generates X25519 keys by default")]
@@ -93,4 +95,17 @@ fn a_backup_from_before_access_control_restores_as_an_open_database() {
     let restored = Instance::serve(dir, "data");
     assert!(restored.cli(READ_NOTES).succeed().contains("kept"));
     assert_eq!(restored.cli("key create admin --role admin").json()["first"], true);
+}
+
+#[test]
+fn a_server_without_the_backup_route_gets_the_advice_to_use_its_folder() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let command = format!("backup --out backup --url {}", listener.local_addr().unwrap());
+    let server = std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        assert!(BufReader::new(&stream).lines().any(|line| line.unwrap().is_empty()));
+        stream.write_all(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").unwrap();
+    });
+    cli(&TestDir::new(), &command).fail(3, "--data DIR");
+    server.join().unwrap();
 }

@@ -43,6 +43,8 @@ fn a_database_admin_manages_only_that_database_and_check_covers_all() {
     let query = json!({ "query": "{ database { name } costliestOperations { document } }" });
     let reply = instance.server.post("/db/blog/admin/graphql", Some(&key), &query).json();
     assert_eq!(reply["data"], json!({ "database": { "name": "blog" }, "costliestOperations": [] }));
+    let (_, message) = as_owner("database list").exit(4);
+    assert!(message.contains("need a cluster key") && !message.contains("sign in"), "{message}");
     for line in ["database list", "cluster status", "key revoke admin --cluster", "schema print --database main"] {
         as_owner(line).fail(4, "key in VIVARIUM_KEY");
     }

@@ -171,3 +171,14 @@ fn a_token_in_place_of_a_path_or_name_is_neither_echoed_nor_logged() {
     instance.cli("serve --data data --listen 127.0.0.1:0 --config wrong.toml").fail(2, "[redacted]");
     assert!(!instance.stop().path(&token).exists());
 }
+
+#[test]
+fn an_authoritys_certificate_on_a_server_is_explained() {
+    let (dir, key) = (TestDir::new(), rcgen::KeyPair::generate().unwrap());
+    let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let certificate = dir.write("certificate.pem", &params.self_signed(&key).unwrap().pem());
+    let key = dir.write("key.pem", &key.serialize_pem());
+    let server = Server::start(&["--data", &dir.text("data"), "--tls-certificate", &certificate, "--tls-key", &key]);
+    Instance { server, dir }.cli("status --ca-file certificate.pem").fail(3, "CA:FALSE");
+}
