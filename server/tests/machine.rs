@@ -4,9 +4,8 @@
 
 mod harness;
 
-use harness::{Server, TestDir, vivarium};
+use harness::{Server, TestDir, vivarium, with_file_limit};
 use serde_json::json;
-use std::process::Command;
 
 /// Files that the server may open: what some systems give a service.
 const FILES: usize = 300;
@@ -16,9 +15,7 @@ fn idle_connections_leave_the_store_its_files() {
     let test_dir = TestDir::new();
     let schema = test_dir.write("s.graphql", "type Blob @collection { id: ID! number: Int! @unique text: String! }");
     let config = test_dir.write("v.toml", "[storage]\nmemtable_bytes = 65536\n");
-    let mut program = Command::new("sh");
-    let limited = format!("ulimit -n {FILES}; exec \"$0\" \"$@\"");
-    program.args(["-c", &limited]).arg(vivarium().get_program());
+    let mut program = with_file_limit(&vivarium(), FILES);
     program.args(["serve", "--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
     let server = Server::launch(program, None).unwrap();
     let said = server.await_log("taken of the machine");

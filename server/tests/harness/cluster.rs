@@ -4,7 +4,7 @@ use super::certificates::Authority;
 use super::disk::SmallDisk;
 use super::network::{Endpoint, Network};
 use super::slow::{FsyncDelay, SlowDisks};
-use super::{BINARY, NOTES, Reply, Server, TestDir, request, succeed, vivarium, without_settings};
+use super::{BINARY, NOTES, Reply, Server, TestDir, request, succeed, vivarium, with_file_limit, without_settings};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -167,18 +167,17 @@ impl Cluster {
     /// The binary, on a node's machine.
     fn command(&self, number: usize) -> Command {
         let binary = self.nodes.read().unwrap()[number - 1].binary.clone();
-        let limit = self.deployment.files_max.map(|files| format!("ulimit -n {files}; exec \"$0\" \"$@\""));
         let mut line = Vec::new();
         if let Some(network) = &self.deployment.network {
             line.extend(["ip", "netns", "exec", network.namespace(number)]);
         }
-        if let Some(limit) = &limit {
-            line.extend(["sh", "-c", limit]);
-        }
         line.push(&binary);
         let mut command = without_settings(Command::new(line[0]));
         command.args(&line[1..]);
-        command
+        match self.deployment.files_max {
+            Some(files) => with_file_limit(&command, files),
+            None => command,
+        }
     }
 
     /// Sets the binary of a node's next start.

@@ -48,6 +48,14 @@ pub fn vivarium() -> Command {
     without_settings(Command::new(BINARY))
 }
 
+/// Wraps a program and its arguments in a shell that limits its open files.
+pub fn with_file_limit(command: &Command, files: impl std::fmt::Display) -> Command {
+    let mut shell = without_settings(Command::new("sh"));
+    shell.args(["-c", &format!("ulimit -n {files}; exec \"$0\" \"$@\"")]);
+    shell.arg(command.get_program()).args(command.get_args());
+    shell
+}
+
 /// A command that sees nothing of the settings that a developer may have.
 fn without_settings(mut command: Command) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VIVARIUM_")) {
