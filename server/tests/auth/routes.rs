@@ -101,7 +101,8 @@ fn an_invalid_credential_is_an_error_and_never_public() {
     for parameter in [format!("key={admin}"), "access_token=a.b.c".to_owned()] {
         assert!(refused(&app.get(&format!("{path}&{parameter}"), None), 400, "BAD_USER_INPUT").contains("in a URL"));
     }
-    refused(&app.call(path, Some(admin), &[("host", "rebound.example")], None), 421, "FORBIDDEN");
+    let message = refused(&app.call(path, Some(admin), &[("host", "rebound.example")], None), 421, "FORBIDDEN");
+    assert!(message.contains("its configured hosts"), "{message}");
     assert_eq!(app.call("/auth/session", None, &[("authorization", "")], None).json()["roles"], json!(["public"]));
 }
 
