@@ -6,6 +6,8 @@ use crate::generate::restricted::Restricted;
 use crate::model::policy::is_void;
 use crate::model::query::Evaluator;
 use crate::round::Round;
+use crate::rule::Right;
+use crate::schema::SCHEMA;
 use crate::seeds;
 use crate::server::run;
 
@@ -70,6 +72,16 @@ async fn read(round: &mut Round, coverage: &mut Coverage) {
             coverage.add("invalid queries", true);
             let text = round.servers[0].print(&operation).await;
             let answer = round.servers[0].ask(&text).await;
+            // A type that can only be created is in the API, with its id, although no record of it is visible.
+            let mut write_only = SCHEMA.collections().filter(|object| {
+                !policy.offers(Right::Read, object) && !policy.type_rules(Right::Create, object).is_empty()
+            });
+            if answer.get("data").is_some()
+                && write_only.any(|object| text.to_string().contains(&format!("on {} ", object.name)))
+            {
+                round.check_against(&visible, operation).await;
+                continue;
+            }
             assert!(answer.get("data").is_none(), "{}: the API accepts\n{text}\n{answer}", round.context());
         }
     }

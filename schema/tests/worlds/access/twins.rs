@@ -14,7 +14,8 @@ use crate::print::mutation::print_mutation;
 use crate::print::rule::with_rules;
 use crate::rng::Rng;
 use crate::round::Round;
-use crate::schema::SDL;
+use crate::rule::Right;
+use crate::schema::{SCHEMA, SDL};
 use crate::seeds;
 use crate::server::run;
 use crate::value::Id;
@@ -144,6 +145,21 @@ impl<'a> Twins<'a> {
         }
     }
 
+    /// Whether both mutations failed with an error that depends on which visible records may be changed, and a rule that reads
+    /// hidden data decides that differently: the count beyond `maxAffected`, or whether a unique violation is deferred.
+    fn differ_by_write_rules(&self, [one, other]: &[Response; 2]) -> bool {
+        let visible = self.twin.visible();
+        let mut records =
+            visible.records.iter().flat_map(|(name, records)| records.keys().map(|id| (SCHEMA.object(name), id)));
+        matches!(one.errors.first(), Some(Code::AffectedLimitExceeded | Code::UniqueViolation))
+            && one.errors.first() == other.errors.first()
+            && records.any(|(object, id)| {
+                [Right::Update, Right::Delete].into_iter().any(|right| {
+                    self.round.world.has_right(right, object, id) != self.twin.has_right(right, object, id)
+                })
+            })
+    }
+
     /// Sends a request to both servers. The response may contain an id of `hidden` only if the request does.
     async fn compare(&mut self, text: &RequestText, hidden: &BTreeSet<Id>) -> [Response; 2] {
         let [first, second] = &self.round.servers;
@@ -152,7 +168,7 @@ impl<'a> Twins<'a> {
             let Response { body, refused, retry_after, timing, .. } = response;
             format!("{} {refused:?} {retry_after:?} {timing:?}", VERSION.replace_all(str::from_utf8(body).unwrap(), ""))
         });
-        if one != other && differ_in_cause(&responses) {
+        if one != other && (differ_in_cause(&responses) || self.differ_by_write_rules(&responses)) {
             self.coverage.add("documented exceptions", true);
         } else {
             assert!(one == other, "{}: the twins differ\n{text}\nfirst  {one}\nsecond {other}", self.round.context());

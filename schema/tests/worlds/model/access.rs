@@ -90,7 +90,7 @@ impl World {
     }
 
     /// Whether the `where` of some rule for `right` holds of a record.
-    pub(super) fn has_right(&self, right: Right, object: &Object, id: &str) -> bool {
+    pub fn has_right(&self, right: Right, object: &Object, id: &str) -> bool {
         let holds = |rule: &&Rule| self.satisfies(rule.filter.as_ref(), object, id);
         self.policy.as_ref().is_none_or(|policy| policy.type_rules(right, object).iter().any(holds))
     }
