@@ -8,8 +8,12 @@ use crate::auth::user::Directory;
 use crate::auth::{Identity, Refusal};
 use crate::{Abort, Catalog, Session};
 use std::sync::Arc;
+use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::runtime::{self, Instant};
+
+/// The pause while the local store is behind the cached catalog, as it is during a rebuild.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
 
 impl Database {
     /// The caller as of the transaction's snapshot, whose catalog is `catalog`. Whatever could revoke it joins the read set.
@@ -79,7 +83,9 @@ impl Database {
         loop {
             let mut transaction = self.node().begin(consistency, deadline).await?;
             match self.compiled_schema(&mut transaction).await {
-                Err(Error::Conflict | Error::Reopened) if runtime::now() < deadline => tokio::task::yield_now().await,
+                Err(Error::Conflict | Error::Reopened) if runtime::now() < deadline => {
+                    runtime::sleep(CATCH_UP_PAUSE).await
+                }
                 schema => return Ok((transaction, schema?)),
             }
         }

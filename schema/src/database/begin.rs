@@ -32,7 +32,9 @@ pub(super) async fn begin(
 ) -> Result<(PreparedOperation, Transaction), Response> {
     let (start, mut changes) = (Start { database, request, session, deadline }, 0);
     loop {
-        match start.attempt().await {
+        // A store that is being rebuilt stays behind the cached catalog for a while, and only a strong read waits for it.
+        let draft_at = if changes < 2 { Consistency::Stale } else { Consistency::Strong };
+        match start.attempt(draft_at).await {
             Ok(Ok(begun)) => return Ok(begun),
             Ok(Err(failures)) => return Err(response::refused(request, is_mutation(&request.query), failures)),
             Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
@@ -54,8 +56,8 @@ struct Start<'a> {
 }
 
 impl Start<'_> {
-    async fn attempt(&self) -> Result<Begun, Abort> {
-        let mut local = self.transaction(Consistency::Stale).await?;
+    async fn attempt(&self, draft_at: Consistency) -> Result<Begun, Abort> {
+        let mut local = self.transaction(draft_at).await?;
         let drafted = match self.database.authorize(self.session, &mut local).await {
             Ok(caller) => PreparedOperation::new(self.database, caller, self.request).await,
             Err(Abort::Failed(failure)) => Err(vec![*failure]),
