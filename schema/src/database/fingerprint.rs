@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 pub(super) type Fingerprint = [u8; 32];
 
-/// The fingerprint that is remembered with the answer.
+/// The fingerprint over the canonical form of the variables.
 pub(super) fn of(request: &Request) -> Fingerprint {
     let given = request.variables.as_deref().unwrap_or_default();
     let canonical = serde_json::from_str(given).map(|mut variables: Value| {
@@ -21,11 +21,14 @@ pub(super) fn of(request: &Request) -> Fingerprint {
     with_variables(request, canonical.as_deref().unwrap_or(given))
 }
 
-/// Whether a stored fingerprint is that of this request. Releases up to 0.1 hashed the variables verbatim, and their
-/// responses stay valid until they expire.
+/// The fingerprint over the variables as they were sent: the only one that releases up to 0.1 write and compare.
+pub(super) fn verbatim(request: &Request) -> Fingerprint {
+    with_variables(request, request.variables.as_deref().unwrap_or_default())
+}
+
+/// Whether a stored fingerprint of either kind is that of this request.
 pub(super) fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
-    let as_sent = || with_variables(request, request.variables.as_deref().unwrap_or_default());
-    *fingerprint == of(request) || *fingerprint == as_sent()
+    *fingerprint == verbatim(request) || *fingerprint == of(request)
 }
 
 fn with_variables(request: &Request, variables: &str) -> Fingerprint {

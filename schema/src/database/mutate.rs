@@ -60,7 +60,8 @@ pub(super) async fn remembered(
 /// A response as it is stored under an idempotency key, with placeholders for the commit's version and time.
 #[derive(Serialize, Deserialize)]
 struct StoredResponse {
-    /// Of the request: another one under the same key is a mistake.
+    /// Of the request as it was sent: another one under the same key is a mistake. If the canonical fingerprint differs, it
+    /// follows the encoded struct, where older releases ignore it.
     fingerprint: Fingerprint,
     data: Vec<u8>,
     versions: Vec<u32>,
@@ -281,14 +282,19 @@ impl<'a> Mutation<'a> {
             answer.patches.iter().filter_map(place).collect()
         };
         let remembered = StoredResponse {
-            fingerprint: fingerprint::of(self.request),
+            fingerprint: fingerprint::verbatim(self.request),
             data: answer.data.clone(),
             versions: places(Placeholder::Version),
             times: places(Placeholder::Time),
             cost: extensions.cost.unwrap_or(0),
             warnings: extensions.warnings.clone(),
         };
-        postcard::to_stdvec(&remembered).map_err(|error| unreadable(&error))
+        let mut bytes = postcard::to_stdvec(&remembered).map_err(|error| unreadable(&error))?;
+        let canonical = fingerprint::of(self.request);
+        if canonical != remembered.fingerprint {
+            bytes.extend(canonical);
+        }
+        Ok(bytes)
     }
 
     /// The answer that was given to the first request under the key.
@@ -299,8 +305,9 @@ impl<'a> Mutation<'a> {
 
 /// The answer that was given to the first request under a key.
 fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Abort> {
-    let remembered: StoredResponse = postcard::from_bytes(&outcome.answer).map_err(|error| unreadable(&error))?;
-    if !fingerprint::is_of(&remembered.fingerprint, request) {
+    let (remembered, rest) =
+        postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
+    if !fingerprint::is_of(rest.first_chunk().unwrap_or(&remembered.fingerprint), request) {
         let message = "The idempotency key was used with another operation: choose a new key for each.";
         return Err(Failure::new(Code::BadUserInput, message).into());
     }

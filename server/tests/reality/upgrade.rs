@@ -136,3 +136,19 @@ fn an_index_that_a_newer_node_builds_has_the_concurrent_writes_of_older_ones() {
     }
     cluster.stop_and_check(&[1, 2, 3]);
 }
+
+#[test]
+#[ignore = "needs the last release: make upgrade"]
+fn each_release_replays_the_mutations_of_the_other() {
+    let cluster = Cluster::bootstrap(Deployment { binary: last_release(), ..Deployment::new(NODES, NOTES) });
+    restart_with(&cluster, 2, BINARY);
+    let create = "mutation ($text: String!, $number: Int!) @idempotent(key: $text) {
+        createNote(data: { number: $number, text: $text }) { note { id } } }";
+    for (first, second) in [(2, 3), (3, 2)] {
+        // Not in canonical order.
+        let variables = json!({ "text": format!("key-{first}"), "number": first });
+        let send = |node| cluster.with(node, |server| server.data(create, variables.clone()));
+        assert_eq!(send(first), send(second));
+    }
+    cluster.stop_and_check(&[1, 2, 3]);
+}
