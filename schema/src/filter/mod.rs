@@ -69,6 +69,11 @@ impl Filter {
         Compiler::new(catalog, EmptyConditions::Ignored, path).filter(collection, predicate)
     }
 
+    /// Whether every visible record matches.
+    pub(crate) fn is_trivial(&self) -> bool {
+        self.requires.is_none() && matches!(&self.root, Predicate::All(parts) if parts.is_empty())
+    }
+
     /// Which of the records match. Relations are followed in batches through the view.
     ///
     /// # Errors

@@ -48,7 +48,9 @@ impl<'a> View<'a> {
         collection: &Collection,
         stored: Vec<(DocumentId, Cell)>,
     ) -> Result<Vec<Record>, Abort> {
-        let record = |(id, cell)| Record { id, cell: compute::with_computed(collection, cell) };
+        let computes = collection.fields.iter().any(compute::is_virtual);
+        let record =
+            |(id, cell)| Record { id, cell: if computes { compute::with_computed(collection, cell) } else { cell } };
         let mut records: Vec<Record> = stored.into_iter().map(record).collect();
         let Some(policy) = self.policy.map(|policy| policy.of(collection.id)) else { return Ok(records) };
         match &policy.read {
@@ -93,8 +95,7 @@ impl<'a> View<'a> {
         Box::pin(async move {
             let mut found = Vec::new();
             for ids in ids.chunks(BATCH) {
-                let records = self.unrestricted().records(rule.collection, ids).await?;
-                let records: Vec<Record> = records.into_iter().flatten().collect();
+                let records = self.unrestricted().visible(rule.collection, ids).await?;
                 let matches = self.evaluate(rule, &records).await?;
                 found.extend(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id));
             }

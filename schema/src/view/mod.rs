@@ -16,7 +16,7 @@ use crate::catalog::{Catalog, Collection, Index};
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::{Abort, Input, PathItem};
-use std::borrow::Cow;
+
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
 
@@ -31,6 +31,8 @@ pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
 
 /// The version of records that the view's own transaction wrote.
 pub(crate) const UNCOMMITTED: Version = Transaction::OWN;
+/// So few documents stay in the block cache whatever their order, so sorting their keys gains nothing.
+const UNSORTED_MAX: usize = 64;
 
 /// One database as one transaction sees it, in the terms of its catalog.
 pub struct View<'a> {
@@ -92,22 +94,35 @@ impl<'a> View<'a> {
         collection: CollectionId,
         ids: &[DocumentId],
     ) -> Result<Vec<Option<Record>>, Abort> {
+        if is_ascending(ids) {
+            let mut found = self.fetch(collection, ids).await?.into_iter().peekable();
+            return Ok(ids.iter().map(|id| found.next_if(|record| record.id == *id)).collect());
+        }
+        let mut sorted = ids.to_vec();
+        sorted.sort_unstable();
+        sorted.dedup();
+        let found = self.fetch(collection, &sorted).await?;
+        Ok(ids.iter().map(|id| Some(found[found.binary_search_by_key(id, |record| record.id).ok()?].clone())).collect())
+    }
+
+    /// As [`View::records`], without the gaps.
+    pub(crate) async fn visible(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
+        if ids.len() <= UNSORTED_MAX || is_ascending(ids) {
+            return self.fetch(collection, ids).await;
+        }
+        Ok(self.records(collection, ids).await?.into_iter().flatten().collect())
+    }
+
+    /// Reads the documents in the order of `ids`, and passes them through the gate.
+    async fn fetch(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        let mut sorted = Cow::Borrowed(ids);
-        if !ids.is_sorted_by(|one, next| one < next) {
-            sorted.to_mut().sort_unstable();
-            sorted.to_mut().dedup();
-        }
-        let keys: Vec<Key> = sorted.iter().map(|id| key::document(self.database, collection, *id)).collect();
+        let keys: Vec<Key> = ids.iter().map(|id| key::document(self.database, collection, *id)).collect();
         let cells = self.transaction.get_many(Space::Document, &keys).await?;
         let mut stored = Vec::with_capacity(cells.len());
-        stored.extend(sorted.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
-        let mut admitted = self.admit(self.collection(collection), stored).await?.into_iter().peekable();
-        let found: Vec<_> = sorted.iter().map(|id| admitted.next_if(|record| record.id == *id)).collect();
-        let Cow::Owned(sorted) = sorted else { return Ok(found) };
-        Ok(ids.iter().map(|id| found[sorted.binary_search(id).expect("every id was sorted in")].clone()).collect())
+        stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
+        self.admit(self.collection(collection), stored).await
     }
 
     /// The id that a key stands for. Its record may be hidden, or, if the key is an id, absent.
@@ -167,4 +182,8 @@ impl<'a> View<'a> {
     pub(crate) fn estimated_count(&self, collection: CollectionId) -> u64 {
         self.transaction.known_count(self.database, collection).unwrap_or_else(|| self.transaction.documents())
     }
+}
+
+fn is_ascending(ids: &[DocumentId]) -> bool {
+    ids.is_sorted_by(|one, next| one < next)
 }

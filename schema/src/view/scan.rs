@@ -174,13 +174,7 @@ impl RowBatch {
             }
             ScanSource::Index(index) => {
                 let ids = self.ids().collect::<Result<Vec<_>, Abort>>()?;
-                Ok(view
-                    .unless_mutant(mutant("acc-03"))
-                    .records(index.target, &ids)
-                    .await?
-                    .into_iter()
-                    .flatten()
-                    .collect())
+                view.unless_mutant(mutant("acc-03")).visible(index.target, &ids).await
             }
         }
     }

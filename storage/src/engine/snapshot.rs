@@ -62,7 +62,11 @@ impl Snapshot {
     /// [`Error::HistoryGone`] when `at` is below the watermark; [`Error::Corrupt`].
     pub fn get_many(&self, space: Space, keys: &[Key], at: Version) -> Result<Vec<Option<Cell>>> {
         self.check(at)?;
-        keys.iter().map(|key| self.get(space, key, at)).collect()
+        let mut cells = Vec::with_capacity(keys.len());
+        for key in keys {
+            cells.push(self.get(space, key, at)?);
+        }
+        Ok(cells)
     }
     /// Rows of a range as of version `at`, in key order (or reversed). The iterator reads as it goes.
     ///

@@ -1,6 +1,6 @@
 //! Access paths: how the records of a select are located, and which filter remains to be applied to them.
 
-use crate::filter::{Filter, Predicate};
+use crate::filter::Filter;
 use crate::view::IndexRef;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
@@ -112,7 +112,7 @@ impl AccessPath {
 
     /// True if only the read rule can still reject a row. It usually rejects few.
     pub(crate) fn leaves_only_read_rule(&self) -> bool {
-        matches!(&self.residual, Some(Filter { root: Predicate::All(parts), requires: None, .. }) if parts.is_empty())
+        self.residual.as_ref().is_some_and(Filter::is_trivial)
     }
 
     /// True if its rows arrive as sorted streams that can be read lazily.

@@ -48,6 +48,12 @@ impl Candidate {
         self.ordered && streams
     }
 
+    /// Reads at most one entry of a unique index.
+    pub(super) fn is_point_lookup(&self) -> bool {
+        let is_value = |element: &Element| matches!(&element.bound, ElementBound::Values(values) if values.len() == 1 && values[0] != Value::Null);
+        matches!(&self.access, Access::Index { unique: true, elements, rest, .. } if rest.is_empty() && elements.iter().all(is_value))
+    }
+
     /// The entries of an index come in the order that is wanted.
     pub(super) fn is_ordered_index(&self) -> bool {
         self.ordered && self.width == 1 && matches!(self.access, Access::Index { .. })
@@ -127,7 +133,8 @@ impl<'a> PathEnumerator<'a> {
             return self.with_costs(vec![Candidate { ordered: requirements.order.by_id(), ..links }]);
         }
         let indexes = self.collection.indexes.iter().filter(|index| index.ready);
-        let mut candidates: Vec<Candidate> = indexes.flat_map(|index| self.by_index(index)).collect();
+        let mut candidates = Vec::new();
+        indexes.for_each(|index| self.add_by_index(index, &mut candidates));
         if requirements.via.is_none() {
             candidates.extend(self.by_ids());
             let back = self.semi_join();
@@ -306,17 +313,17 @@ impl<'a> PathEnumerator<'a> {
         Some(known)
     }
 
-    /// The candidates for one index. One that merges several streams also gets an unordered variant.
-    fn by_index(&self, index: &Index) -> Vec<Candidate> {
-        let Some(one) = self.index_candidate(index) else { return Vec::new() };
-        if one.width == 1 {
-            return vec![one];
+    /// Adds the candidates for one index. One that merges several streams also gets an unordered variant.
+    fn add_by_index(&self, index: &Index, candidates: &mut Vec<Candidate>) {
+        let Some(one) = self.index_candidate(index) else { return };
+        if one.width != 1 {
+            let mut gathered = Candidate { ordered: false, width: 1, ..one.clone() };
+            if let Access::Index { keys, reverse, .. } = &mut gathered.access {
+                (*keys, *reverse) = (Vec::new(), false);
+            }
+            candidates.push(gathered);
         }
-        let mut gathered = Candidate { ordered: false, width: 1, ..one.clone() };
-        if let Access::Index { keys, reverse, .. } = &mut gathered.access {
-            (*keys, *reverse) = (Vec::new(), false);
-        }
-        vec![gathered, one]
+        candidates.push(one);
     }
 
     fn index_candidate(&self, index: &Index) -> Option<Candidate> {

@@ -102,8 +102,7 @@ impl<'a> Reader<'a> {
         collection: CollectionId,
         ids: &[DocumentId],
     ) -> Result<Vec<Record>, Abort> {
-        let found = self.view.unless_mutant(is_active).records(collection, ids).await?;
-        Ok(found.into_iter().flatten().collect())
+        self.view.unless_mutant(is_active).visible(collection, ids).await
     }
 
     /// Those of the records that a filter lets through.
@@ -112,7 +111,7 @@ impl<'a> Reader<'a> {
         filter: Option<&Filter>,
         mut records: Vec<Record>,
     ) -> Result<Vec<Record>, Abort> {
-        let Some(filter) = filter else { return Ok(records) };
+        let Some(filter) = filter.filter(|filter| !filter.is_trivial()) else { return Ok(records) };
         let matches = filter.matches(&mut self.view, &records).await?;
         let mut matches = matches.into_iter();
         records.retain(|_| matches.next().unwrap_or(false));

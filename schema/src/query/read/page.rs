@@ -211,7 +211,7 @@ impl Reader<'_> {
             let records = rows.records(&mut self.view).await?;
             return Ok(SliceRecords { records, skipped, more });
         };
-        let (mut records, mut skipped) = (Vec::new(), 0);
+        let (mut records, mut skipped) = (Vec::with_capacity(count.min(BATCH)), 0);
         let mut batch = if access_path.leaves_only_read_rule() {
             (offset + count + usize::from(more_wanted)).clamp(1, BATCH)
         } else {

@@ -142,10 +142,12 @@ impl Reader<'_> {
             let found = self.records(access_path.collection, &ids).await?;
             let matched = self.matching(access_path.residual.as_ref(), found).await?;
             let keys = self.sort_keys(&list.order, &matched).await?;
-            for (id, parent) in pairs {
-                if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
-                    top_k[*parent].offer(keys[at].clone(), || matched[at].clone());
-                }
+            let mut by_record = pairs.chunk_by(|(one, _), (next, _)| one == next);
+            for (record, key) in matched.into_iter().zip(keys) {
+                let pairs =
+                    by_record.find(|pairs| pairs[0].0 == record.id).expect("records are in the order of their ids");
+                pairs[1..].iter().for_each(|(_, parent)| top_k[*parent].offer(key.clone(), || record.clone()));
+                top_k[pairs[0].1].offer(key, || record);
             }
         }
         let mut pages = Pages::default();
