@@ -173,9 +173,11 @@ impl Drop for QueueEntry<'_> {
 /// Whether a document can contain a mutation, judged without parsing it: a mutation needs its keyword.
 pub fn may_mutate(document: &str) -> bool {
     let in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
-    document
-        .match_indices("mutation")
-        .any(|(at, word)| !document[..at].ends_with(in_name) && !document[at + word.len()..].starts_with(in_name))
+    // `contains` is much faster than finding the positions.
+    document.contains("mutation")
+        && document
+            .match_indices("mutation")
+            .any(|(at, word)| !document[..at].ends_with(in_name) && !document[at + word.len()..].starts_with(in_name))
 }
 
 fn busy() -> Refusal {

@@ -58,7 +58,7 @@ impl<'a> RequestContext<'a> {
         };
         let is_direct = origin != Origin::Remote
             && host::authority(request).is_some_and(|name| host::is_local(host::without_port(name)))
-            && !FORWARDING.iter().any(|name| request.headers().contains_key(*name));
+            && !request.headers().keys().any(|name| FORWARDING.contains(&name.as_str()));
         let address = client_address::of(request, &options.http, options.rate_limits.ipv6_prefix_bits);
         Some(RequestContext {
             service,

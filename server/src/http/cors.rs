@@ -1,12 +1,13 @@
 //! Cross-origin resource sharing for the routes that apps call. Credentials travel in a header, never in cookies.
 
 use super::host;
-use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 
 const EXPOSED: &str = "Vivarium-Version, Server-Timing, X-Request-Id, Retry-After, ETag, WWW-Authenticate";
 /// Two hours, the longest that Chromium caches a preflight.
 const MAX_AGE_SECONDS: u32 = 7_200;
+static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// The origins whose pages may call the server.
 #[derive(Clone, Debug)]
@@ -69,7 +70,7 @@ pub fn is_cross_origin(request: &Request) -> bool {
         let names = origin.to_str().ok().and_then(authority).zip(host::authority(request));
         names.is_some_and(|(origin, host)| origin.eq_ignore_ascii_case(host))
     };
-    headers.get("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none")
+    headers.get(&FETCH_SITE).is_some_and(|site| site != "same-origin" && site != "none")
         || headers.get(header::ORIGIN).is_some_and(|origin| !is_own(origin))
 }
 

@@ -2,7 +2,7 @@
 
 use super::response::Refusal;
 use poem::Request;
-use poem::http::{HeaderMap, HeaderValue};
+use poem::http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::collections::BTreeSet;
 use vivarium_schema::auth::{Token, ViewAs};
 
@@ -10,6 +10,7 @@ use vivarium_schema::auth::{Token, ViewAs};
 const HEADER_BYTES_MAX: usize = 8 * 1024;
 /// The beginnings of Vivarium's own tokens.
 const PREFIXES: [&str; 3] = ["vivk_", "vivs_", "vivr_"];
+static VIEW_AS: HeaderName = HeaderName::from_static("vivarium-as");
 
 /// The content of `Authorization`.
 #[derive(Clone, Copy)]
@@ -35,7 +36,7 @@ pub fn read(request: &Request) -> Result<Credential<'_>, Refusal> {
         ));
     }
     // Client libraries commonly send an empty header while no user is signed in.
-    let Some(value) = single(request.headers(), "authorization")?.filter(|value| !value.is_empty()) else {
+    let Some(value) = single(request.headers(), &header::AUTHORIZATION)?.filter(|value| !value.is_empty()) else {
         return Ok(Credential::Absent);
     };
     if value.len() > HEADER_BYTES_MAX {
@@ -56,7 +57,7 @@ pub fn read(request: &Request) -> Result<Credential<'_>, Refusal> {
 /// # Errors
 /// 400 if it is malformed or repeated.
 pub fn view_as(headers: &HeaderMap) -> Result<Option<(ViewAs, &str)>, Refusal> {
-    let Some(value) = single(headers, "vivarium-as")? else { return Ok(None) };
+    let Some(value) = single(headers, &VIEW_AS)? else { return Ok(None) };
     let text = value.to_str().ok().filter(|text| text.len() <= HEADER_BYTES_MAX);
     text.and_then(parse_view_as)
         .zip(text)
@@ -74,7 +75,7 @@ fn parse_view_as(text: &str) -> Option<ViewAs> {
 }
 
 /// A proxy and this server could each pick a different one of repeated headers.
-fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a HeaderValue>, Refusal> {
+fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a HeaderValue>, Refusal> {
     let mut values = headers.get_all(name).iter();
     match (values.next(), values.next()) {
         (first, None) => Ok(first),

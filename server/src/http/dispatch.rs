@@ -34,7 +34,8 @@ async fn dispatch(service: &HttpService, request: Request) -> Response {
         "/health/ready" => return health::ready(service),
         _ => {}
     }
-    let request_id = service.request_ids().take(request.header(response::REQUEST_ID));
+    let request_id =
+        service.request_ids().take(request.headers().get(response::REQUEST_ID).and_then(|id| id.to_str().ok()));
     if let Err(refusal) = host::check(&request, &service.options().http.hosts) {
         return refusal.into_response(ResponseMediaType::Json, &request_id);
     }

@@ -12,9 +12,10 @@ use super::response::{self, Refusal, TIMING, VERSION};
 use super::service::HttpService;
 use crate::auth::Caller;
 use crate::query_stats::Execution;
-use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use std::borrow::Cow;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::Instrument;
@@ -24,6 +25,10 @@ use vivarium_storage::Version;
 
 /// An `Idempotency-Key` is kept with the outcome for a day, so it has a bound.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
+
+static PREFER_VERSION: HeaderName = HeaderName::from_static("prefer-version");
+static EXPLAIN: HeaderName = HeaderName::from_static("x-explain");
+static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// Answers a request to `/graphql`.
 pub async fn handle(
@@ -128,8 +133,7 @@ pub(super) fn require_json(headers: &HeaderMap) -> Result<(), Refusal> {
         Code::BadUserInput,
         "The body must be JSON in UTF-8. Send it with Content-Type: application/json.",
     );
-    Err(refusal
-        .with_header(poem::http::HeaderName::from_static("accept-post"), HeaderValue::from_static("application/json")))
+    Err(refusal.with_header(HeaderName::from_static("accept-post"), HeaderValue::from_static("application/json")))
 }
 
 pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> Refusal {
@@ -152,7 +156,7 @@ pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> Refusal {
 }
 
 fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Refusal> {
-    let Some(value) = headers.get("prefer-version") else { return Ok(None) };
+    let Some(value) = headers.get(&PREFER_VERSION) else { return Ok(None) };
     value.to_str().ok().and_then(|text| text.trim().parse().ok()).map(|version| Some(Version(version))).ok_or_else(
         || {
             Refusal::new(
@@ -165,7 +169,7 @@ fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Refusal> {
 }
 
 fn explain(headers: &HeaderMap) -> Result<Option<Explain>, Refusal> {
-    let Some(value) = headers.get("x-explain") else { return Ok(None) };
+    let Some(value) = headers.get(&EXPLAIN) else { return Ok(None) };
     match value.to_str().map(str::trim) {
         Ok(word) if word.eq_ignore_ascii_case("plan") => Ok(Some(Explain::Plan)),
         Ok(word) if word.eq_ignore_ascii_case("analyze") => Ok(Some(Explain::Analyze)),
@@ -174,7 +178,7 @@ fn explain(headers: &HeaderMap) -> Result<Option<Explain>, Refusal> {
 }
 
 fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
-    let Some(value) = headers.get("idempotency-key") else { return Ok(None) };
+    let Some(value) = headers.get(&IDEMPOTENCY_KEY) else { return Ok(None) };
     match value.to_str() {
         Ok(key) if (1..=IDEMPOTENCY_KEY_BYTES_MAX).contains(&key.len()) => Ok(Some(key.to_owned())),
         _ => Err(Refusal::new(
@@ -213,8 +217,7 @@ async fn execute(
     let slot = if guard::is_public(caller) { admission.admit_public().await? } else { admission.admit().await? };
     request_id.clone_into(&mut request.request_id);
     let by_get = request.read_only;
-    // Explained operations stay out of the statistics: `plan` does not execute, and `analyze` is slower.
-    let text = request.explain.is_none().then(|| (request.query.clone(), request.operation_name.clone()));
+
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
     let answer = if by_get || !may_mutate(&request.query) {
@@ -223,23 +226,28 @@ async fn execute(
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
             database.execute(vivarium_schema::Request { timeout, ..request.clone() }, session)
         };
-        admission.run_query(slot, deadline, start).instrument(span.clone()).await?
+        pin!(admission.run_query(slot, deadline, start)).instrument(span.clone()).await?
     } else {
         // A mutation keeps its slot: cancelling it could leave its outcome unknown.
-        database.execute(request, session).instrument(span.clone()).await
+        let variables = request.variables.take();
+        database
+            .execute(vivarium_schema::Request { variables, ..request.clone() }, session)
+            .instrument(span.clone())
+            .await
     };
     let elapsed = began.elapsed();
     service.counters().answered(answer.mutation, elapsed, &answer.errors);
     if answer.errors.iter().any(|code| matches!(code, Code::Forbidden | Code::Unauthenticated)) {
         guard::audit_refusal(context, caller);
     }
-    if let Some((document, name)) = text.filter(|_| is_operation(&answer)) {
+    // Explained operations stay out of the statistics: `plan` does not execute, and `analyze` is slower.
+    if request.explain.is_none() && is_operation(&answer) {
         let (mutation, failed) = (answer.mutation, !answer.errors.is_empty());
         let answer_bytes = answer.body.len();
         service.operations().record(&Execution {
             database: database.id(),
-            document: &document,
-            name: name.as_deref(),
+            document: &request.query,
+            name: request.operation_name.as_deref(),
             mutation,
             failed,
             elapsed,

@@ -38,7 +38,7 @@ pub fn check(request: &Request, allowed: &[String]) -> Result<(), Refusal> {
 
 /// The host and port that a request names.
 pub fn authority(request: &Request) -> Option<&str> {
-    request.uri().authority().map(|authority| authority.as_str()).or_else(|| request.header(HOST))
+    request.uri().authority().map(|authority| authority.as_str()).or_else(|| request.headers().get(HOST)?.to_str().ok())
 }
 
 /// The host of an authority.

@@ -185,17 +185,27 @@ pub fn status_of(code: Code, media: ResponseMediaType) -> StatusCode {
 
 /// Formats an operation's phases in milliseconds.
 pub fn server_timing(timing: &Timing) -> HeaderValue {
-    let millis = |part: Duration| part.as_micros() as f64 / 1e3;
-    let known = if timing.known { ";desc=\"known\"" } else { "" };
-    let Timing { prepare, snapshot, execute, .. } = *timing;
-    let text = format!(
-        "prepare{known};dur={}, snapshot;dur={}, execute;dur={}, total;dur={}",
-        millis(prepare),
-        millis(snapshot),
-        millis(execute),
-        millis(prepare + snapshot + execute)
-    );
+    let Timing { known, prepare, snapshot, execute } = *timing;
+    let first = if known { "prepare;desc=\"known\";dur=" } else { "prepare;dur=" };
+    let total = prepare + snapshot + execute;
+    let mut text = Vec::with_capacity(128);
+    for (name, time) in
+        [(first, prepare), (", snapshot;dur=", snapshot), (", execute;dur=", execute), (", total;dur=", total)]
+    {
+        text.extend_from_slice(name.as_bytes());
+        write_millis(time, &mut text);
+    }
     HeaderValue::try_from(text).expect("numbers and names are visible ASCII")
+}
+
+/// Up to three decimals. Formatting floats would take a twentieth of a short request's time.
+fn write_millis(time: Duration, out: &mut Vec<u8>) {
+    serde_json::to_writer(&mut *out, &(time.as_millis() as u64)).expect("a Vec takes every write");
+    let decimals = [100, 10, 1].map(|unit| b'0' + (time.subsec_micros() / unit % 10) as u8);
+    if let Some(last) = decimals.iter().rposition(|digit| *digit != b'0') {
+        out.push(b'.');
+        out.extend_from_slice(&decimals[..=last]);
+    }
 }
 
 /// Whole seconds, rounded up so that the retry is not early.

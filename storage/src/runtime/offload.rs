@@ -35,21 +35,26 @@ mod threads {
     ///
     /// # Panics
     /// When the request panics.
-    pub async fn offload<T: Send + 'static>(first: Duration, request: impl Future<Output = T> + Send + 'static) -> T {
-        let mut request = Box::pin(request);
+    pub fn offload<F: Future<Output: Send> + Send + 'static>(
+        first: Duration,
+        request: F,
+    ) -> impl Future<Output = F::Output> {
+        // Boxed before the first await, or every enclosing future would reserve room for the request and copy it.
+        run(first, Box::pin(request))
+    }
+
+    async fn run<F: Future<Output: Send> + Send + 'static>(first: Duration, mut request: Pin<Box<F>>) -> F::Output {
         if first >= SHORT {
             return Offloaded(threads().spawn(metered(request))).await;
         }
         let mut worked = Duration::ZERO;
         let short = std::future::poll_fn(|context| {
             let began = now();
-            let polled = request.as_mut().poll(context);
-            worked += now() - began;
-            match polled {
-                Poll::Ready(answer) => Poll::Ready(Some(answer)),
-                Poll::Pending if worked >= SHORT => Poll::Ready(None),
-                Poll::Pending => Poll::Pending,
+            if let Poll::Ready(answer) = request.as_mut().poll(context) {
+                return Poll::Ready(Some(answer));
             }
+            worked += now() - began;
+            if worked >= SHORT { Poll::Ready(None) } else { Poll::Pending }
         });
         match short.await {
             Some(answer) => answer,
