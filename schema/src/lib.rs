@@ -6,6 +6,7 @@
 pub mod access;
 pub mod api;
 pub mod auth;
+mod cache;
 pub mod catalog;
 pub mod compute;
 pub mod database;

@@ -52,6 +52,11 @@ fn is_short_for(given: &str, name: &str) -> bool {
     begins && name.len() <= 2 * given.len() && given.chars().all(|letter| rest.any(|next| next == letter))
 }
 
+/// The way out when a feature needs a newer release on these nodes.
+pub(crate) fn upgrade_advice(outdated: &[u64]) -> String {
+    let nodes: Vec<String> = outdated.iter().map(|node| format!("node {node}")).collect();
+    format!("Finish the upgrade first: this release is not known to run on {}.", nodes.join(", "))
+}
 #[cfg(test)]
 mod tests {
     use super::did_you_mean;

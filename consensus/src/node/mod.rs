@@ -159,6 +159,9 @@ impl Node {
     /// # Errors
     /// `DeadlineExceeded`, `Stopped`.
     async fn wait_running(&self, deadline: Instant) -> Result<Arc<RunningNode>> {
+        if let Ok(running) = self.running() {
+            return Ok(running);
+        }
         let left = deadline.saturating_duration_since(runtime::now());
         runtime::timeout(left, self.handle.lifecycle.wait_running()).await.unwrap_or(Err(Error::DeadlineExceeded))
     }

@@ -9,11 +9,10 @@ use super::session::admin_principal;
 use super::user::Directory;
 use super::{Claim, Digest, Identity, Jwt, Origin, Refusal, Session, Token, TokenKind, ViewAs};
 use crate::access::Principal;
+use crate::cache::{BoundedCache, bounded_cache};
 use crate::meta::{CLUSTER, Marker};
 use crate::{Abort, Code, Failure, GlobalId};
-use quick_cache::sync::{Cache, DefaultLifecycle};
-use quick_cache::{OptionsBuilder, Weighter};
-use std::hash::{BuildHasherDefault, DefaultHasher};
+use quick_cache::Weighter;
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::Runtime;
@@ -23,13 +22,11 @@ use vivarium_storage::{Key, Space};
 const CACHED_MAX: usize = 16_384;
 /// A JWT counts as this many, because it holds its claims.
 const JWT_WEIGHT: u64 = 4;
-/// Fixed, because the default depends on the number of cores and would not be deterministic.
-const SHARDS: usize = 8;
 
 /// Authenticates the callers of one database.
 pub(crate) struct Authenticator {
     pub activity: ActivityQueue,
-    cache: Cache<Digest, Arc<Credential>, CredentialWeighter, BuildHasherDefault<DefaultHasher>>,
+    cache: BoundedCache<Digest, Arc<Credential>, CredentialWeighter>,
     runtime: Runtime,
     admin: Arc<Principal>,
     public: Arc<Principal>,
@@ -56,15 +53,9 @@ impl Weighter<Digest, Arc<Credential>> for CredentialWeighter {
 
 impl Authenticator {
     pub(crate) fn new(runtime: Runtime) -> Authenticator {
-        let options = OptionsBuilder::new()
-            .shards(SHARDS)
-            .estimated_items_capacity(CACHED_MAX)
-            .weight_capacity(CACHED_MAX as u64)
-            .build()
-            .expect("the capacities are given");
         Authenticator {
             activity: ActivityQueue::default(),
-            cache: Cache::with_options(options, CredentialWeighter, Default::default(), DefaultLifecycle::default()),
+            cache: bounded_cache(CACHED_MAX, CredentialWeighter),
             runtime,
             admin: Arc::new(admin_principal()),
             public: Arc::default(),
@@ -80,10 +71,16 @@ impl Authenticator {
         transaction: &mut Transaction,
     ) -> Result<Identity, Refusal> {
         let open = matches!(session.claim, Claim::Development(_)) || !Marker::Closed.is_set(transaction);
+        let mut verified_user = None;
+        let mut verify = |bearer| {
+            let credential = self.verify(bearer, directory, transaction)?;
+            verified_user = credential.user;
+            Ok::<_, Refusal>((credential.principal.clone(), credential.owner == CLUSTER))
+        };
         let (principal, cluster_wide) = match &session.claim {
             Claim::Assumed(principal) => (principal.clone(), true),
-            Claim::Token(token) => self.verify(Bearer::Token(token), directory, transaction)?,
-            Claim::Jwt(jwt) => self.verify(Bearer::Jwt(jwt), directory, transaction)?,
+            Claim::Token(token) => verify(Bearer::Token(token))?,
+            Claim::Jwt(jwt) => verify(Bearer::Jwt(jwt))?,
             Claim::Anonymous(origin) | Claim::Development(origin) if open => {
                 self.while_open(*origin, directory, transaction)
             }
@@ -95,7 +92,12 @@ impl Authenticator {
         };
         let user = directory.catalog.account.zip(principal.user);
         let user = user.map(|(account, document)| GlobalId { collection: account.collection, document });
-        Ok(Identity { principal, cluster_wide, open, accounts: directory.has_passwords(), user })
+        let user_version = match (user, verified_user) {
+            (Some(id), Some((verified, version))) if id == verified => Some(version),
+            (Some(id), _) => directory.by_id(transaction, id)?.map(|user| user.cell.version),
+            (None, _) => None,
+        };
+        Ok(Identity { principal, cluster_wide, open, accounts: directory.has_passwords(), user, user_version })
     }
 
     fn while_open(&self, origin: Origin, directory: Directory<'_>, transaction: &mut Transaction) -> Caller {
@@ -115,7 +117,7 @@ impl Authenticator {
         bearer: Bearer<'_>,
         directory: Directory<'_>,
         transaction: &mut Transaction,
-    ) -> Result<Caller, Refusal> {
+    ) -> Result<Arc<Credential>, Refusal> {
         let mut verifier =
             Verifier { transaction, directory, activity: &self.activity, now: self.runtime.now_micros() };
         let (digest, jwt) = match bearer {
@@ -138,7 +140,7 @@ impl Authenticator {
             }
         };
         credential.guard(transaction);
-        Ok((credential.principal.clone(), credential.owner == CLUSTER))
+        Ok(credential)
     }
 }
 

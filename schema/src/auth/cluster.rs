@@ -1,6 +1,7 @@
 //! What access control needs of the cluster: a release that enforces it on every member, and a shared key for cursors.
 
 use super::cells::CellKind;
+use crate::suggest::upgrade_advice;
 use crate::{Abort, Code, Failure, meta};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
@@ -34,11 +35,9 @@ pub(crate) async fn require_level(node: &Node, transaction: &mut Transaction) ->
     if outdated.is_empty() {
         return Ok(transaction.require_level(FeatureLevel::ACCESS_CONTROL)?);
     }
-    let nodes: Vec<String> = outdated.iter().map(|node| format!("node {node}")).collect();
     let message = format!(
-        "Older releases ignore keys, accounts, access rules and further databases. Finish the upgrade first: this \
-         release is not known to run on {}.",
-        nodes.join(", ")
+        "Older releases ignore keys, accounts, access rules and further databases. {}",
+        upgrade_advice(&outdated)
     );
     Err(Failure::new(Code::PreconditionFailed, message).into())
 }

@@ -26,7 +26,7 @@ pub(super) struct Credential {
     /// The cells that a revocation would write.
     cells: Vec<Key>,
     /// The user's record and its version. Ordinary mutations change it without moving the revocation marker.
-    user: Option<(GlobalId, Version)>,
+    pub user: Option<(GlobalId, Version)>,
     revocation: Version,
     schema: u32,
     /// When to verify again: at the expiry, or when another day's use has to be recorded.

@@ -3,6 +3,7 @@
 use crate::access::{MONITOR, Principal};
 use crate::{Abort, Code, Failure, GlobalId};
 use std::sync::Arc;
+use vivarium_storage::Version;
 
 /// An authenticated caller of one database.
 #[derive(Clone, Debug)]
@@ -17,6 +18,8 @@ pub struct Identity {
     pub accounts: bool,
     /// The caller's user record.
     pub user: Option<GlobalId>,
+    /// The commit that last wrote that record.
+    pub(crate) user_version: Option<Version>,
 }
 
 /// What an API key or an audit log belongs to.

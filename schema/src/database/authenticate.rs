@@ -3,7 +3,7 @@
 use super::Database;
 use super::compiled_schema::CompiledSchema;
 use super::control::{Attempt, Retry};
-use crate::access::Principal;
+
 use crate::auth::user::Directory;
 use crate::auth::{Identity, Refusal};
 use crate::{Abort, Catalog, Session};
@@ -21,13 +21,14 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
     /// impersonation; `NOT_FOUND` in a dropped database; those of the transaction.
-    pub async fn authenticate(
+    pub fn authenticate(
         &self,
         session: &Session,
         catalog: &Catalog,
         transaction: &mut Transaction,
-    ) -> Result<Arc<Principal>, Abort> {
-        Ok(self.identify_in(session, catalog, transaction)?.principal)
+    ) -> Result<Identity, Refusal> {
+        self.inner.registration.check_live(transaction)?;
+        self.inner.authenticator.identify(session, Directory { database: self.id(), catalog }, transaction)
     }
 
     /// The caller as of a snapshot of the given consistency. A refusal is confirmed at the newest version, because the
@@ -48,16 +49,6 @@ impl Database {
     /// As [`Database::authenticate`].
     pub async fn identify_local(&self, session: &Session) -> Result<Identity, Refusal> {
         self.identify_at(session, Consistency::Stale).await?.0
-    }
-
-    pub(super) fn identify_in(
-        &self,
-        session: &Session,
-        catalog: &Catalog,
-        transaction: &mut Transaction,
-    ) -> Result<Identity, Refusal> {
-        self.inner.registration.check_live(transaction)?;
-        self.inner.authenticator.identify(session, Directory { database: self.id(), catalog }, transaction)
     }
 
     /// Commits what authentication has observed: the use of tokens, and the reuse of replaced ones.
@@ -99,6 +90,6 @@ impl Database {
     ) -> Result<(Result<Identity, Refusal>, bool), Error> {
         let (mut transaction, schema) = self.begin_with_schema(consistency, self.default_deadline()).await?;
         transaction.read_only();
-        Ok((self.identify_in(session, &schema.catalog, &mut transaction), transaction.is_newest()))
+        Ok((self.authenticate(session, &schema.catalog, &mut transaction), transaction.is_newest()))
     }
 }

@@ -5,6 +5,7 @@ use super::compiled_schema::CompiledSchema;
 use super::fingerprint::{Fingerprint, hash};
 use super::{Database, schema_change};
 use crate::access::{Arguments, Principal, Roles, all_roles};
+use crate::auth::Identity;
 use crate::query::Signature;
 use crate::view::{Policy, Record, View};
 use crate::{Abort, Catalog, Failure, Session, auth};
@@ -71,9 +72,9 @@ impl Database {
     ) -> Result<(Authorization, Transaction), Abort> {
         let mut changes = 0;
         loop {
-            let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
-            match self.authorize(session, &mut transaction).await {
-                Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
+            let (mut transaction, schema) = self.begin_with_schema(Consistency::Strong, deadline).await?;
+            match self.authorize_under(schema, session, &mut transaction).await {
+                Err(Abort::Consensus(Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
                 authorized => return Ok((authorized?, transaction)),
             }
         }
@@ -87,24 +88,34 @@ impl Database {
         transaction: &mut Transaction,
     ) -> Result<Authorization, Abort> {
         let schema = self.compiled_schema(transaction).await?;
-        let principal = self.authenticate(session, &schema.catalog, transaction).await?;
+        self.authorize_under(schema, session, transaction).await
+    }
+
+    /// As [`Database::authorize`], when the schema was already loaded through this transaction.
+    pub(super) async fn authorize_under(
+        &self,
+        schema: Arc<CompiledSchema>,
+        session: &Session,
+        transaction: &mut Transaction,
+    ) -> Result<Authorization, Abort> {
+        let Identity { principal, user_version, .. } = self.authenticate(session, &schema.catalog, transaction)?;
         if principal.is_admin() {
             return Ok(Authorization { api: schema.admin_api.clone(), schema, principal, restriction: None });
         }
-        let user = self.user_record(&schema.catalog, &principal, transaction).await?;
         let is_current = |cached: &Arc<Restriction>| {
             (Arc::ptr_eq(&cached.principal, &principal) || cached.principal == principal)
-                && cached.user_version == user.as_ref().map(Record::version)
+                && cached.user_version == user_version
                 && cached.policy.diagnostics == session.diagnostics
         };
         let cached = schema.callers.get(&principal.name).filter(is_current);
-        let (api, restriction) = cached.and_then(|cached| Some((cached.api.upgrade()?, cached))).unwrap_or_else(|| {
-            let (api, mut restriction) = self.restrict(&schema, principal.clone(), user.as_ref());
-            restriction.policy.diagnostics = session.diagnostics;
-            let restriction = Arc::new(restriction);
-            schema.callers.insert(principal.name.clone(), restriction.clone());
-            (api, restriction)
-        });
+        if let Some(api) = cached.as_ref().and_then(|cached| cached.api.upgrade()) {
+            return Ok(Authorization { schema, api, principal, restriction: cached });
+        }
+        let user = Box::pin(self.user_record(&schema.catalog, &principal, transaction)).await?;
+        let (api, mut restriction) = self.restrict(&schema, principal.clone(), user.as_ref());
+        restriction.policy.diagnostics = session.diagnostics;
+        let restriction = Arc::new(restriction);
+        schema.callers.insert(principal.name.clone(), restriction.clone());
         Ok(Authorization { schema, api, principal, restriction: Some(restriction) })
     }
 

@@ -32,9 +32,7 @@ pub(super) async fn begin(
 ) -> Result<(PreparedOperation, Transaction), Response> {
     let (start, mut changes) = (Start { database, request, session, deadline }, 0);
     loop {
-        // A store that is being rebuilt stays behind the cached catalog for a while, and only a strong read waits for it.
-        let draft_at = if changes < 2 { Consistency::Stale } else { Consistency::Strong };
-        match start.attempt(draft_at).await {
+        match start.attempt().await {
             Ok(Ok(begun)) => return Ok(begun),
             Ok(Err(failures)) => return Err(response::refused(request, is_mutation(&request.query), failures)),
             Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
@@ -56,9 +54,9 @@ struct Start<'a> {
 }
 
 impl Start<'_> {
-    async fn attempt(&self, draft_at: Consistency) -> Result<Begun, Abort> {
-        let mut local = self.transaction(draft_at).await?;
-        let drafted = match self.database.authorize(self.session, &mut local).await {
+    async fn attempt(&self) -> Result<Begun, Abort> {
+        let (mut local, schema) = self.database.begin_with_schema(Consistency::Stale, self.deadline).await?;
+        let drafted = match self.database.authorize_under(schema, self.session, &mut local).await {
             Ok(caller) => PreparedOperation::new(self.database, caller, self.request).await,
             Err(Abort::Failed(failure)) => Err(vec![*failure]),
             Err(abort) => return Err(abort),
@@ -70,8 +68,12 @@ impl Start<'_> {
             _ => Consistency::Strong,
         };
         let drafted_at = local.version();
-        drop(local);
-        let mut transaction = self.begin_at(consistency, &drafted).await?;
+        let mut transaction = if local.is_newest() && consistency == Consistency::Strong {
+            local
+        } else {
+            drop(local);
+            self.begin_at(consistency, &drafted).await?
+        };
         let prepared = match drafted {
             Ok(ready) if ready.plan.mutation => Box::pin(self.confirm(Some(ready), &mut transaction)).await?,
             drafted if transaction.version() == drafted_at => drafted,

@@ -1,5 +1,6 @@
 //! One generated API, compiled, and the documents that were prepared against it.
 
+use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use crate::plan::document::PreparedDocument;
 use crate::{Catalog, Failure, api};
@@ -7,13 +8,9 @@ use apollo_compiler::collections::HashMap;
 use apollo_compiler::schema::Implementers;
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{Name, Schema};
-use quick_cache::sync::{Cache, DefaultLifecycle};
-use quick_cache::{Equivalent, OptionsBuilder, Weighter};
-use std::hash::{BuildHasherDefault, DefaultHasher, Hash};
+use quick_cache::{Equivalent, Weighter};
 use std::sync::Arc;
 
-/// Cache shards. Fixed, because the default depends on the number of cores and would not be deterministic.
-const SHARDS: usize = 8;
 /// Bytes of a document that count as one prepared plan.
 const DOCUMENT_BYTES: usize = 4 << 10;
 
@@ -27,12 +24,6 @@ pub(super) struct CompiledApi {
     pub(super) implementers: HashMap<Name, Implementers>,
     prepared: BoundedCache<DocumentKey, Arc<PreparedDocument>, PlanWeighter>,
 }
-
-/// Hashes alike in every process. A hit compares the whole text, so a collision costs time and nothing else.
-type Hashing = BuildHasherDefault<DefaultHasher>;
-
-/// A cache that evicts alike in every process.
-pub(super) type BoundedCache<K, V, W> = Cache<K, V, W, Hashing>;
 
 #[derive(PartialEq, Eq, Hash)]
 struct DocumentKey {
@@ -94,17 +85,4 @@ impl CompiledApi {
         self.prepared.insert(key, prepared.clone());
         Ok((prepared, false))
     }
-}
-
-pub(super) fn bounded_cache<K: Eq + Hash, V: Clone, W: Weighter<K, V> + Clone>(
-    capacity: usize,
-    weighter: W,
-) -> BoundedCache<K, V, W> {
-    let options = OptionsBuilder::new()
-        .shards(SHARDS)
-        .estimated_items_capacity(capacity)
-        .weight_capacity(capacity as u64)
-        .build()
-        .expect("the capacities are given");
-    Cache::with_options(options, weighter, Hashing::default(), DefaultLifecycle::default())
 }

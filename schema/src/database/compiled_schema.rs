@@ -1,9 +1,10 @@
 //! What one catalog version serves: an API for admins and for each set of roles, and the policies of recent callers.
 
 use super::authorize::Restriction;
-use super::compiled_api::{BoundedCache, CompiledApi, bounded_cache};
+use super::compiled_api::CompiledApi;
 use crate::Catalog;
 use crate::access::{Roles, role_catalog};
+use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use quick_cache::UnitWeighter;
 use std::sync::Arc;

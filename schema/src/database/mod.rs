@@ -35,6 +35,7 @@ use index_usage::IndexUsage;
 use registry::Registration;
 use schema_change::ActiveChanges;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -134,9 +135,12 @@ impl Database {
     pub async fn execute(&self, request: Request, session: &Session) -> Response {
         let session = session.clone();
         let (database, preparing) = (self.clone(), operation::preparing(&request));
-        let answered = async move { operation::execute(&database, &request, &session).await };
         // What it logs belongs to the request, whatever thread it is on.
-        runtime::offload(preparing, answered.in_current_span()).await
+        let span = tracing::Span::current();
+        runtime::offload(preparing, async move {
+            pin!(operation::execute(&database, &request, &session)).instrument(span).await
+        })
+        .await
     }
 
     /// The plan of an operation without running it, as text for people.

@@ -14,7 +14,7 @@ use crate::query::Reader;
 use crate::{Abort, Code, Failure, Session};
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::Duration;
 use vivarium_consensus::{Error, ReadLimit, Transaction};
@@ -35,7 +35,7 @@ pub(super) fn preparing(request: &Request) -> Duration {
 
 /// Answers a request. A panic is caught and reported as an error.
 pub(super) async fn execute(database: &Database, request: &Request, session: &Session) -> Response {
-    match catch_panic(run(database, request, session)).await {
+    match catch_panic(pin!(run(database, request, session))).await {
         Ok(response) => response,
         Err(reason) => {
             let failure = Failure::new(Code::InternalServerError, format!("a panic: {reason}"));
@@ -61,7 +61,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
             Err(refused) if mutant("txn-13") => return refused,
             // A mutation that is invalid now may have committed under an earlier schema.
             Err(refused) => {
-                return match mutate::remembered(database, request, session, deadline).await {
+                return match Box::pin(mutate::remembered(database, request, session, deadline)).await {
                     Ok(earlier) => earlier.unwrap_or(refused),
                     Err(abort) => response::refused(request, true, vec![response::failure(abort)]),
                 };
@@ -157,8 +157,7 @@ pub(super) fn too_large(limits: &Limits) -> Failure {
 }
 
 /// Runs a future; a panic of it becomes its message.
-async fn catch_panic<T>(future: impl Future<Output = T>) -> Result<T, String> {
-    let mut future = pin!(future);
+async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, String> {
     std::future::poll_fn(move |context| {
         // After a panic the future is dropped, and with it everything that it held.
         match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {

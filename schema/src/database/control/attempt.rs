@@ -104,7 +104,7 @@ impl<'a> Retry<'a> {
 
 impl Attempt<'_> {
     pub(crate) fn identify(&mut self, session: &Session) -> Result<Identity, Abort> {
-        Ok(self.database.identify_in(session, &self.catalog, &mut self.transaction)?)
+        Ok(self.database.authenticate(session, &self.catalog, &mut self.transaction)?)
     }
 
     /// The database's users, and the transaction to read them in.

@@ -7,6 +7,7 @@
 use super::{Error, transition};
 use crate::api;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
+use crate::suggest::upgrade_advice;
 use vivarium_consensus::Node;
 
 /// The catalog to serve during a backfill so that outdated members maintain it too; `None` if all members are up to date.
@@ -77,11 +78,6 @@ fn plan(previous: &Catalog, target: &Catalog) -> Result<Catalog, &'static str> {
         );
     }
     Ok(served)
-}
-
-fn upgrade_advice(outdated: &[u64]) -> String {
-    let nodes: Vec<String> = outdated.iter().map(|node| format!("node {node}")).collect();
-    format!("Finish the upgrade first: this release is not known to run on {}.", nodes.join(", "))
 }
 
 /// Compares two versions of one field. Only scalars can change their type and keep their field ID.
