@@ -1,4 +1,4 @@
-//! "Did you mean" suggestions for misspelled names.
+//! Advice in error messages: the name that was probably meant, and the nodes to upgrade.
 
 /// The least similarity for a suggestion, from 0 (nothing in common) to 1 (equal).
 const SIMILARITY_MIN: f64 = 0.8;
