@@ -168,7 +168,7 @@ impl Client {
             }
             sleep(Duration::from_micros(step.pause_micros)).await;
             if let Action::Access(task) = &mut step.action {
-                self.shared.with_history(|history| task.resolve(history));
+                self.shared.with_history(|history| task.resolve(history.grants().rev()));
             }
             match step.sent {
                 Sent::Once => self.walk(step).await,

@@ -2,7 +2,8 @@
 //!
 //! A call ends once. One that was cut off ends as lost: it may or may not have been done.
 
-use crate::workload::{Action, ReadOptions, Reply, Step};
+use crate::workload::access::{self, Grant};
+use crate::workload::{Action, Freshness, ReadOptions, Reply, Step};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,6 +67,16 @@ pub struct Call {
     pub end: End,
 }
 
+impl Call {
+    /// The grant that it was issued, if any.
+    pub fn issued_grant(&self) -> Option<Grant> {
+        match (&self.action, &self.end) {
+            (Action::Access(access::Task::Issue(_)), End::Done { reply, .. }) => Grant::deserialize(&reply.data).ok(),
+            _ => None,
+        }
+    }
+}
+
 /// All calls of a run, in the order in which they were begun.
 #[derive(Clone, Debug, Default)]
 pub struct History {
@@ -119,10 +130,29 @@ impl History {
 
     /// Begins a client's step, whose freshness depends on what was acknowledged so far. Also returns the call's number.
     pub fn take(&mut self, client: u64, step: &Step, begun: Moment) -> (usize, ReadOptions) {
-        let asked = step.freshness.asked(self, client);
+        let asked = self.read_options(step.freshness, client);
         let call = self.begin(client, step.key.clone(), step.action.clone(), begun);
         self.calls[call].asked = asked;
         (call, asked)
+    }
+
+    /// The request options of a client's read that begins now.
+    pub(crate) fn read_options(&self, freshness: Freshness, client: u64) -> ReadOptions {
+        let own = || self.acknowledged(|call| call.client == client);
+        let (bound_ms, at_least) = match freshness {
+            Freshness::Newest => return ReadOptions::default(),
+            Freshness::Any => (None, None),
+            Freshness::Within(bound_ms) => (Some(bound_ms), None),
+            Freshness::Own => (None, own()),
+            Freshness::Heard => (None, self.acknowledged(|_| true)),
+            Freshness::OwnWithin(bound_ms) => (Some(bound_ms), own()),
+        };
+        ReadOptions { stale: true, bound_ms, at_least }
+    }
+
+    /// The grants that were issued, oldest first.
+    pub fn grants(&self) -> impl DoubleEndedIterator<Item = Grant> {
+        self.calls.iter().filter_map(Call::issued_grant)
     }
 
     /// The newest version acknowledged to these calls.

@@ -26,6 +26,7 @@ pub mod nemesis;
 pub mod network;
 #[cfg(madsim)]
 pub mod node;
+mod overview;
 pub mod plan;
 pub mod report;
 pub mod rng;

@@ -19,7 +19,7 @@ pub const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 /// The first violation.
 pub fn check(history: &History) -> Result<(), Violation> {
     // Forced recovery takes acknowledgements back, and nothing is known of such a grant.
-    let issued: BTreeSet<String> = history.calls.iter().filter_map(Grant::issued_by).map(|grant| grant.name).collect();
+    let issued: BTreeSet<String> = history.grants().map(|grant| grant.name).collect();
     let mut revocations: BTreeMap<&str, Vec<&Call>> = issued.iter().map(|name| (name.as_str(), Vec::new())).collect();
     for call in &history.calls {
         if let Action::Access(Task::Use(Usage::Revoke, grant)) = &call.action

@@ -5,6 +5,7 @@
 use super::Cluster;
 use crate::check::Violation;
 use crate::check::access::REVOCATION_LAG_MAX;
+use crate::history::Call;
 use crate::nemesis::{Shape, Target, partition};
 use crate::rng::Rng;
 use crate::workload::access::{Grant, GrantKind, Task, Usage};
@@ -28,7 +29,7 @@ impl Cluster {
         let mut grants = Vec::new();
         for kind in GrantKind::ALL {
             self.probe_through(isolated, &format!("issue-{kind:?}"), Action::Access(Task::Issue(kind))).await?;
-            grants.extend(self.shared.with_history(|history| history.calls.last().and_then(Grant::issued_by)));
+            grants.extend(self.shared.with_history(|history| history.calls.last().and_then(Call::issued_grant)));
         }
         let shape = Shape::Split(Target::Nodes(vec![isolated as u64 + 1]));
         let partition = self.network.split(partition::links(&shape, &self.topology()));

@@ -3,9 +3,7 @@
 //! A grant is a token with the right to use entries. Every attempt to issue one makes a new one, and a revoked grant
 //! never returns, so late and duplicated requests need no special handling.
 
-use super::Action;
 use super::action::word;
-use crate::history::{Call, End, History};
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -79,19 +77,11 @@ impl GrantKind {
     pub const ALL: [GrantKind; 6] = [Self::Key, Self::Session, Self::Block, Self::User, Self::Role, Self::Rule];
 }
 
-impl Grant {
-    /// The grant that a call was issued, if any.
-    pub fn issued_by(call: &Call) -> Option<Grant> {
-        let (Action::Access(Task::Issue(_)), End::Done { reply, .. }) = (&call.action, &call.end) else { return None };
-        Grant::deserialize(&reply.data).ok()
-    }
-}
-
 impl Task {
     /// Chooses the grant of a planned step. While there is none, the step issues one.
-    pub fn resolve(&mut self, history: &History) {
+    pub fn resolve(&mut self, newest_first: impl Iterator<Item = Grant>) {
         if let Task::UseRecent(usage, back) = *self {
-            let grant = history.calls.iter().rev().filter_map(Grant::issued_by).take(back + 1).last();
+            let grant = newest_first.take(back + 1).last();
             *self = grant.map_or(Task::Issue(GrantKind::Session), |grant| Task::Use(usage, grant));
         }
     }
@@ -145,10 +135,4 @@ pub(super) fn draw(rng: &mut Rng) -> Task {
         _ => Usage::Read,
     };
     Task::UseRecent(usage, *rng.pick(&[0, 0, 0, 0, 1, 1, 2, 5]))
-}
-
-/// Reads with every grant of a history, and lists the entries.
-pub(super) fn overview(past: &History) -> Vec<Action> {
-    let reads = past.calls.iter().filter_map(Grant::issued_by).map(|grant| Task::Use(Usage::Read, grant));
-    reads.chain([Task::List]).map(Action::Access).collect()
 }

@@ -1,10 +1,8 @@
 //! The consistency that a step asks of a read, and the request options that follow from it.
 //!
-//! Reads are strong by default. This file and `history.rs` import each other on purpose: a read derives its minimum
-//! version from the history, and the history records what each read asked for.
+//! Reads are strong by default.
 
 use super::Action;
-use crate::history::History;
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -42,20 +40,6 @@ impl Freshness {
             14 => Freshness::Heard,
             _ => Freshness::OwnWithin(*rng.pick(&BOUNDS_MS)),
         }
-    }
-
-    /// The request options for this level at the current point of the history.
-    pub(crate) fn asked(self, history: &History, client: u64) -> ReadOptions {
-        let own = || history.acknowledged(|call| call.client == client);
-        let (bound_ms, at_least) = match self {
-            Freshness::Newest => return ReadOptions::default(),
-            Freshness::Any => (None, None),
-            Freshness::Within(bound_ms) => (Some(bound_ms), None),
-            Freshness::Own => (None, own()),
-            Freshness::Heard => (None, history.acknowledged(|_| true)),
-            Freshness::OwnWithin(bound_ms) => (Some(bound_ms), own()),
-        };
-        ReadOptions { stale: true, bound_ms, at_least }
     }
 
     /// True when nothing is said of it.
@@ -121,7 +105,7 @@ fn is_paginated(action: &Action) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::End;
+    use crate::history::{End, History};
     use crate::workload::{PagePosition, Reply, Step, Workload};
     use serde_json::Value;
 
@@ -136,7 +120,7 @@ mod tests {
     #[test]
     fn a_read_says_what_it_asks_for() {
         let mut history = History::default();
-        let asked = |freshness: Freshness, history: &History| freshness.asked(history, 1);
+        let asked = |freshness: Freshness, history: &History| history.read_options(freshness, 1);
         assert_eq!(asked(Freshness::Own, &history).at_least, None, "nothing was acknowledged");
         for (client, version) in [(1, 5), (1, 3), (2, 9)] {
             acknowledged(&mut history, client, version);

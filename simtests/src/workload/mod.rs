@@ -9,7 +9,6 @@ mod freshness;
 pub mod import;
 pub mod index;
 mod kind;
-mod overview;
 pub mod pagination;
 mod relation;
 pub mod revision;

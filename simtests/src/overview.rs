@@ -2,12 +2,12 @@
 //!
 //! The answers go to the checkers that need no versions, like those of any other client.
 
-use super::rows::filter::OrderKey;
-use super::rows::table::Table;
-use super::rows::{self, Operation, Query, Walk, WalkDirection};
-use super::task::{Part, Task};
-use super::{Action, Workload, access, import};
 use crate::history::{Call, History};
+use crate::workload::rows::filter::OrderKey;
+use crate::workload::rows::table::Table;
+use crate::workload::rows::{self, Operation, Query, Walk, WalkDirection};
+use crate::workload::task::{Part, Task};
+use crate::workload::{Action, Workload, access, import};
 use std::collections::BTreeSet;
 
 /// Lists that one transaction reads.
@@ -40,7 +40,7 @@ impl Workload {
             }
             Workload::Counter => return read_tables(&[Table::Counter, Table::Tick]),
             Workload::Import => return tenants(past),
-            Workload::Access => return access::overview(past),
+            Workload::Access => return grants(past),
             Workload::Append => transactions(past),
             Workload::Bank => vec![Task::ReadAccounts, Task::ReadAccountsByBalance],
             Workload::Register => registers(past),
@@ -71,6 +71,12 @@ fn one_page() -> Walk {
         seen,
         at,
     }
+}
+
+/// Reads with every grant, and lists the entries.
+fn grants(past: &History) -> Vec<Action> {
+    let reads = past.grants().map(|grant| access::Task::Use(access::Usage::Read, grant));
+    reads.chain([access::Task::List]).map(Action::Access).collect()
 }
 
 /// Every tenant that was worked on.
