@@ -7,8 +7,12 @@ use crate::running_node::RunningNode;
 use crate::state_machine::{EncodedCommit, IdempotencyKey, Outcome, Write, idempotency};
 use crate::{Error, Result};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use vivarium_storage::key::KEY_BYTES_MAX;
-use vivarium_storage::runtime::{Instant, mutant, sometimes, spawn};
+use vivarium_storage::runtime::{Instant, mutant, sleep, sometimes, spawn};
+
+/// Delays a conflict that no retry queue delays. Retries fail until the winner is applied, and would spin for as long as its fsync takes.
+const CONFLICT_PAUSE: Duration = Duration::from_millis(1);
 
 /// The options of a commit.
 #[derive(Clone, Debug, Default)]
@@ -30,7 +34,11 @@ impl Transaction {
     /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
     /// [`crate::Node::outcome`]), `TooLarge`, `Stopped` (nothing written), `Storage` for a key that is too long.
     pub async fn commit(self, options: CommitOptions, deadline: Instant) -> Result<Outcome> {
-        self.commit_as(None, options, deadline).await
+        let outcome = self.commit_as(None, options, deadline).await;
+        if matches!(outcome, Err(Error::Conflict)) {
+            sleep(CONFLICT_PAUSE).await;
+        }
+        outcome
     }
 
     /// As [`Transaction::commit`], for an operation that retries until it succeeds. `Conflict` is returned once the
