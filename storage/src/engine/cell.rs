@@ -3,6 +3,7 @@
 //! Newest: `key -> [version][value]`. History: `escaped key, 0x00 0x00, [end version] -> [start version][value]`, a
 //! row for the versions from start up to, not including, end. History keys sort as (key, end) do.
 
+use super::Space;
 use super::fjall::Bytes;
 use crate::{Error, KeyRange, Result, Version};
 use std::path::PathBuf;
@@ -33,21 +34,13 @@ impl Cell {
     }
 }
 
-/// A row of a table.
-pub(super) fn encode(version: Version, value: &[u8]) -> Vec<u8> {
-    let mut row = Vec::with_capacity(VERSION + value.len());
-    row.extend_from_slice(&version.0.to_be_bytes());
-    row.extend_from_slice(value);
-    row
-}
-
 /// The key of the history row that ended at `end`.
 ///
 /// A zero byte is written as 0x00 0xFF and the key is closed by 0x00 0x00. Where one key is a prefix of another, the
 /// shorter goes on with 0x00 0x00 and the longer with 0x00 0xFF or a greater byte: so keys keep their order, whatever
 /// their lengths, and all rows of one key stand together, in the order of their ends.
 pub(super) fn history_key(key: &[u8], end: Version) -> Vec<u8> {
-    let mut out = Vec::with_capacity(key.len() + 16);
+    let mut out = Vec::with_capacity(2 * key.len() + 2 + VERSION);
     escape(key, &mut out);
     out.extend_from_slice(&[0, 0]);
     out.extend_from_slice(&end.0.to_be_bytes());
@@ -85,6 +78,21 @@ pub(super) fn split_history_key(row: &[u8]) -> Result<(Vec<u8>, Version)> {
         key.push(*byte);
     }
     Ok((key, end))
+}
+
+/// The key in `past` of a history row: its space, then its history key.
+pub(super) fn past_key(space: Space, history_key: &[u8]) -> Vec<u8> {
+    [&[space as u8], history_key].concat()
+}
+
+/// The space, the key and the end version of a row of `past`.
+///
+/// # Errors
+/// [`Error::Corrupt`] when it was not made by [`past_key`].
+pub(super) fn split_past_key(row: &[u8]) -> Result<(Space, Vec<u8>, Version)> {
+    let space = [Space::Document, Space::Index].into_iter().find(|space| row.first() == Some(&(*space as u8)));
+    let space = space.ok_or_else(|| corrupt("history row", "its space is unknown"))?;
+    split_history_key(&row[1..]).map(|(key, end)| (space, key, end))
 }
 
 /// The history rows of all keys of a range. No row of a key outside lies between, because the escaped start and end,
@@ -145,7 +153,7 @@ mod tests {
 
     #[test]
     fn the_row_encoding_is_stable() {
-        assert_eq!(encode(Version(0x0102), b"abc"), b"\0\0\0\0\0\0\x01\x02abc");
+        assert_eq!(past_key(Space::Index, b"a"), b"\x03a");
         assert_eq!(history_key(b"a\0b", Version(3)), b"a\0\xFFb\0\0\0\0\0\0\0\0\0\x03");
         let cell = Cell::decode(&Bytes::from(&b"\0\0\0\0\0\0\x01\x02abc"[..])).unwrap();
         assert_eq!((cell.version, &*cell.value), (Version(0x0102), &b"abc"[..]));

@@ -3,13 +3,13 @@
 //! A stream restores to exactly the cells and the history that the snapshot saw, or not at all: every chunk carries a
 //! checksum chained to the one before, and the last says how many rows there were.
 
-use super::cell::history_end;
-use super::chunks::{
-    Chunk, Chunks, FORMAT_VERSION, HEADER, KIND_BEGIN, KIND_END, KIND_ROWS, Row, TableRows, chunk_crc,
-};
+use super::cell::{history_end, split_past_key};
+use super::chunks::{Chunk, Chunks, HEADER, KIND_BEGIN, KIND_END, KIND_ROWS, Row, TableRows, chunk_crc};
 use super::fjall::{Rows, Table};
+use super::header::{KEY_CHANGE_COVERAGE, REQUIRED_LEVEL_KEY, encode_position, put_position};
+use super::lost::LOST_PREFIX;
 use super::snapshot::Snapshot;
-use super::store::{StagedTables, Store, encode_position, put_position};
+use super::store::{StagedTables, Store};
 use super::{META_INTERNAL_END, Position, Space, StoreOptions};
 use crate::runtime::{buggify, mutant};
 use crate::{Error, Result, Version};
@@ -51,7 +51,8 @@ impl Snapshot {
         let watermark = self.watermark();
         Export { snapshot: self, watermark, next: Next::Begin, rows: None, filter: None, number: 0, chain: 0, count: 0 }
     }
-    /// Exports the snapshot without history: only its own version is readable after a restore.
+    /// Exports the snapshot without recent history: after a restore, only its own version and the history of
+    /// collections with a [`super::Retention`] are readable.
     pub fn export_newest(self: Arc<Snapshot>) -> Export {
         let watermark = self.watermark().max(self.version());
         Export { watermark, ..self.export() }
@@ -70,10 +71,11 @@ impl Iterator for Export {
 }
 
 impl Export {
-    /// Exports only the cells whose space and key `keep` accepts.
+    /// Exports only the cells whose space and key `keep` accepts, and their retained history. The required feature
+    /// level and the intervals of lost versions are always exported.
     ///
     /// # Panics
-    /// If the export includes history: use [`Snapshot::export_newest`].
+    /// If the export includes recent history: use [`Snapshot::export_newest`].
     pub fn retain(self, keep: impl Fn(Space, &[u8]) -> bool + Send + Sync + 'static) -> Export {
         assert!(self.watermark >= self.snapshot.version(), "a filtered export has no history");
         Export { filter: Some(Box::new(keep)), ..self }
@@ -86,7 +88,7 @@ impl Export {
         loop {
             match self.next {
                 Next::Begin => {
-                    let mut body = FORMAT_VERSION.to_le_bytes().to_vec();
+                    let mut body = self.snapshot.header.format.to_le_bytes().to_vec();
                     body.extend_from_slice(&encode_position(self.snapshot.position()));
                     body.extend_from_slice(&self.watermark.0.to_be_bytes());
                     self.next = Next::Table(0);
@@ -97,7 +99,7 @@ impl Export {
                         self.next = Next::End;
                         continue;
                     };
-                    if table.holds_history() && self.watermark >= self.snapshot.version() {
+                    if Space::of_history(*table).is_some() && self.watermark >= self.snapshot.version() {
                         // All history is at or below the watermark.
                         self.next = Next::Table(nth + 1);
                         continue;
@@ -120,18 +122,13 @@ impl Export {
     /// The table's tag and as many of its next rows as a chunk takes.
     fn rows(&mut self, table: Table) -> Result<Vec<u8>> {
         let snapshot = &self.snapshot;
-        let rows = self.rows.get_or_insert_with(|| snapshot.engine.tables.all(&snapshot.view, table));
-        let filter = self.filter.as_ref().zip(Space::of_newest(table));
+        let mut rows = self.rows.take().unwrap_or_else(|| snapshot.engine.tables.all(&snapshot.view, table));
         let mut body = vec![table.tag()];
         let enough = if buggify("buggify: a chunk of a checkpoint is tiny") { body.len() + 1 } else { CHUNK_BYTES };
         while body.len() < enough {
             let Some(row) = rows.next() else { break };
             let (key, value) = row?;
-            // The store's own metadata is in the first chunk. Expired history is skipped whether or not it was
-            // compacted, so the stream depends on the log alone.
-            let own = table == Table::Meta && *key < META_INTERNAL_END[..];
-            let ended = table.holds_history() && history_end(&key).is_some_and(|end| end <= self.watermark);
-            if own || ended || filter.is_some_and(|(keep, space)| !keep(space, &key)) {
+            if !self.includes(table, &key, &value)? {
                 continue;
             }
             let key_bytes = u16::try_from(key.len()).expect("a key is below 64 KiB");
@@ -142,7 +139,27 @@ impl Export {
             body.extend_from_slice(&value);
             self.count += 1;
         }
+        self.rows = Some(rows);
         Ok(body)
+    }
+    /// Expired history is left out whether or not it was compacted, so that the stream depends on the log alone.
+    fn includes(&self, table: Table, key: &[u8], value: &[u8]) -> Result<bool> {
+        let keeps = |space, key: &[u8]| self.filter.as_ref().is_none_or(|keep| keep(space, key));
+        Ok(match Space::of_newest(table) {
+            // The rest of the store's header is in the first chunk.
+            Some(Space::Meta) if key < META_INTERNAL_END => {
+                key == KEY_CHANGE_COVERAGE && value == self.snapshot.header.change_coverage()
+            }
+            Some(Space::Meta) if key == REQUIRED_LEVEL_KEY || key[0] == LOST_PREFIX => true,
+            Some(space) => keeps(space, key),
+            None if table == Table::Past => {
+                let (space, key, end) = split_past_key(key)?;
+                self.snapshot.retained.needs(space, &key, end, self.watermark)
+                    && keeps(space, &key)
+                    && !mutant("past-04")
+            }
+            None => history_end(key).is_none_or(|end| end > self.watermark),
+        })
     }
     fn close(&mut self, kind: u8, body: &[u8]) -> Vec<u8> {
         let mut chunk = Vec::with_capacity(HEADER + body.len());

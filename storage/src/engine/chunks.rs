@@ -3,14 +3,13 @@
 //! Invariant: the accepted chunks are a gapless prefix of one stream, with ascending keys in each table.
 
 use super::fjall::Table;
-use super::store::decode_position;
+use super::header::{FORMAT_MAX, FORMAT_MIN, decode_position};
 use super::{Position, Space};
 use crate::{Error, Result, Version};
 use std::path::{Path, PathBuf};
 
 /// The longest chunk that is read: one row may exceed the usual length by the longest document.
 const CHUNK_BYTES_MAX: usize = 32 << 20;
-pub(super) const FORMAT_VERSION: u32 = 1;
 /// `[bytes u32][crc32c u32][number u32][kind u8]`
 pub(super) const HEADER: usize = 13;
 pub(super) const KIND_BEGIN: u8 = 1;
@@ -136,8 +135,8 @@ impl Chunks {
             return Err(malformed());
         }
         let format = u32::from_le_bytes(body[..4].try_into().expect("four bytes"));
-        if format != FORMAT_VERSION {
-            let detail = format!("checkpoint format {format}, this release reads {FORMAT_VERSION}");
+        if !(FORMAT_MIN..=FORMAT_MAX).contains(&format) {
+            let detail = format!("checkpoint format {format}, this release reads {FORMAT_MAX}");
             return Err(Error::Foreign { path: self.place.clone(), detail });
         }
         let position = decode_position(&body[4..28]).ok_or_else(malformed)?;

@@ -1,19 +1,20 @@
-//! The only file that calls fjall: six keyspaces, batches, snapshots, flushes. `journal_repair` and `keyspaces` parse
+//! The only file that calls fjall: seven keyspaces, batches, snapshots, flushes. `journal_repair` and `keyspaces` parse
 //! its private file formats, which is why its version is pinned.
 //!
 //! A batch is atomic but not durable until [`Tables::persist`]; a table is never flushed ahead of the journal.
 
 use super::corruption::CorruptionFlag;
+use super::retention::Retained;
 use super::{journal_repair, keyspaces};
 use crate::runtime::{buggify, mutant, sometimes};
-use crate::{Error, Result};
+use crate::{Error, Result, Version};
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use fjall::config::HashRatioPolicy;
 use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable};
 use std::io::{ErrorKind, Read};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Rotations that fjall can queue without workers before it blocks; see [`Tables::maintain`].
 const ROTATIONS_MAX: u64 = 900;
@@ -23,6 +24,8 @@ const JOURNAL_BYTES_MAX: u64 = 128 << 20;
 const FILES_MIN: usize = 10;
 /// Memtables' worth of history that may gather before it is worth sweeping.
 const SWEEP_MEMTABLES_MIN: u64 = 8;
+/// How far the watermark may move before a history table is swept, whatever its size: one day.
+const SWEEP_MICROS_MAX: u64 = 24 * 3_600 * 1_000_000;
 /// Runs in the first level after which everything is merged, when there are no workers.
 const RUNS_MAX: usize = 4;
 
@@ -86,7 +89,7 @@ impl std::fmt::Debug for Bytes {
     }
 }
 
-/// One of the six keyspaces.
+/// One of the seven keyspaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Table {
     Meta = 0,
@@ -95,11 +98,20 @@ pub(super) enum Table {
     Index = 3,
     IndexHistory = 4,
     KeyValue = 5,
+    /// A second copy of the history of collections with a retention.
+    Past = 6,
 }
 
 impl Table {
-    pub const ALL: [Table; 6] =
-        [Table::Meta, Table::Document, Table::DocumentHistory, Table::Index, Table::IndexHistory, Table::KeyValue];
+    pub const ALL: [Table; 7] = [
+        Table::Meta,
+        Table::Document,
+        Table::DocumentHistory,
+        Table::Index,
+        Table::IndexHistory,
+        Table::KeyValue,
+        Table::Past,
+    ];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -109,6 +121,7 @@ impl Table {
             Table::Index => "idx",
             Table::IndexHistory => "hidx",
             Table::KeyValue => "kv",
+            Table::Past => "past",
         }
     }
     /// The table's tag in checkpoints. Part of the format: docs/format.md.
@@ -116,7 +129,7 @@ impl Table {
         self as u8 + 1
     }
     pub fn holds_history(self) -> bool {
-        matches!(self, Table::DocumentHistory | Table::IndexHistory)
+        matches!(self, Table::DocumentHistory | Table::IndexHistory | Table::Past)
     }
 }
 
@@ -137,8 +150,7 @@ pub(super) struct Tables {
     database: Database,
     options: TableOptions,
     rotations: AtomicU64,
-    /// History rows that ended at or before this version may be dropped by a compaction.
-    droppable: Arc<AtomicU64>,
+    droppable: Arc<Mutex<Droppable>>,
     sweeps: Mutex<Vec<Sweep>>,
 }
 
@@ -146,7 +158,8 @@ pub(super) struct Tables {
 struct Sweep {
     table: Table,
     bytes: u64,
-    version: u64,
+    /// Until the first compaction, the watermark at the first check.
+    version: Option<u64>,
 }
 
 /// A consistent view of all tables.
@@ -169,16 +182,16 @@ impl Tables {
         let journal =
             if mutant("doctor-01") { journal_repair::Journal::default() } else { journal_repair::repair(dir)? };
         keyspaces::check(&keyspaces)?;
-        let droppable = Arc::new(AtomicU64::new(0));
-        let filter = Arc::new(ExpiredHistory { droppable: droppable.clone() });
+        let droppable = Arc::new(Mutex::new(Droppable::default()));
+        let shared = droppable.clone();
         let database = Database::builder(dir)
             .worker_threads_unchecked(options.workers)
             .cache_size(options.block_cache_bytes)
             .max_journaling_size(JOURNAL_BYTES_MAX)
             .max_cached_files(Some(options.files_max.max(FILES_MIN)))
             .with_compaction_filter_factories(Arc::new(move |name| {
-                let history = Table::ALL.iter().any(|table| table.name() == name && table.holds_history());
-                history.then(|| filter.clone() as Arc<dyn Factory>)
+                let table = Table::ALL.into_iter().find(|table| table.name() == name && table.holds_history())?;
+                Some(Arc::new(ExpiredHistory { table, droppable: shared.clone() }) as Arc<dyn Factory>)
             }))
             .open()
             .map_err(|error| translate(error, dir))?;
@@ -187,8 +200,17 @@ impl Tables {
                 .keyspace(table.name(), || keyspace_options(*table, &options))
                 .map_err(|error| translate(error, dir))
         };
+        let is_upgraded = !keyspaces.is_empty() && !database.keyspace_exists(Table::Past.name());
         let keyspaces = Table::ALL.iter().map(open).collect::<Result<Vec<_>>>()?;
-        let sweeps = [Table::DocumentHistory, Table::IndexHistory].map(|table| Sweep { table, bytes: 0, version: 0 });
+        // fjall does not sync the folder of a new keyspace.
+        if is_upgraded {
+            keyspaces::sync_folders(dir)?;
+        }
+        let sweeps = [Table::DocumentHistory, Table::IndexHistory, Table::Past].map(|table| Sweep {
+            table,
+            bytes: 0,
+            version: None,
+        });
         let tables = Tables {
             corruption: CorruptionFlag::none(),
             dir: dir.into(),
@@ -272,21 +294,22 @@ impl Tables {
     pub fn persist(&self) -> Result<()> {
         self.database.persist(PersistMode::SyncAll).map_err(|error| self.translate(error))
     }
-    /// Allows history that ended at or before `version` to be dropped. The caller has made that watermark durable.
-    pub fn allow_dropping(&self, version: u64) {
-        self.droppable.fetch_max(version, Ordering::Release);
+    /// Allows history below `watermark` to be dropped, unless it is `retained`. The caller has made both durable.
+    pub fn allow_dropping(&self, watermark: Version, retained: Arc<Retained>) {
+        *self.droppable.lock().unwrap_or_else(PoisonError::into_inner) = Droppable { watermark, retained };
     }
-    /// Runs a major compaction on history tables that have doubled since the last one. Regular compactions drop expired
-    /// history only where new rows overlap it.
+    /// Runs a major compaction on history tables that have doubled since the last one, and once a day. Regular
+    /// compactions drop expired history only where new rows overlap it.
     pub fn sweep(&self) -> Result<()> {
-        let droppable = self.droppable.load(Ordering::Acquire);
+        let droppable = Droppable::current(&self.droppable).watermark.0;
         for sweep in self.sweeps.lock().expect("nothing panics while it sweeps").iter_mut() {
             let keyspace = self.keyspace(sweep.table);
             let due = 2 * sweep.bytes + SWEEP_MEMTABLES_MIN * self.options.memtable_bytes;
-            if droppable > sweep.version && keyspace.disk_space() > due {
+            let moved = droppable.saturating_sub(*sweep.version.get_or_insert(droppable));
+            if moved > 0 && keyspace.disk_space() > if moved < SWEEP_MICROS_MAX { due } else { 0 } {
                 keyspace.major_compact().map_err(|error| self.translate(error))?;
                 sweep.bytes = keyspace.disk_space();
-                sweep.version = droppable;
+                sweep.version = Some(droppable);
             }
         }
         Ok(())
@@ -372,7 +395,21 @@ impl DoubleEndedIterator for Rows {
 /// Drops history rows that ended at or before a version. Each key ends with that version and is written once, so
 /// dropping it cannot resurrect an older value.
 struct ExpiredHistory {
-    droppable: Arc<AtomicU64>,
+    table: Table,
+    droppable: Arc<Mutex<Droppable>>,
+}
+
+/// The durable watermark and retention, which decide what a compaction may drop.
+#[derive(Clone, Default)]
+struct Droppable {
+    watermark: Version,
+    retained: Arc<Retained>,
+}
+
+impl Droppable {
+    fn current(shared: &Mutex<Droppable>) -> Droppable {
+        shared.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
 }
 
 impl Factory for ExpiredHistory {
@@ -380,11 +417,11 @@ impl Factory for ExpiredHistory {
         "ended history"
     }
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(ExpiredHistoryFilter(self.droppable.load(Ordering::Acquire)))
+        Box::new(ExpiredHistoryFilter(self.table, Droppable::current(&self.droppable)))
     }
 }
 
-struct ExpiredHistoryFilter(u64);
+struct ExpiredHistoryFilter(Table, Droppable);
 
 impl CompactionFilter for ExpiredHistoryFilter {
     fn filter_item(
@@ -392,8 +429,12 @@ impl CompactionFilter for ExpiredHistoryFilter {
         item: ItemAccessor<'_>,
         _: &Context,
     ) -> fjall::compaction::filter::CompactionFilterResult {
-        let ended = super::cell::history_end(item.key());
-        Ok(if ended.is_some_and(|ended| ended.0 <= self.0) { Verdict::Destroy } else { Verdict::Keep })
+        let ExpiredHistoryFilter(table, Droppable { watermark, retained }) = self;
+        let is_expired = match table {
+            Table::Past => retained.is_expired(item.key(), *watermark),
+            _ => super::cell::history_end(item.key()).is_some_and(|end| end <= *watermark),
+        };
+        Ok(if is_expired { Verdict::Destroy } else { Verdict::Keep })
     }
 }
 
@@ -406,7 +447,7 @@ fn keyspace_options(table: Table, options: &TableOptions) -> KeyspaceCreateOptio
         Table::Document | Table::KeyValue | Table::Meta => {
             keyspace.data_block_hash_ratio_policy(HashRatioPolicy::all(0.75))
         }
-        Table::Index | Table::DocumentHistory | Table::IndexHistory => keyspace,
+        Table::Index | Table::DocumentHistory | Table::IndexHistory | Table::Past => keyspace,
     }
 }
 

@@ -4,14 +4,19 @@
 
 mod cache;
 mod cell;
+mod changes;
 mod checkpoint;
 mod chunks;
 mod corruption;
 mod counts;
 mod fjall;
+mod header;
 mod journal_repair;
 mod keyspaces;
+mod lost;
+mod pending;
 mod ranges;
+mod retention;
 mod snapshot;
 mod store;
 #[cfg(test)]
@@ -24,9 +29,13 @@ use fjall::Table;
 use serde::{Deserialize, Serialize};
 
 pub use cell::Cell;
+pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};
 pub use chunks::{Chunk, Chunks, TableRows};
 pub use fjall::Bytes;
+pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
+pub use lost::LostVersions;
+pub use retention::{RETENTION_PREFIX, Retention};
 pub use snapshot::{ScanRows, Snapshot};
 pub use store::Store;
 pub use verify::{TableVerification, Verification};
@@ -53,6 +62,10 @@ impl Space {
     /// The space whose newest cells a table holds; `None` for history.
     fn of_newest(table: Table) -> Option<Space> {
         [Space::Meta, Space::Document, Space::Index, Space::KeyValue].into_iter().find(|space| space.newest() == table)
+    }
+    /// The space whose recent history a table holds.
+    fn of_history(table: Table) -> Option<Space> {
+        [Space::Document, Space::Index].into_iter().find(|space| space.history() == Some(table))
     }
     fn newest(self) -> Table {
         match self {
@@ -150,4 +163,9 @@ pub struct Scan {
 /// The key of a database's catalog in [`Space::Meta`]: `[1][database]`.
 pub fn catalog_key(database: DatabaseId) -> Key {
     [&[CATALOG][..], &database.0.to_be_bytes()].concat().into()
+}
+
+/// The inverse of [`catalog_key`].
+fn catalog_database(key: &[u8]) -> Option<DatabaseId> {
+    Some(DatabaseId(u32::from_be_bytes(key.strip_prefix(&[CATALOG])?.try_into().ok()?)))
 }

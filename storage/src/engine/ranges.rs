@@ -22,7 +22,7 @@ impl Snapshot {
         let Some(order) = order else {
             return scans.iter().map(|scan| self.scan(space, scan, at)?.collect()).collect();
         };
-        self.check(at)?;
+        self.check(space, &[], at)?;
         let reverse = scans[order[0]].reverse;
         let last = &scans[order[order.len() - 1]].range;
         let mut walk = RangeCursor {

@@ -1,11 +1,14 @@
 //! A view of the store at one position, and of every version before it that is still kept.
 
 use super::cache::DocumentCache;
-use super::cell::{Cell, history_end, history_key, history_range, split_history_key};
+use super::cell::{Cell, history_end, history_key, history_range, past_key, split_history_key};
 use super::counts::{BaseCounts, CountDeltas};
 use super::fjall::{Bytes, Rows, Table, Tables, View};
+use super::header::Header;
+use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
 use super::{META_INTERNAL_END, Position, Scan, Space};
-use crate::{DatabaseId, Document, Error, Key, KeyRange, Result, Version};
+use crate::runtime::sometimes;
+use crate::{CollectionId, DatabaseId, Document, Error, Key, KeyRange, Result, Version};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -26,8 +29,8 @@ pub type ScanRows<'a> = Box<dyn Iterator<Item = Result<(Bytes, Cell)>> + Send + 
 pub struct Snapshot {
     pub(super) engine: Arc<Engine>,
     pub(super) view: View,
-    pub(super) position: Position,
-    pub(super) watermark: Version,
+    pub(super) header: Header,
+    pub(super) retained: Arc<Retained>,
     pub(super) catalogs: Arc<BTreeMap<DatabaseId, Version>>,
     pub(super) count_deltas: CountDeltas,
     /// The number of the apply that published it.
@@ -37,11 +40,11 @@ pub struct Snapshot {
 impl Snapshot {
     /// The newest commit that it sees.
     pub fn version(&self) -> Version {
-        self.position.version
+        self.header.position.version
     }
     /// The place in the log that it is at.
     pub fn position(&self) -> Position {
-        self.position
+        self.header.position
     }
     /// The commit that last changed the catalog of `database` (cell [`super::catalog_key`]), as of this snapshot.
     pub fn catalog_version(&self, database: DatabaseId) -> Version {
@@ -51,17 +54,35 @@ impl Snapshot {
     pub fn documents(&self) -> u64 {
         self.engine.tables.approximate_rows(Table::Document)
     }
-    /// The oldest version that can be read.
+    /// The oldest version at which everything can be read.
     pub fn watermark(&self) -> Version {
-        self.watermark
+        self.header.watermark
+    }
+    /// The oldest version at which a collection can be read: the watermark, unless it has a [`super::Retention`].
+    pub fn oldest_version(&self, database: DatabaseId, collection: CollectionId) -> Version {
+        self.oldest_of((Space::Document, database.0, collection.0))
+    }
+    /// The oldest version at which some collection of a database can be read.
+    pub fn oldest_database_version(&self, database: DatabaseId) -> Version {
+        self.oldest_of(tombstone_group(database))
+    }
+    /// The oldest version at which a key can be read. Metadata has no such limit: it is always the newest.
+    pub fn oldest_readable(&self, space: Space, key: &[u8]) -> Version {
+        match space {
+            Space::Meta => Version::default(),
+            _ => key_group(space, key).map_or(self.watermark(), |group| self.oldest_of(group)),
+        }
+    }
+    fn oldest_of(&self, group: KeyGroup) -> Version {
+        let watermark = self.watermark();
+        self.retained.oldest(group, watermark).map_or(watermark, |oldest| oldest.min(watermark))
     }
     /// The cells of `keys` as of version `at`, in the order of `keys`. Spaces without history answer with their
     /// newest cells. Documents have passed [`Document::open`].
     ///
     /// # Errors
-    /// [`Error::HistoryGone`] when `at` is below the watermark; [`Error::Corrupt`].
+    /// [`Error::HistoryGone`] when `at` is below [`Snapshot::oldest_readable`]; [`Error::Corrupt`].
     pub fn get_many(&self, space: Space, keys: &[Key], at: Version) -> Result<Vec<Option<Cell>>> {
-        self.check(at)?;
         let mut cells = Vec::with_capacity(keys.len());
         for key in keys {
             cells.push(self.get(space, key, at)?);
@@ -73,7 +94,7 @@ impl Snapshot {
     /// # Errors
     /// As [`Snapshot::get_many`], on opening or from any item.
     pub fn scan<'a>(&'a self, space: Space, scan: &Scan, at: Version) -> Result<ScanRows<'a>> {
-        self.check(at)?;
+        self.check_range(space, &scan.range, at)?;
         let mut range = scan.range.clone();
         if space == Space::Meta && *range.start < *META_INTERNAL_END {
             range.start = META_INTERNAL_END.into();
@@ -84,11 +105,11 @@ impl Snapshot {
         let newest = self.newest_rows(space, &range, scan.reverse);
         match space.history().filter(|_| at < self.version()) {
             None => Ok(Box::new(newest.take(scan.limit))),
-            Some(table) => {
+            Some(_) => {
                 let newest = newest.filter(move |row| row.as_ref().map_or(true, |(_, cell)| cell.version <= at));
-                let (start, end) = history_range(&range);
-                let rows = self.engine.tables.range(&self.view, table, &start, &end);
-                let earlier = HistoryRows { rows: DirectedIter { rows, reverse: scan.reverse }, at };
+                let rows = self.history_rows(space, history_range(&range), at);
+                let prefix_bytes = usize::from(at < self.watermark());
+                let earlier = HistoryRows { rows: DirectedIter { rows, reverse: scan.reverse }, at, prefix_bytes };
                 let merged = Merged { newest: newest.peekable(), earlier: earlier.peekable(), reverse: scan.reverse };
                 Ok(Box::new(merged.take(scan.limit)))
             }
@@ -118,7 +139,7 @@ impl Snapshot {
             }
             return Ok(last.filter(|_| visited == scan.limit));
         }
-        self.check(at)?;
+        self.check_range(space, &scan.range, at)?;
         let mut rows = self.engine.tables.range(&self.view, space.newest(), &scan.range.start, &scan.range.end);
         while visited < scan.limit {
             let Some(key) = rows.next_key().transpose()? else { return Ok(None) };
@@ -130,20 +151,46 @@ impl Snapshot {
         }
         Ok(None)
     }
-    pub(super) fn check(&self, at: Version) -> Result<()> {
-        if at < self.watermark {
-            return Err(Error::HistoryGone { version: at, watermark: self.watermark });
+    /// Fails unless `key` can be read as of `at`.
+    pub(super) fn check(&self, space: Space, key: &[u8], at: Version) -> Result<()> {
+        if at >= self.watermark() {
+            return Ok(());
         }
-        Ok(())
+        let oldest = self.oldest_readable(space, key);
+        if at < oldest { Err(Error::HistoryGone { version: at, watermark: oldest }) } else { Ok(()) }
     }
-    fn get(&self, space: Space, key: &[u8], at: Version) -> Result<Option<Cell>> {
+    fn check_range(&self, space: Space, range: &KeyRange, at: Version) -> Result<()> {
+        // Retention is per collection or index, so a wider range has none.
+        let is_narrow = || range.start.get(..8).is_some_and(|group| range.end <= KeyRange::prefix(group).end);
+        self.check(space, if at < self.watermark() && is_narrow() { &range.start } else { &[] }, at)
+    }
+    /// The rows between two history keys, from the table that has all history after `at`.
+    fn history_rows(&self, space: Space, (start, end): (Vec<u8>, Vec<u8>), at: Version) -> Rows {
+        let tables = &self.engine.tables;
+        if at >= self.watermark() {
+            return tables.range(&self.view, space.history().expect("the space has history"), &start, &end);
+        }
+        sometimes("history is read below the watermark");
+        tables.range(&self.view, Table::Past, &past_key(space, &start), &past_key(space, &end))
+    }
+    /// The history rows of `key` that ended after `after` and up to `through`.
+    pub(super) fn ended_between(&self, space: Space, key: &[u8], after: Version, through: Version) -> Rows {
+        let beyond = |end| {
+            let mut bound = history_key(key, end);
+            bound.push(0);
+            bound
+        };
+        self.history_rows(space, (beyond(after), beyond(through)), after)
+    }
+    pub(super) fn get(&self, space: Space, key: &[u8], at: Version) -> Result<Option<Cell>> {
+        self.check(space, key, at)?;
         let newest = match space {
             Space::Document => self.newest_document(key, at)?,
             Space::Meta | Space::Index | Space::KeyValue => self.newest(space.newest(), key)?,
         };
         match (newest, space.history()) {
             (Some(cell), Some(_)) if cell.version <= at => Ok(Some(cell)),
-            (_, Some(table)) if at < self.version() => self.earlier(table, key, at),
+            (_, Some(_)) if at < self.version() => self.earlier(space, key, at),
             (newest, _) => Ok(newest),
         }
     }
@@ -168,13 +215,10 @@ impl Snapshot {
         }
     }
     /// The cell of `key` as of `at`, which is no longer the newest: the first one that ended after `at`.
-    fn earlier(&self, table: Table, key: &[u8], at: Version) -> Result<Option<Cell>> {
-        let start = history_key(key, Version(at.0.saturating_add(1)));
-        let mut end = history_key(key, Version(u64::MAX));
-        end.push(0);
-        let Some(row) = self.engine.tables.range(&self.view, table, &start, &end).next() else { return Ok(None) };
+    fn earlier(&self, space: Space, key: &[u8], at: Version) -> Result<Option<Cell>> {
+        let Some(row) = self.ended_between(space, key, at, Version(u64::MAX)).next() else { return Ok(None) };
         let cell = Cell::decode(&row?.1)?;
-        if table == Table::DocumentHistory {
+        if space == Space::Document {
             Document::open(&cell.value)?;
         }
         Ok((cell.version <= at).then_some(cell))
@@ -216,6 +260,8 @@ impl Iterator for NewestRows {
 struct HistoryRows {
     rows: DirectedIter,
     at: Version,
+    /// The bytes before the history key: rows of `past` begin with their space.
+    prefix_bytes: usize,
 }
 
 impl HistoryRows {
@@ -227,7 +273,7 @@ impl HistoryRows {
         if cell.version > self.at {
             return Ok(None);
         }
-        let (key, _) = split_history_key(&key)?;
+        let (key, _) = split_history_key(&key[self.prefix_bytes..])?;
         Ok(Some((Bytes::from(&key[..]), cell)))
     }
 }

@@ -1,12 +1,15 @@
 //! The store's write path: applies committed entries, publishes snapshots and tracks the exact log position.
 
 use super::cache::DocumentCache;
-use super::cell::{Cell, encode, history_key};
+use super::cell::Cell;
 use super::corruption;
 use super::counts::{BaseCounts, CountDeltas};
 use super::fjall::{Table, TableOptions, Tables, View};
+use super::header::{Header, put_position, write_format};
+use super::pending::PendingWrites;
+use super::retention::Retained;
 use super::snapshot::{Engine, Snapshot};
-use super::{Apply, CATALOG, META_INTERNAL_END, Position, Space, StoreOptions, Usage};
+use super::{Apply, CATALOG, Position, Space, StoreOptions, Usage, catalog_database};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
 use crate::runtime::mutant;
 use crate::{DatabaseId, Error, Result, Version};
@@ -16,12 +19,6 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::watch;
-
-/// The store's internal metadata, under keys of `meta` that begin with 0.
-const KEY_FORMAT: &[u8] = &[0, 1];
-const KEY_POSITION: &[u8] = &[0, 2];
-const KEY_WATERMARK: &[u8] = &[0, 3];
-const FORMAT_VERSION: u32 = 1;
 
 /// The store of one node. Cheap to clone.
 #[derive(Clone)]
@@ -56,18 +53,9 @@ struct HistoryGc {
 
 /// The write path's state; its lock serializes applies.
 struct ApplyState {
-    watermark: Version,
     /// The watermark that the next apply writes.
     watermark_next: Version,
     stopped: Option<String>,
-}
-
-/// The effects of entries that are being applied, by table and key.
-#[derive(Default)]
-struct PendingWrites {
-    newest: BTreeMap<Table, BTreeMap<Box<[u8]>, Option<Cell>>>,
-    history: Vec<(Table, Vec<u8>, Vec<u8>)>,
-    count_deltas: CountDeltas,
 }
 
 impl Store {
@@ -80,33 +68,26 @@ impl Store {
     pub fn open(dir: &Path, options: StoreOptions) -> Result<Store> {
         corruption::check_quarantine(dir)?;
         let tables = open_tables(dir, &options)?;
+        let header = Header::load(dir, &tables)?;
         let view = tables.view();
-        check_format(dir, &tables, &view)?;
-        let position = match tables.get(&view, Table::Meta, KEY_POSITION)? {
-            Some(row) => decode_position(&row).ok_or_else(|| corrupt(dir, "position"))?,
-            None => Position::default(),
-        };
-        let watermark = match tables.get(&view, Table::Meta, KEY_WATERMARK)? {
-            Some(row) => Version(u64::from_be_bytes((*row).try_into().map_err(|_| corrupt(dir, "watermark"))?)),
-            None => Version::default(),
-        };
+        let retained = Retained::load(&tables, &view)?;
         let catalogs = catalogs(&tables, &view)?;
         // What was read from the journal of a killed process may not have reached the disk.
         tables.persist()?;
-        tables.allow_dropping(watermark.0);
+        tables.allow_dropping(header.watermark, retained.clone());
         let size = Size::of(&tables);
         let documents = DocumentCache::new(options.cache_bytes / 2);
         let engine =
             Arc::new(Engine { tables, documents, base_counts: BaseCounts::default(), closed: watch::Sender::new(()) });
         let (catalogs, count_deltas) = (Arc::new(catalogs), CountDeltas::default());
-        let snapshot = Snapshot { engine: engine.clone(), view, position, watermark, catalogs, count_deltas, apply: 0 };
+        let snapshot = Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, apply: 0 };
         Ok(Store {
             inner: Arc::new(Inner {
                 dir: dir.into(),
                 #[cfg(not(madsim))]
                 history_gc: (options.workers > 0).then(|| HistoryGc::start(engine.clone())),
                 engine,
-                applier: Mutex::new(ApplyState { watermark, watermark_next: watermark, stopped: None }),
+                applier: Mutex::new(ApplyState { watermark_next: header.watermark, stopped: None }),
                 published: Mutex::new(Arc::new(snapshot)),
                 size: Mutex::new(size),
             }),
@@ -136,7 +117,7 @@ impl Store {
     }
     /// The position that is applied.
     pub fn position(&self) -> Position {
-        self.snapshot().position
+        self.snapshot().position()
     }
     /// Applies entries in order, in one batch, without fsync: after a crash the store is at the end of
     /// some earlier entry and the log replays the rest. Entries at or below [`Store::position`] are
@@ -153,68 +134,43 @@ impl Store {
             return Err(Error::Stopped(reason.clone()));
         }
         let before = self.snapshot();
-        let fresh: Vec<_> = entries.iter().filter(|entry| entry.position.index > before.position.index).collect();
+        let fresh: Vec<_> = entries.iter().filter(|entry| entry.position.index > before.position().index).collect();
         let Some(last) = fresh.last() else { return Ok(()) };
-        let outcome = self.apply_fresh(&mut applier, &before, &fresh, last.position);
+        let outcome = self.apply_fresh(&applier, &before, &fresh, last.position);
         outcome.inspect_err(|error| applier.stopped = Some(error.to_string()))
     }
     fn apply_fresh(
         &self,
-        applier: &mut ApplyState,
+        applier: &ApplyState,
         before: &Snapshot,
         entries: &[&Apply<'_>],
         position: Position,
     ) -> Result<()> {
         let engine = &self.inner.engine;
-        let mut pending = PendingWrites { count_deltas: before.count_deltas.clone(), ..PendingWrites::default() };
-        let mut catalogs = before.catalogs.clone();
+        let mut pending = PendingWrites::new(before);
         for entry in entries {
-            for mutation in entry.mutations {
-                pending.take(before, mutation, entry.position.version)?;
-                if let Some(database) = catalog_database(mutation.space, &mutation.key) {
-                    Arc::make_mut(&mut catalogs).insert(database, entry.position.version);
-                }
-            }
+            pending.add(entry.mutations, entry.position.version)?;
         }
-        let mut batch = engine.tables.batch();
+        pending.finish(position.version);
+        let PendingWrites { mut batch, newest, count_deltas, catalogs, retained, format, .. } = pending;
         // A planted bug: the position goes ahead of the cells, which may find the disk full.
         if mutant("disk-05") {
-            engine.tables.put(&mut batch, Table::Meta, KEY_POSITION, &encode_position(position));
-            engine.tables.commit(std::mem::replace(&mut batch, engine.tables.batch()))?;
+            put_position(&engine.tables, position, before.watermark())?;
         }
-        for (table, cells) in &pending.newest {
-            for (key, cell) in cells {
-                match cell {
-                    Some(cell) => engine.tables.put_prefixed(&mut batch, *table, key, &cell.value),
-                    None => engine.tables.remove(&mut batch, *table, key),
-                }
-            }
-        }
-        for (table, key, row) in &pending.history {
-            engine.tables.put(&mut batch, *table, key, row);
-        }
-        let watermark = applier.watermark_next;
-        if watermark > applier.watermark {
-            engine.tables.put(&mut batch, Table::Meta, KEY_WATERMARK, &watermark.0.to_be_bytes());
-        }
-        engine.tables.put(&mut batch, Table::Meta, KEY_POSITION, &encode_position(position));
+        let header = Header { format, position, watermark: applier.watermark_next, ..before.header };
+        header.write(&before.header, &engine.tables, &mut batch);
         let apply = before.apply + 1;
         engine.documents.begin(apply);
         engine.tables.commit(batch)?;
-        for (key, cell) in pending.newest.remove(&Table::Document).into_iter().flatten() {
-            engine.documents.replace(&key, cell);
+        // After a power failure, an older release would otherwise open the store and replay this entry from the log.
+        if format > before.header.format {
+            engine.tables.persist()?;
         }
-        applier.watermark = watermark;
+        for ((_, key), cell) in newest.into_iter().filter(|((space, _), _)| *space == Space::Document) {
+            engine.documents.replace(key, cell);
+        }
         let view = engine.tables.view();
-        let snapshot = Snapshot {
-            engine: engine.clone(),
-            view,
-            position,
-            watermark,
-            catalogs,
-            count_deltas: pending.count_deltas,
-            apply,
-        };
+        let snapshot = Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, apply };
         *self.published() = Arc::new(snapshot);
         Ok(())
     }
@@ -232,22 +188,23 @@ impl Store {
     /// # Errors
     /// Fatal ones only.
     pub fn persist(&self) -> Result<Position> {
-        let (position, watermark) = {
+        let (header, retained) = {
             let applier = self.applier();
             if let Some(reason) = &applier.stopped {
                 return Err(Error::Stopped(reason.clone()));
             }
-            (self.position(), applier.watermark)
+            let snapshot = self.snapshot();
+            (snapshot.header, snapshot.retained.clone())
         };
         let engine = &self.inner.engine;
         engine.tables.persist().inspect_err(|error| self.applier().stopped = Some(error.to_string()))?;
         // Only now: history that is dropped must not be asked for again after a crash.
-        engine.tables.allow_dropping(watermark.0);
+        engine.tables.allow_dropping(header.watermark, retained);
         #[cfg(not(madsim))]
         if let Some(history_gc) = &self.inner.history_gc {
             history_gc.wake();
         }
-        Ok(position)
+        Ok(header.position)
     }
     /// With 0 workers: flushes and compacts what is due, deterministically.
     ///
@@ -344,40 +301,6 @@ impl Drop for HistoryGc {
     }
 }
 
-impl PendingWrites {
-    /// Adds a write on top of the earlier ones.
-    fn take(&mut self, before: &Snapshot, mutation: &super::Mutation, version: Version) -> Result<()> {
-        let (space, key) = (mutation.space, &mutation.key);
-        assert!(
-            space != Space::Meta || **key >= META_INTERNAL_END[..],
-            "keys of meta that begin with 0 are the store's own"
-        );
-        let table = space.newest();
-        let cells = self.newest.entry(table).or_default();
-        let old = match cells.get(key) {
-            Some(cell) => cell.clone(),
-            None => before.newest_for_apply(space, key)?,
-        };
-        if space == Space::Index && old.as_ref().map(|cell| &*cell.value) == mutation.value.as_deref() {
-            return Ok(());
-        }
-        if let (Some(old), Some(history)) = (&old, space.history()) {
-            assert!(old.version <= version, "commit {version} is older than {} that it overwrites", old.version);
-            if old.version < version {
-                self.history.push((history, history_key(key, version), encode(old.version, &old.value)));
-            }
-        }
-        let new = mutation.value.as_deref().map(|value| Cell::for_write(version, value));
-        if space == Space::Document {
-            self.count_deltas.record(key, old.is_some(), new.is_some());
-        }
-        if old.is_some() || new.is_some() {
-            cells.insert(key.clone(), new);
-        }
-        Ok(())
-    }
-}
-
 /// Tables under construction in a sibling folder.
 pub(super) struct StagedTables {
     unfinished: PathBuf,
@@ -398,9 +321,7 @@ impl StagedTables {
     /// Makes everything durable and moves it into place.
     pub fn finish(self, dir: &Path) -> Result<()> {
         let StagedTables { unfinished, tables } = self;
-        let mut batch = tables.batch();
-        tables.put(&mut batch, Table::Meta, KEY_FORMAT, &FORMAT_VERSION.to_be_bytes());
-        tables.commit(batch)?;
+        write_format(&tables)?;
         tables.persist()?;
         drop(tables);
         // fjall syncs neither folder: under strict POSIX semantics, whole keyspaces could vanish.
@@ -429,57 +350,13 @@ fn open_tables(dir: &Path, options: &StoreOptions) -> Result<Tables> {
     Tables::open(dir, table_options(options))
 }
 
-/// Records the log position and watermark of restored tables.
-pub(super) fn put_position(tables: &Tables, position: Position, watermark: Version) -> Result<()> {
-    let mut batch = tables.batch();
-    tables.put(&mut batch, Table::Meta, KEY_POSITION, &encode_position(position));
-    tables.put(&mut batch, Table::Meta, KEY_WATERMARK, &watermark.0.to_be_bytes());
-    tables.commit(batch)
-}
-
-fn check_format(dir: &Path, tables: &Tables, view: &View) -> Result<()> {
-    let found = tables.get(view, Table::Meta, KEY_FORMAT)?;
-    match found.as_deref().map(<[u8; 4]>::try_from) {
-        Some(Ok(version)) if u32::from_be_bytes(version) == FORMAT_VERSION => Ok(()),
-        Some(Ok(version)) => {
-            let found = u32::from_be_bytes(version);
-            Err(Error::Newer { path: dir.into(), what: "store", found, reads: FORMAT_VERSION })
-        }
-        Some(Err(_)) | None => Err(corrupt(dir, "format")),
-    }
-}
-
-pub(super) fn encode_position(position: Position) -> [u8; 24] {
-    let mut row = [0; 24];
-    row[0..8].copy_from_slice(&position.index.to_be_bytes());
-    row[8..16].copy_from_slice(&position.term.to_be_bytes());
-    row[16..24].copy_from_slice(&position.version.0.to_be_bytes());
-    row
-}
-
-pub(super) fn decode_position(row: &[u8]) -> Option<Position> {
-    let number = |at: usize| Some(u64::from_be_bytes(row.get(at..at + 8)?.try_into().ok()?));
-    let position = Position { index: number(0)?, term: number(8)?, version: Version(number(16)?) };
-    (row.len() == 24).then_some(position)
-}
-
-/// The database whose catalog a cell is.
-fn catalog_database(space: Space, key: &[u8]) -> Option<DatabaseId> {
-    let database = key.strip_prefix(&[CATALOG]).filter(|_| space == Space::Meta)?;
-    Some(DatabaseId(u32::from_be_bytes(database.try_into().ok()?)))
-}
-
 fn catalogs(tables: &Tables, view: &View) -> Result<BTreeMap<DatabaseId, Version>> {
     let mut catalogs = BTreeMap::new();
     for row in tables.range(view, Table::Meta, &[CATALOG], &[CATALOG + 1]) {
         let (key, row) = row?;
-        if let Some(database) = catalog_database(Space::Meta, &key) {
+        if let Some(database) = catalog_database(&key) {
             catalogs.insert(database, Cell::decode(&row)?.version);
         }
     }
     Ok(catalogs)
-}
-
-fn corrupt(dir: &Path, row: &str) -> Error {
-    Error::Corrupt { what: "store", path: dir.into(), detail: format!("its {row} is missing or malformed") }
 }

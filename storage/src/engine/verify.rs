@@ -2,7 +2,9 @@
 //!
 //! Blocks of tables carry checksums, documents one of their own; everything that is read here passes both.
 
-use super::cell::{Cell, split_history_key};
+use super::Space;
+use super::cell::{Cell, split_history_key, split_past_key};
+use super::changes::{change_row_collection, decode_change_row};
 use super::fjall::{Bytes, Table};
 use super::snapshot::Snapshot;
 use crate::{Document, Result};
@@ -20,7 +22,7 @@ pub struct Verification {
 /// The result of verifying one table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TableVerification {
-    /// Its name: "doc", "hist", "idx", "hidx", "kv" or "meta".
+    /// Its name: "doc", "hist", "idx", "hidx", "kv", "past" or "meta".
     pub name: &'static str,
     /// Rows that were read.
     pub rows: u64,
@@ -100,10 +102,15 @@ fn verify_row(table: Table, key: &Bytes, value: &Bytes) -> Result<()> {
         return Ok(());
     }
     let cell = Cell::decode(value)?;
-    if table.holds_history() {
-        split_history_key(key)?;
+    let history = match Space::of_history(table) {
+        Some(space) => Some((space, split_history_key(key)?.0)),
+        None if table == Table::Past => Some(split_past_key(key).map(|(space, key, _)| (space, key))?),
+        None => None,
+    };
+    if history.as_ref().is_some_and(|(space, key)| change_row_collection(*space, key).is_some()) {
+        decode_change_row(&cell)?;
     }
-    if matches!(table, Table::Document | Table::DocumentHistory) {
+    if table == Table::Document || matches!(history, Some((Space::Document, _))) {
         Document::open(&cell.value)?;
     }
     Ok(())
@@ -133,7 +140,7 @@ mod tests {
         store.maintain().unwrap();
         let whole = store.snapshot().verify();
         assert!(whole.is_intact(), "{whole:?}");
-        assert!(whole.tables.iter().all(|table| table.rows > 0), "{whole:?}");
+        assert!(whole.tables.iter().all(|table| (table.rows > 0) == (table.name != "past")), "{whole:?}");
         drop(store);
         let mut tables: Vec<PathBuf> = Vec::new();
         files(dir.path(), &mut tables);

@@ -1,5 +1,8 @@
 //! The store against a model of all versions, and under damage.
 
+mod compatibility;
+mod history;
+
 use super::*;
 use crate::disk::scratch;
 use crate::{CollectionId, DocumentBuilder, Error, FieldId, Value};
@@ -202,7 +205,7 @@ fn check_get(snapshot: &Snapshot, model: &Model, space: Space, keys: &[Vec<u8>],
     }
     let keys: Vec<Key> = keys.iter().map(|key| key.as_slice().into()).collect();
     let found = snapshot.get_many(space, &keys, Version(at));
-    if !readable(snapshot, at) {
+    if space != Space::Meta && !readable(snapshot, at) {
         assert!(matches!(found, Err(Error::HistoryGone { .. })));
         return;
     }
@@ -217,7 +220,7 @@ fn check_scan(snapshot: &Snapshot, model: &Model, space: Space, scan: &Scan, at:
         return;
     }
     let rows = snapshot.scan(space, scan, Version(at));
-    if !readable(snapshot, at) {
+    if space != Space::Meta && !readable(snapshot, at) {
         assert!(matches!(rows.err(), Some(Error::HistoryGone { .. })));
         return;
     }
@@ -374,6 +377,20 @@ fn the_size_of_memtables_can_be_changed_later() {
     }
 }
 
+/// The rows of tables in hexadecimal.
+fn dump(store: &Store, tables: &[Table]) -> String {
+    let snapshot = store.snapshot();
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let mut rows = String::new();
+    for &table in tables {
+        for row in snapshot.engine.tables.all(&snapshot.view, table) {
+            let (key, value) = row.unwrap();
+            rows.push_str(&format!("{} {} {}\n", table.name(), hex(&key), hex(&value)));
+        }
+    }
+    rows
+}
+
 #[test]
 fn the_layout_of_all_tables_is_stable() {
     let dir = scratch();
@@ -394,19 +411,11 @@ fn the_layout_of_all_tables_is_stable() {
     store.set_watermark(Version(3));
     put(3, None);
     put(4, Some(b"four"));
-    let snapshot = store.snapshot();
-    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let mut rows = String::new();
-    for table in Table::ALL {
-        for row in snapshot.engine.tables.all(&snapshot.view, table) {
-            let (key, value) = row.unwrap();
-            rows.push_str(&format!("{} {} {}\n", table.name(), hex(&key), hex(&value)));
-        }
-    }
-    insta::assert_snapshot!(rows, @r"
+    insta::assert_snapshot!(dump(&store, &Table::ALL), @r"
     meta 0001 00000001
     meta 0002 000000000000000400000000000000020000000000000040
     meta 0003 0000000000000003
+    meta 0004 00000000000000000000000000000040
     meta 0501 0000000000000040666f7572
     doc 64 0000000000000040666f7572
     hist 6400000000000000000020 00000000000000106f6e65

@@ -1,0 +1,171 @@
+//! Change rows: the records of a collection that each commit wrote. Also the changes of one record, from its history.
+//!
+//! A change row is a history row of the unused index 0 that starts and ends at its commit. No read of an index sees
+//! it, and it is dropped, retained and exported like all history.
+
+use super::Space;
+use super::cell::{Cell, history_end};
+use super::snapshot::Snapshot;
+use crate::runtime::{mutant, sometimes};
+use crate::{CollectionId, DatabaseId, DocumentId, Error, Result, Version, key};
+
+/// `[database u32][0 u32][collection u32]`
+type RowKey = [u8; 12];
+/// `[kind u8][id 16 bytes]`
+const CHANGE_BYTES: usize = 17;
+
+/// What a commit did to a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeKind {
+    /// The record did not exist before.
+    Created = 1,
+    /// The record was overwritten.
+    Updated = 2,
+    /// The record was removed.
+    Deleted = 3,
+}
+
+/// A write to one record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Change {
+    /// The record.
+    pub id: DocumentId,
+    /// What happened to it.
+    pub kind: ChangeKind,
+}
+
+/// The changes of one commit in one collection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommitChanges {
+    /// The commit.
+    pub version: Version,
+    /// In the order of the commit's writes, which a transaction sorts by id.
+    pub changes: Vec<Change>,
+}
+
+/// Consecutive commits of a collection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangePage {
+    /// Whole commits, oldest first.
+    pub commits: Vec<CommitChanges>,
+    /// The version up to which the page is complete; the next page begins after it.
+    pub through: Version,
+}
+
+impl Snapshot {
+    /// The commits of a collection after `after` and up to `through`. The page ends with the commit that brings it to
+    /// `limit` changes.
+    ///
+    /// # Errors
+    /// [`Error::HistoryGone`] if a commit after `after` may lack its change rows; [`Error::Corrupt`].
+    pub fn changes(
+        &self,
+        (database, collection): (DatabaseId, CollectionId),
+        after: Version,
+        through: Version,
+        limit: usize,
+    ) -> Result<ChangePage> {
+        let oldest = self.oldest_version(database, collection).max(self.header.changes_since);
+        if after < oldest && !mutant("feed-08") {
+            sometimes("the changes after a token are no longer kept");
+            return Err(Error::HistoryGone { version: after, watermark: oldest });
+        }
+        let key = row_key(&key::documents(database, collection).start);
+        let (mut page, mut count) = (ChangePage { commits: Vec::new(), through: through.min(self.version()) }, 0);
+        for row in self.ended_between(Space::Index, &key, after, through) {
+            if let Some(last) = page.commits.last().filter(|_| count >= limit) {
+                page.through = last.version;
+                break;
+            }
+            let commit = decode_change_row(&Cell::decode(&row?.1)?)?;
+            count += commit.changes.len();
+            page.commits.push(commit);
+        }
+        Ok(page)
+    }
+
+    /// At most `limit` changes of the document `key` up to `through`, newest first, as far back as history is kept.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`].
+    pub fn versions(&self, key: &[u8], through: Version, limit: usize) -> Result<Vec<CommitChanges>> {
+        let (id, oldest) = (key::document_id(key)?, self.oldest_readable(Space::Document, key));
+        let (through, mut found) = (through.min(self.version()), Vec::new());
+        if through <= oldest {
+            return Ok(found);
+        }
+        let commit = |version, kind| CommitChanges { version, changes: vec![Change { id, kind }] };
+        // The start of the cell that was seen last. It was an update if the cell before it ends there.
+        let mut start = self.get(Space::Document, key, through)?.map(|cell| cell.version);
+        for row in self.ended_between(Space::Document, key, oldest, through).rev().take(limit) {
+            let (row_key, row) = row?;
+            let end = history_end(&row_key).ok_or_else(|| Error::corrupt("history row", "its key is too short"))?;
+            if start == Some(end) {
+                found.push(commit(end, ChangeKind::Updated));
+            } else {
+                found.extend(start.map(|start| commit(start, ChangeKind::Created)));
+                found.push(commit(end, ChangeKind::Deleted));
+            }
+            start = Some(Cell::decode(&row)?.version);
+        }
+        found.extend(start.filter(|start| *start > oldest).map(|start| commit(start, ChangeKind::Created)));
+        found.truncate(limit);
+        Ok(found)
+    }
+}
+
+/// The change rows of the commit that is being applied.
+#[derive(Default)]
+pub(super) struct ChangeRows(Vec<(RowKey, Vec<u8>)>);
+
+impl ChangeRows {
+    /// Notes a write in [`Space::Document`]. Keys of another length than a document's are ignored.
+    pub fn record(&mut self, key: &[u8], old: Option<&Cell>, new: Option<&Cell>) {
+        let Some((collection, id)) = key.split_at_checked(8).filter(|(_, id)| id.len() == 16) else { return };
+        let kind = match (old, new) {
+            (None, None) => return,
+            (None, Some(_)) => ChangeKind::Created,
+            (Some(_), Some(_)) => ChangeKind::Updated,
+            (Some(_), None) => ChangeKind::Deleted,
+        };
+        let (key, mut change) = (row_key(collection), [kind as u8; CHANGE_BYTES]);
+        change[1..].copy_from_slice(id);
+        match self.0.iter_mut().rfind(|(row_key, _)| *row_key == key) {
+            Some((_, value)) => value.extend_from_slice(&change),
+            None => self.0.push((key, change.to_vec())),
+        }
+    }
+
+    /// Removes one finished row.
+    pub fn pop(&mut self, version: Version) -> Option<(RowKey, Cell)> {
+        self.0.pop().map(|(key, value)| (key, Cell::for_write(version, &value)))
+    }
+}
+
+/// The collection whose change rows have this key, if any has.
+pub(super) fn change_row_collection(space: Space, key: &[u8]) -> Option<CollectionId> {
+    match (space, key.as_chunks()) {
+        (Space::Index, ([_, [0, 0, 0, 0], collection], [])) => Some(CollectionId(u32::from_be_bytes(*collection))),
+        _ => None,
+    }
+}
+
+pub(super) fn decode_change_row(cell: &Cell) -> Result<CommitChanges> {
+    let decode = |&[tag, id @ ..]: &[u8; CHANGE_BYTES]| {
+        let kinds = [ChangeKind::Created, ChangeKind::Updated, ChangeKind::Deleted];
+        Some(Change { id: DocumentId(id), kind: kinds.into_iter().find(|kind| *kind as u8 == tag)? })
+    };
+    let (changes, rest) = cell.value.as_chunks();
+    match changes.iter().map(decode).collect() {
+        Some(changes) if rest.is_empty() => Ok(CommitChanges { version: cell.version, changes }),
+        _ => Err(Error::corrupt("change row", format!("the row of commit {} is malformed", cell.version))),
+    }
+}
+
+/// `collection` is the prefix of the collection's document keys.
+fn row_key(collection: &[u8]) -> RowKey {
+    let mut key = RowKey::default();
+    key[..4].copy_from_slice(&collection[..4]);
+    key[8..].copy_from_slice(&collection[4..]);
+    key
+}

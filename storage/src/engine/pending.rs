@@ -1,0 +1,120 @@
+//! Turns the writes of committed entries into rows: newest cells, history, change rows and their retained copies.
+
+use super::cell::{Cell, history_key, past_key};
+use super::changes::ChangeRows;
+use super::counts::CountDeltas;
+use super::fjall::{Batch, Table};
+use super::header::{REQUIRED_LEVEL_KEY, format_for};
+use super::retention::Retained;
+use super::snapshot::Snapshot;
+use super::{META_INTERNAL_END, Mutation, Space, catalog_database};
+use crate::runtime::mutant;
+use crate::{DatabaseId, Result, Version};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+
+/// The effects of entries that are being applied on top of a snapshot.
+pub(super) struct PendingWrites<'a> {
+    before: &'a Snapshot,
+    change_rows: ChangeRows,
+    /// The last write of each key. A batch takes a key only once.
+    pub newest: BTreeMap<(Space, &'a [u8]), Option<Cell>>,
+    pub batch: Batch,
+    pub count_deltas: CountDeltas,
+    pub catalogs: Arc<BTreeMap<DatabaseId, Version>>,
+    pub retained: Arc<Retained>,
+    pub format: u32,
+}
+
+impl<'a> PendingWrites<'a> {
+    pub fn new(before: &'a Snapshot) -> PendingWrites<'a> {
+        PendingWrites {
+            before,
+            change_rows: ChangeRows::default(),
+            newest: BTreeMap::new(),
+            batch: before.engine.tables.batch(),
+            count_deltas: before.count_deltas.clone(),
+            catalogs: before.catalogs.clone(),
+            retained: before.retained.clone(),
+            format: before.header.format,
+        }
+    }
+
+    /// Adds the writes of one entry on top of the earlier ones.
+    pub fn add(&mut self, mutations: &'a [Mutation], version: Version) -> Result<()> {
+        for mutation in mutations {
+            self.add_write(mutation, version)?;
+        }
+        // A planted bug: the changes of a whole batch get the version of its last entry.
+        if !mutant("feed-03") {
+            self.put_change_rows(version);
+        }
+        Ok(())
+    }
+
+    /// Completes the batch, whose last entry has `version`.
+    pub fn finish(&mut self, version: Version) {
+        if mutant("feed-03") {
+            self.put_change_rows(version);
+        }
+        let tables = &self.before.engine.tables;
+        for ((space, key), cell) in &self.newest {
+            match cell {
+                Some(cell) => tables.put_prefixed(&mut self.batch, space.newest(), key, &cell.value),
+                None => tables.remove(&mut self.batch, space.newest(), key),
+            }
+        }
+    }
+
+    fn add_write(&mut self, mutation: &'a Mutation, version: Version) -> Result<()> {
+        let (space, key) = (mutation.space, &*mutation.key);
+        assert!(space != Space::Meta || key >= META_INTERNAL_END, "keys of meta that begin with 0 are the store's own");
+        let slot = self.newest.entry((space, key));
+        let old = match &slot {
+            Entry::Occupied(written) => written.get().clone(),
+            Entry::Vacant(_) => self.before.newest_for_apply(space, key)?,
+        };
+        if space == Space::Index && old.as_ref().map(|cell| &*cell.value) == mutation.value.as_deref() {
+            return Ok(());
+        }
+        let new = mutation.value.as_deref().map(|value| Cell::for_write(version, value));
+        match space {
+            Space::Document => {
+                self.count_deltas.record(key, old.is_some(), new.is_some());
+                self.change_rows.record(key, old.as_ref(), new.as_ref());
+            }
+            Space::Meta if key == REQUIRED_LEVEL_KEY => self.format = format_for(new.as_ref()),
+            Space::Meta => match catalog_database(key) {
+                Some(database) => drop(Arc::make_mut(&mut self.catalogs).insert(database, version)),
+                None => self.retained.update(key, old.as_ref(), new.as_ref())?,
+            },
+            Space::Index | Space::KeyValue => {}
+        }
+        if old.is_some() || new.is_some() {
+            *slot.or_default() = new;
+        }
+        if let Some(old) = old.filter(|old| space.history().is_some() && old.version != version) {
+            assert!(old.version < version, "commit {version} is older than {} that it overwrites", old.version);
+            // A copy, since the old cell may pin a whole block of a table.
+            self.put_history(space, key, &Cell::for_write(old.version, &old.value), version);
+        }
+        Ok(())
+    }
+
+    fn put_change_rows(&mut self, version: Version) {
+        while let Some((key, cell)) = self.change_rows.pop(version) {
+            self.put_history(Space::Index, &key, &cell, version);
+        }
+    }
+
+    /// Keeps a cell of [`Cell::for_write`] that ended at `end`.
+    fn put_history(&mut self, space: Space, key: &[u8], cell: &Cell, end: Version) {
+        let (tables, history) = (&self.before.engine.tables, space.history().expect("the space has history"));
+        let row_key = history_key(key, end);
+        tables.put_prefixed(&mut self.batch, history, &row_key, &cell.value);
+        if self.retained.covers(space, key) {
+            tables.put_prefixed(&mut self.batch, Table::Past, &past_key(space, &row_key), &cell.value);
+        }
+    }
+}
