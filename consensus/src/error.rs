@@ -1,7 +1,7 @@
 //! The errors of this crate: one variant per way in which a caller reacts.
 
 use std::time::Duration;
-use vivarium_storage::Version;
+use vivarium_storage::{Space, Version};
 
 /// The result of every fallible call of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -48,6 +48,26 @@ pub enum Error {
         version: Version,
         /// The oldest version that can be read.
         oldest: Version,
+    },
+    /// A read below the watermark reached a collection or index whose history is not kept that long.
+    #[error("version {version} of this collection cannot be read: the oldest that is kept is {oldest}")]
+    NotRetained {
+        /// The version that was asked for.
+        version: Version,
+        /// The oldest version of the collection or index that can be read.
+        oldest: Version,
+        /// Whether `id` names a collection or an index.
+        space: Space,
+        /// Its id within its database.
+        id: u32,
+    },
+    /// The version belongs to a history that a forced recovery or a restore discarded.
+    #[error("version {version} was lost in a forced recovery or a restore, which kept the commits up to {kept}")]
+    VersionLost {
+        /// The version that was asked for.
+        version: Version,
+        /// The last commit that survived.
+        kept: Version,
     },
     /// The cluster refused the request; nothing was changed.
     #[error("{0}")]

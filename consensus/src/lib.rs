@@ -2,7 +2,7 @@
 //!
 //! A commit is one log entry. It is acknowledged once a majority has it on disk and this node has applied it. Each
 //! folder uses only those after it: `node`, `membership`, `transaction`, `running_node`, `rpc`, `recovery`,
-//! `raft_loop`, `state_transfer`, `state_machine`, `conflict_check`, `raft`, `transport`.
+//! `raft_loop`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `raft`, `transport`.
 
 mod address_book;
 mod conflict_check;
@@ -22,7 +22,9 @@ mod state_transfer;
 mod store_repair;
 mod transaction;
 mod transport;
+mod watch;
 
+pub use conflict_check::ReadSet;
 pub use error::{Error, Result};
 pub use events::RaftEvent;
 #[cfg(madsim)]
@@ -42,3 +44,4 @@ pub use transaction::{
     CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstone_marker, tombstones,
 };
 pub use transport::PeerTls;
+pub use vivarium_storage::engine::{Change, ChangeKind, ChangePage, CommitChanges, Retention};

@@ -8,7 +8,7 @@ mod retry_queue;
 mod window;
 mod write_set;
 
-pub(crate) use read_set::ReadSet;
+pub use read_set::ReadSet;
 pub(crate) use retry_queue::{AccessMode, ContendedRange, Contender, RetryQueues};
 pub(crate) use window::{Conflict, ConflictWindow};
 pub(crate) use write_set::{UNCOMMITTED, WriteSet, uncommitted_cell};

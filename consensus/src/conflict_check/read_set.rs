@@ -12,12 +12,19 @@ const KEYS_MAX: usize = 1 << 16;
 const RANGES_MAX: usize = 1 << 12;
 /// Adjacent keys that are merged into one range when there are too many.
 const KEYS_WIDENED: usize = 32;
+/// Keys and ranges per space of a watch, which may stay in memory for days.
+const WATCHED_KEYS_MAX: usize = 2_000;
+const WATCHED_RANGES_MAX: usize = 500;
+/// The watch table's overhead for a watch, and for each of its keys and ranges.
+const WATCH_BYTES: usize = 512;
+const WATCHED_KEY_BYTES: usize = 56;
+const WATCHED_RANGE_BYTES: usize = 400;
 
 /// How many spaces there are.
 pub(crate) const SPACES: usize = 4;
 
 /// All spaces, in the order of [`space_index`].
-pub(crate) const SPACES_IN_ORDER: [Space; SPACES] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
+const SPACES_IN_ORDER: [Space; SPACES] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
 
 /// The index of a space in a per-space array.
 pub(crate) fn space_index(space: Space) -> usize {
@@ -26,7 +33,7 @@ pub(crate) fn space_index(space: Space) -> usize {
 
 /// The reads of a transaction in all spaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReadSet {
+pub struct ReadSet {
     spaces: [SpaceReads; SPACES],
 }
 
@@ -47,7 +54,8 @@ impl ReadSet {
             reads.keys.push(key.clone());
             if reads.keys.len() > KEYS_MAX {
                 reads.normalize();
-                reads.widen_keys();
+                // Keeping half of the capacity free amortizes the cost of normalizing.
+                reads.widen_keys(KEYS_MAX / 2);
             }
         }
     }
@@ -61,25 +69,50 @@ impl ReadSet {
         reads.ranges.push(range);
         if reads.ranges.len() > RANGES_MAX {
             reads.normalize();
-            reads.widen_ranges();
+            reads.widen_ranges(RANGES_MAX / 2);
         }
     }
 
     /// Drops point reads; used only by a planted bug.
-    pub fn forget(&mut self, keys: &[(Space, Key)]) {
+    pub(crate) fn forget(&mut self, keys: &[(Space, Key)]) {
         for (space, key) in keys {
             self.spaces[space_index(*space)].keys.retain(|looked_up| looked_up != key);
         }
     }
 
     /// Sorts and merges, for the check against the window.
-    pub fn normalize(&mut self) {
+    pub(crate) fn normalize(&mut self) {
         self.spaces.iter_mut().for_each(SpaceReads::normalize);
     }
 
-    /// The reads per space, in the order of [`space_index`].
-    pub fn spaces(&self) -> &[SpaceReads; SPACES] {
-        &self.spaces
+    /// Normalizes, and widens the reads to the bounds of a watch.
+    pub(crate) fn coarsen(&mut self) {
+        for reads in &mut self.spaces {
+            reads.normalize();
+            reads.widen_keys(WATCHED_KEYS_MAX);
+            reads.widen_ranges(WATCHED_RANGES_MAX);
+            reads.keys.shrink_to_fit();
+            reads.ranges.shrink_to_fit();
+        }
+    }
+
+    /// An estimate of the memory that it takes while it is watched.
+    pub fn bytes(&self) -> usize {
+        let keys = self.spaces.iter().flat_map(|reads| &reads.keys).map(|key| key.len() + WATCHED_KEY_BYTES);
+        let ranges = self.spaces.iter().flat_map(|reads| &reads.ranges);
+        let ranges = ranges.map(|range| range.start.len() + range.end.len() + WATCHED_RANGE_BYTES);
+        WATCH_BYTES + keys.chain(ranges).sum::<usize>()
+    }
+
+    /// True if `key` was read. The read set must be normalized.
+    pub(crate) fn covers(&self, space: Space, key: &[u8]) -> bool {
+        let reads = &self.spaces[space_index(space)];
+        reads.keys.binary_search_by(|read| (**read).cmp(key)).is_ok() || reads.range_covers(key)
+    }
+
+    /// Each space with its reads.
+    pub(crate) fn by_space(&self) -> impl Iterator<Item = (Space, &SpaceReads)> {
+        SPACES_IN_ORDER.into_iter().zip(&self.spaces)
     }
 }
 
@@ -128,9 +161,8 @@ impl SpaceReads {
         }
     }
 
-    fn widen_keys(&mut self) {
-        // Keeping half of the capacity free amortizes the cost of normalizing.
-        if self.keys.len() <= KEYS_MAX / 2 {
+    fn widen_keys(&mut self, keys_max: usize) {
+        if self.keys.len() <= keys_max {
             return;
         }
         for neighbours in std::mem::take(&mut self.keys).chunks(KEYS_WIDENED) {
@@ -139,11 +171,11 @@ impl SpaceReads {
             }
         }
         self.normalize();
-        self.widen_ranges();
+        self.widen_ranges(RANGES_MAX / 2);
     }
 
-    fn widen_ranges(&mut self) {
-        while self.ranges.len() > RANGES_MAX / 2 {
+    fn widen_ranges(&mut self, ranges_max: usize) {
+        while self.ranges.len() > ranges_max {
             let neighbours = std::mem::take(&mut self.ranges);
             self.ranges = neighbours
                 .chunks(2)
@@ -162,11 +194,6 @@ mod tests {
         number.to_be_bytes().into()
     }
 
-    fn covers(read_set: &ReadSet, space: Space, key: &Key) -> bool {
-        let reads = &read_set.spaces()[space_index(space)];
-        reads.keys().binary_search(key).is_ok() || reads.range_covers(key)
-    }
-
     #[test]
     fn an_overflowing_read_set_still_covers_every_read() {
         let mut read_set = ReadSet::default();
@@ -178,11 +205,11 @@ mod tests {
             read_set.range(Space::Index, KeyRange { start: key(*number), end: key(number.saturating_add(2)) });
         }
         read_set.normalize();
-        let [_, documents, index, _] = read_set.spaces();
+        let [_, documents, index, _] = &read_set.spaces;
         assert!(documents.keys().len() <= KEYS_MAX && documents.ranges().len() <= RANGES_MAX);
         assert!(index.ranges().len() <= RANGES_MAX);
-        assert!(numbers.iter().all(|number| covers(&read_set, Space::Document, &key(*number))));
-        assert!(numbers[..20_000].iter().all(|number| covers(&read_set, Space::Index, &key(*number))));
+        assert!(numbers.iter().all(|number| read_set.covers(Space::Document, &key(*number))));
+        assert!(numbers[..20_000].iter().all(|number| read_set.covers(Space::Index, &key(*number))));
     }
 
     proptest! {
@@ -201,9 +228,9 @@ mod tests {
             read_set.normalize();
             for number in 0..61 {
                 let expected = keys.contains(&number) || ranges.iter().any(|(start, end)| (*start..*end).contains(&number));
-                prop_assert_eq!(covers(&read_set, Space::Document, &key(number)), expected);
+                prop_assert_eq!(read_set.covers(Space::Document, &key(number)), expected);
             }
-            for pair in read_set.spaces()[1].ranges().windows(2) {
+            for pair in read_set.spaces[1].ranges().windows(2) {
                 prop_assert!(pair[0].end < pair[1].start);
             }
         }

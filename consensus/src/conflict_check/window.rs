@@ -2,7 +2,7 @@
 //!
 //! Invariant: it holds every write after its floor. A transaction whose snapshot is below the floor is rejected.
 
-use super::read_set::{ReadSet, SPACES, SPACES_IN_ORDER, SpaceReads, space_index};
+use super::read_set::{ReadSet, SPACES, SpaceReads, space_index};
 use super::retry_queue::ContendedRange;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -70,11 +70,11 @@ impl ConflictWindow {
             return None;
         }
         let keys_since = self.keys_written - self.commits[since].written_before;
-        let spaces = SPACES_IN_ORDER.iter().zip(read_set.spaces()).filter(|(_, reads)| !reads.is_empty());
+        let spaces = read_set.by_space().filter(|(_, reads)| !reads.is_empty());
         spaces.into_iter().find_map(|(space, reads)| {
-            self.key_written(*space, reads, snapshot)
-                .or_else(|| self.range_written(*space, reads, since, keys_since))
-                .map(|(version, range)| Conflict { version, contended: Some(ContendedRange { space: *space, range }) })
+            self.key_written(space, reads, snapshot)
+                .or_else(|| self.range_written(space, reads, since, keys_since))
+                .map(|(version, range)| Conflict { version, contended: Some(ContendedRange { space, range }) })
         })
     }
 

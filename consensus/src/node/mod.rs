@@ -8,6 +8,7 @@ mod rpc_server;
 mod tests;
 
 use crate::address_book::AddressBook;
+use crate::conflict_check::ReadSet;
 use crate::membership::{self, Member, Token};
 use crate::options::{ClusterOptions, NodeOptions};
 use crate::progress::with_deadline;
@@ -24,7 +25,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::{self, Instant, Runtime, Task};
-use vivarium_storage::{DataFolder, Identity, Store};
+use vivarium_storage::{DataFolder, Identity, Store, Version};
 
 /// The longest replay: a log of five segments is applied in seconds, on a slow disk in minutes.
 const OPEN_TIME_MAX: Duration = Duration::from_secs(30 * 60);
@@ -178,6 +179,49 @@ impl Node {
                 begun => return begun,
             }
         }
+    }
+
+    /// Makes `version` readable: no future commit gets it or a lower one, and the local store has all commits up to
+    /// it. If it is later than the newest commit, the leader commits an empty transaction.
+    ///
+    /// # Errors
+    /// `VersionGone` if it is ahead of the leader's clock; those of [`Node::begin`].
+    pub async fn close_version(&self, version: Version, deadline: Instant) -> Result<()> {
+        loop {
+            let reached = self.wait_running(deadline).await?.leader.reach_version(version, deadline).await;
+            match reached {
+                Err(Error::Reopened) => self.pause_for_reopen(deadline).await?,
+                reached => return reached,
+            }
+        }
+    }
+
+    /// Resolves once a commit after `since` has written into `reads` and can be read on this node. Holds no snapshot.
+    ///
+    /// It also resolves when that cannot be ruled out: when very many keys were written between `since` and this call,
+    /// and when the node reopens, stops or closes. A node that is cut off sees no commits; a strong read detects that.
+    pub async fn changed(&self, reads: ReadSet, since: Version) {
+        let table = self.handle.lifecycle.wait_running().await.map(|running| running.watches.clone());
+        if let Some(watch) = table.ok().and_then(|table| table.watch(reads, since)) {
+            watch.fired().await;
+        }
+    }
+
+    /// The number of calls of [`Node::changed`] that are waiting.
+    pub fn watches(&self) -> usize {
+        self.running().map_or(0, |running| running.watches.count())
+    }
+
+    /// A time, in microseconds since 1970, that is within a minute of the clocks of a majority of the voters: the local
+    /// clock if it is, or else another voter's. `None` if no reachable majority agrees.
+    ///
+    /// Free on a single node. In a cluster it costs one round trip every ten seconds.
+    ///
+    /// # Errors
+    /// `Reopened` while the node reopens, `Stopped`.
+    pub async fn agreed_time(&self) -> Result<Option<u64>> {
+        let running = self.running()?;
+        Ok(running.clock.agreed_time(&running.leader).await)
     }
 
     /// Yields to the supervisor, which is about to reopen the node.

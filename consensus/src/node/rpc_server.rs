@@ -134,6 +134,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             Ok(assignment(node, id))
         }
         Request::Snapshot(_) | Request::FeatureLevel => unreachable!("handled by the caller"),
+        Request::Clock => Ok(Response::Clock(node.clock.local_time())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),
         Request::Announce(address) => {
             node.address_book.learn(from, &address);

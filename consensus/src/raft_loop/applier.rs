@@ -10,6 +10,7 @@ use crate::progress::{PanicGuard, Progress};
 use crate::raft::Payload;
 use crate::state_machine::{Entry, StateMachine};
 use crate::store_repair::StoreRepair;
+use crate::watch::WatchTable;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -48,6 +49,7 @@ pub(crate) struct ApplierConfig {
     pub store: Store,
     pub wal: Wal,
     pub progress: Arc<Progress>,
+    pub watches: Arc<WatchTable>,
     pub driver_handle: DriverHandle,
     pub address_book: Arc<AddressBook>,
     pub store_repair: Arc<StoreRepair>,
@@ -88,6 +90,11 @@ impl Applier {
                 bytes += more.iter().map(ApplyTask::bytes).sum::<usize>();
                 batch.extend(more);
             }
+            // A planted bug: watches fire before the snapshot is published.
+            if mutant("watch-04") {
+                batch.iter().for_each(|task| self.config.watches.fire_early(&task.entry.written_keys()));
+                sleep(Duration::from_millis(20)).await;
+            }
             if buggify("buggify: the applier is slow") {
                 sleep(SLOW_APPLY).await;
             }
@@ -127,6 +134,7 @@ impl Applier {
         }
         self.config.progress.dequeue(bytes);
         let driver_waits = self.config.progress.advance(applied.position);
+        self.config.watches.publish(applied.written);
         for pair in responders.into_iter().zip(applied.outcomes) {
             if let (Some(responder), Some(outcome)) = pair {
                 responder.respond(Ok(outcome));
@@ -155,5 +163,11 @@ impl Applier {
         self.config.progress.checkpointed(durable.index);
         self.config.driver_handle.notify(DriverMessage::Purge(durable.index));
         Ok(())
+    }
+}
+
+impl Drop for Applier {
+    fn drop(&mut self) {
+        self.config.watches.close();
     }
 }

@@ -6,7 +6,7 @@
 use super::FIRST_NODE;
 use super::log_loss::peer_count;
 use crate::options::NodeOptions;
-use crate::state_machine::{MemberTable, stored_configuration};
+use crate::state_machine::{MemberTable, command, recovery_commit, stored_configuration};
 use crate::{Result, raft};
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -170,7 +170,7 @@ pub(crate) fn install_salvaged_log(
         wal.close();
         Ok(wal.check()?)
     };
-    let Position { index, term, .. } = salvageable.position;
+    let Position { index, term, version: mut kept } = salvageable.position;
     let log = salvageable.log.as_ref();
     let term_max = salvageable.last_term();
     let hard_state = log.and_then(|log| log.recovered().hard_state);
@@ -179,7 +179,13 @@ pub(crate) fn install_salvaged_log(
     let checkpoint = Record::Checkpoint { index, term, payload: salvageable.configuration.clone() };
     write(vec![checkpoint, Record::HardState { payload }])?;
     salvageable.for_each_remaining(|entries| {
+        kept = entries.iter().filter_map(|(.., payload)| command::version(payload)).fold(kept, Ord::max);
         write(entries.into_iter().map(|(index, term, payload)| Record::Entry { term, index, payload }).collect())
     })?;
+    // With other members, the forced recovery that follows records the loss.
+    if salvageable.lost != Some(0) && salvageable.others.is_empty() && !salvageable.reconfigures {
+        let (_, command) = recovery_commit(kept, Vec::new(), &options.runtime);
+        write(vec![Record::Entry { term: term_max, index: salvageable.last + 1, payload: command.into() }])?;
+    }
     Ok(folder.install_log()?)
 }

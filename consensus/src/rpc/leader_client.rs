@@ -13,6 +13,7 @@ use arc_swap::ArcSwap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, Instant, mutant, now};
 
 /// How long a request waits for a leader before it fails with a retry hint.
@@ -102,6 +103,16 @@ impl LeaderClient {
         Ok(())
     }
 
+    /// See [`crate::Node::close_version`].
+    pub async fn reach_version(&self, version: Version, deadline: Instant) -> Result<()> {
+        self.progress.check()?;
+        if version > self.progress.version() {
+            self.call_leader(&Request::CloseVersion(version), deadline).await?;
+            self.progress.wait_for_version(version, deadline).await?;
+        }
+        Ok(())
+    }
+
     async fn await_driver<T>(&self, answer: oneshot::Receiver<Result<T>>, deadline: Instant) -> Result<T> {
         match with_deadline(deadline, answer).await {
             Some(Ok(answer)) => answer,
@@ -183,6 +194,14 @@ impl LeaderClient {
             Ok(Response::FeatureLevel(level)) => Some(FeatureLevel(level)),
             // A release of level 0 refuses requests that it cannot decode.
             Err(CallError::NotExecuted(Error::Refused(_))) => Some(FeatureLevel::BASELINE),
+            Ok(_) | Err(_) => None,
+        }
+    }
+
+    /// Reads the wall clock of a peer; `None` if it does not respond within `wait`, or runs an older release.
+    pub(super) async fn probe_clock(&self, peer: u64, wait: Duration) -> Option<u64> {
+        match self.call(peer, Request::Clock.encode(wait), now() + wait).await {
+            Ok(Response::Clock(micros)) => Some(micros),
             Ok(_) | Err(_) => None,
         }
     }

@@ -29,7 +29,8 @@ impl LeaderClient {
             | Request::Replace { .. }
             | Request::Snapshot(_)
             | Request::Announce(_)
-            | Request::FeatureLevel => {
+            | Request::FeatureLevel
+            | Request::Clock => {
                 unreachable!("these are answered elsewhere")
             }
         }

@@ -40,6 +40,8 @@ pub(crate) enum Request {
     Replace { node: u64, join_id: [u8; 16], address: String, level: FeatureLevel },
     /// Report the feature level of the receiver.
     FeatureLevel,
+    /// Report the wall clock of the receiver.
+    Clock,
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -74,6 +76,8 @@ pub(crate) enum Response {
         mode: AccessMode,
     },
     FeatureLevel(u8),
+    /// Microseconds since 1970.
+    Clock(u64),
 }
 
 /// The wire form of an [`Error`].
@@ -107,6 +111,7 @@ enum RequestKind {
     Replace { node: u64, join_id: [u8; 16], address: String },
     QueuedCommit { snapshot: u64, read_set: ReadSet, queue_position: QueuePosition },
     FeatureLevel,
+    Clock,
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -145,6 +150,7 @@ impl Request {
                 (RequestKind::Join { join_id: *join_id, address: address.clone() }, std::slice::from_ref(&level.0))
             }
             Request::FeatureLevel => (RequestKind::FeatureLevel, &[]),
+            Request::Clock => (RequestKind::Clock, &[]),
             Request::Remove(node) => (RequestKind::Remove(*node), &[]),
             Request::Transfer(to) => (RequestKind::Transfer(*to), &[]),
             Request::Snapshot(bytes) => (RequestKind::Snapshot, bytes),
@@ -172,6 +178,7 @@ impl Request {
         let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);
         let request = match head.kind {
             RequestKind::FeatureLevel => Request::FeatureLevel,
+            RequestKind::Clock => Request::Clock,
             RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
             RequestKind::QueuedCommit { snapshot, read_set, queue_position } => {
                 commit(snapshot, read_set, Some(queue_position))?
@@ -236,9 +243,11 @@ impl From<Error> for RpcError {
             Error::VersionGone { version, oldest } => RpcError::VersionGone { version: version.0, oldest: oldest.0 },
             Error::Refused(reason) => RpcError::Refused(reason),
             Error::Stopped(reason) => RpcError::Broken(reason),
-            error @ (Error::Listen { .. } | Error::Peer { .. } | Error::ReadsTooMuch { .. }) => {
-                RpcError::Broken(error.to_string())
-            }
+            error @ (Error::Listen { .. }
+            | Error::Peer { .. }
+            | Error::ReadsTooMuch { .. }
+            | Error::NotRetained { .. }
+            | Error::VersionLost { .. }) => RpcError::Broken(error.to_string()),
             Error::Storage(error) => RpcError::Broken(error.to_string()),
         }
     }
@@ -311,6 +320,8 @@ mod tests {
         assert!(matches!(without_level, Request::Replace { node: 3, level: FeatureLevel::BASELINE, .. }));
         assert_eq!(Request::FeatureLevel.encode(Duration::ZERO), [1, 0, 9]);
         assert_eq!(Response::FeatureLevel(1).encode(), [1, 6, 1]);
+        assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
+        assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);
         assert_eq!(Response::Done.encode(), [1, 0]);
         assert_eq!(Response::Committed { version: 300, answer: vec![1] }.encode(), [1, 1, 0xAC, 2, 1, 1]);
         assert_eq!(

@@ -1,11 +1,13 @@
 //! Requests between nodes, and the client that routes leader-only operations to the leader, local or remote.
 
+mod clock;
 mod commit_forwarding;
 mod leader_client;
 mod local_leader;
 mod message;
 mod snapshot_client;
 
+pub(crate) use clock::ClusterClock;
 pub(crate) use leader_client::{LeaderClient, LeaderLocation};
 pub(crate) use message::{QueuePosition, Request, Response};
 pub(crate) use snapshot_client::snapshot_client;

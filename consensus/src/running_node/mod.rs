@@ -13,10 +13,11 @@ use crate::progress::Progress;
 use crate::raft::Role;
 use crate::raft_loop::{Applier, ApplierConfig, Driver, DriverConfig, DriverMessage, RaftStatus, driver_channel};
 use crate::recovery::{self, Recovery};
-use crate::rpc::LeaderClient;
+use crate::rpc::{ClusterClock, LeaderClient};
 use crate::state_transfer::SnapshotSender;
 use crate::store_repair::{self, StoreRepair};
 use crate::transport::Transport;
+use crate::watch::WatchTable;
 use crate::{Error, Result};
 use arc_swap::ArcSwap;
 use futures_util::future::{Either, select};
@@ -42,6 +43,8 @@ pub(crate) struct RunningNode {
     /// Serves snapshots to lagging peers.
     pub snapshot_sender: Arc<SnapshotSender>,
     pub leader: LeaderClient,
+    pub watches: Arc<WatchTable>,
+    pub clock: ClusterClock,
     /// The Raft status that the driver publishes.
     pub raft_status: Arc<ArcSwap<RaftStatus>>,
     /// The peers' addresses.
@@ -126,7 +129,9 @@ impl RunningNode {
         let store_repair = StoreRepair::new(folder.store(), access.address_book.clone(), progress.clone(), wal.clone());
         let store_repair = Arc::new(store_repair);
         runtime::spawn("store repair", store_repair::watch(Arc::downgrade(&store_repair), store.damaged())).detach();
+        let watches = Arc::new(WatchTable::new(progress.version()));
         let applier = Applier::new(ApplierConfig {
+            watches: watches.clone(),
             store: store.clone(),
             wal: wal.clone(),
             progress: progress.clone(),
@@ -173,6 +178,8 @@ impl RunningNode {
             progress,
             snapshot_sender,
             leader,
+            watches,
+            clock: ClusterClock::new(options.runtime.clone()),
             raft_status,
             address_book: access.address_book.clone(),
             store_repair,

@@ -2,6 +2,7 @@
 //!
 //! A member without a row counts as level 0. Releases of level 0 replicate these rows and never read them.
 
+use vivarium_storage::engine::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 use vivarium_storage::{Cell, Error, Key, KeyRange, Result};
 
 /// The first byte of the rows' keys in [`vivarium_storage::Space::Meta`]; the node id follows, big-endian.
@@ -12,6 +13,8 @@ const FORMAT: u8 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FeatureLevel(pub(crate) u8);
 
+const _: () = assert!(FeatureLevel::CURRENT.0 as u32 == FORMAT_MAX, "a store's format is its required level");
+
 impl FeatureLevel {
     /// Releases that predate feature negotiation.
     pub const BASELINE: FeatureLevel = FeatureLevel(0);
@@ -19,12 +22,14 @@ impl FeatureLevel {
     pub const CONVERSIONS: FeatureLevel = FeatureLevel(1);
     /// Adds API keys, accounts, access rules and further databases.
     pub const ACCESS_CONTROL: FeatureLevel = FeatureLevel(2);
+    /// Adds retained history, expiry and key-value buckets.
+    pub const LIVE_DATA: FeatureLevel = FeatureLevel(3);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::ACCESS_CONTROL;
+    pub const CURRENT: FeatureLevel = FeatureLevel::LIVE_DATA;
 
     /// The key of the row with the level that a joining node must have. No member has the id 0.
     pub(crate) fn required_key() -> Key {
-        FeatureLevel::key(0)
+        REQUIRED_LEVEL_KEY.into()
     }
 
     /// The keys of all rows.
@@ -67,6 +72,7 @@ mod tests {
     fn the_row_encoding_is_stable() {
         let decode = |bytes: &[u8]| FeatureLevel::decode(Some(&Cell { version: Version(1), value: bytes.into() }));
         assert_eq!(*FeatureLevel::key(258), [0x10, 0, 0, 0, 0, 0, 0, 1, 2]);
+        assert_eq!(FeatureLevel::required_key(), FeatureLevel::key(0));
         assert_eq!(FeatureLevel(7).encode(), [1, 7]);
         assert_eq!(decode(&[1, 7]).unwrap(), FeatureLevel(7));
         assert_eq!(FeatureLevel::decode(None).unwrap(), FeatureLevel::BASELINE);

@@ -2,13 +2,12 @@
 //!
 //! Node ids ascend and are never reused, so the row of a removed node is kept.
 
-use super::command::{EncodedCommit, Write};
 use super::feature_level::FeatureLevel;
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{Key, KeyRange, Snapshot, Space, Version};
+use vivarium_storage::{Key, KeyRange, Mutation, Snapshot, Space};
 
 /// The first byte of the rows' keys in [`Space::Meta`]; the node's id follows, big-endian.
 pub(crate) const MEMBER_PREFIX: u8 = 7;
@@ -96,22 +95,19 @@ impl MemberTable {
         self.present().any(|(other, successor)| other > node && successor.address == row.address)
     }
 
-    /// A commit that marks all members except `own` as removed.
-    pub fn remove_others_command(&self, own: u64, snapshot: Version) -> EncodedCommit {
-        let gone = self.present().filter(|(node, _)| *node != own);
-        let rows: Vec<(Key, Vec<u8>)> = gone
-            .map(|(node, row)| (member_key(node), MemberRecord { removed: true, ..row.clone() }.encode()))
-            .collect();
-        let writes: Vec<Write<'_>> =
-            rows.iter().map(|(key, row)| Write { space: Space::Meta, key, value: Some(row) }).collect();
-        EncodedCommit::commit(snapshot, &writes, None)
+    /// The writes that mark all members except `own` as removed.
+    pub fn remove_others(&self, own: u64) -> Vec<Mutation> {
+        let remove = |(node, row): (u64, &MemberRecord)| {
+            let value = MemberRecord { removed: true, ..row.clone() }.encode();
+            Mutation { space: Space::Meta, key: member_key(node), value: Some(value.into()) }
+        };
+        self.present().filter(|(node, _)| *node != own).map(remove).collect()
     }
 
-    /// A commit that deletes all members and their feature levels, for a new cluster.
-    pub fn clear_command(&self, snapshot: Version) -> EncodedCommit {
-        let keys: Vec<Key> = self.rows.keys().flat_map(|node| [member_key(*node), FeatureLevel::key(*node)]).collect();
-        let writes: Vec<Write<'_>> = keys.iter().map(|key| Write { space: Space::Meta, key, value: None }).collect();
-        EncodedCommit::commit(snapshot, &writes, None)
+    /// The writes that delete all members and their feature levels, for a new cluster.
+    pub fn delete_all(&self) -> Vec<Mutation> {
+        let keys = self.rows.keys().flat_map(|node| [member_key(*node), FeatureLevel::key(*node)]);
+        keys.map(|key| Mutation { space: Space::Meta, key, value: None }).collect()
     }
 
     /// A table from (node id, is removed) pairs.

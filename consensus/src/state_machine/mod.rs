@@ -7,6 +7,7 @@ mod configuration;
 mod feature_level;
 pub(crate) mod idempotency;
 mod member_table;
+mod recovery_commit;
 #[cfg(test)]
 mod tests;
 
@@ -15,17 +16,19 @@ pub(crate) use configuration::stored_configuration;
 pub use feature_level::FeatureLevel;
 pub use idempotency::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
 pub(crate) use member_table::{JoinId, MEMBER_PREFIX, MemberRecord, MemberTable, PriorJoin, member_key, member_scan};
+pub(crate) use recovery_commit::recovery_commit;
 
 use crate::Result;
 use crate::conflict_check::WriteSet;
 use crate::raft::Payload;
+use crate::watch::WrittenKey;
 use command::{Command, Commit};
 use configuration::{CONFIGURATION_KEY, configuration_mutation};
 use idempotency::Deduplication;
 use std::path::PathBuf;
 use vivarium_storage::engine::{Apply, Position};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{Error, Mutation, Snapshot, Space, Store};
+use vivarium_storage::{Error, Mutation, Snapshot, Space, Store, Version};
 
 /// Applies entries to a store.
 pub(crate) struct StateMachine {
@@ -51,6 +54,8 @@ pub(crate) struct Applied {
     pub outcomes: Vec<Option<Outcome>>,
     /// The member table or the Raft configuration was written.
     pub membership_changed: bool,
+    /// The keys that the entries wrote, in order.
+    pub written: Vec<WrittenKey>,
 }
 
 /// An entry that is decoded and deduplicated.
@@ -64,6 +69,13 @@ impl Entry {
     /// An entry that no client waits for.
     pub fn without_waiter(index: u64, term: u64, payload: Payload) -> Entry {
         Entry { index, term, payload, is_awaited: false }
+    }
+
+    /// The keys that it is going to write; used only by a planted bug.
+    pub fn written_keys(&self) -> Vec<WrittenKey> {
+        let Payload::Command(bytes) = &self.payload else { return Vec::new() };
+        let Ok(Command::Commit(commit)) = Command::decode(bytes) else { return Vec::new() };
+        written_keys(commit.version, commit.mutations).collect()
     }
 }
 
@@ -98,11 +110,13 @@ impl StateMachine {
         }
         self.store.apply(&applies)?;
         let membership_changed = prepared.iter().flat_map(|entry| &entry.mutations).any(changes_members);
-        Ok(Applied {
-            position,
-            outcomes: prepared.into_iter().map(|entry| entry.outcome).collect(),
-            membership_changed,
-        })
+        let mut written = Vec::with_capacity(prepared.iter().map(|entry| entry.mutations.len()).sum());
+        let mut outcomes = Vec::with_capacity(prepared.len());
+        for entry in prepared {
+            written.extend(written_keys(entry.position.version, entry.mutations));
+            outcomes.push(entry.outcome);
+        }
+        Ok(Applied { position, outcomes, membership_changed, written })
     }
 
     /// `records` holds the idempotency records that earlier entries of the batch changed.
@@ -165,6 +179,10 @@ fn commit_mutations(commit: Commit, snapshot: &Snapshot, records: &mut WriteSet)
             Ok((Vec::new(), first))
         }
     }
+}
+
+fn written_keys(version: Version, mutations: Vec<Mutation>) -> impl Iterator<Item = WrittenKey> {
+    mutations.into_iter().map(move |Mutation { space, key, .. }| WrittenKey { version, space, key })
 }
 
 /// Restricts a planted bug to document writes: without its schema a database would not open at all.

@@ -1,7 +1,6 @@
 //! Beginning a transaction: waits until the local store satisfies the requested consistency level.
 
 use super::Transaction;
-use crate::rpc::Request;
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use std::sync::Arc;
@@ -54,11 +53,7 @@ impl Transaction {
     }
 
     async fn begin_at(node: Arc<RunningNode>, version: Version, deadline: Instant) -> Result<Transaction> {
-        node.progress.check()?;
-        if version > node.progress.version() {
-            node.leader.call_leader(&Request::CloseVersion(version), deadline).await?;
-            node.progress.wait_for_version(version, deadline).await?;
-        }
+        node.leader.reach_version(version, deadline).await?;
         let snapshot = node.store.snapshot();
         let oldest = snapshot.watermark();
         if version < oldest {

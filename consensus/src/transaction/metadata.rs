@@ -30,14 +30,14 @@ impl Transaction {
         self.snapshot.catalog_version(database)
     }
 
-    /// Whether the buffered writes add more bytes of documents and index entries than they remove.
+    /// Whether the buffered writes add more bytes of documents, index entries and key-value pairs than they remove.
     ///
     /// # Errors
     /// As [`Transaction::peek`].
     pub fn grows_data(&self) -> Result<bool> {
         let (mut added, mut removed) = (0, 0);
         for (space, key, value) in self.writes.iter() {
-            if space == Space::Document || (space == Space::Index && !tombstone::is_tombstone(key)) {
+            if space != Space::Meta && !(space == Space::Index && tombstone::is_tombstone(key)) {
                 added += value.map_or(0, |value| key.len() + value.len());
                 removed += self.peek_stored(space, key)?.map_or(0, |cell| key.len() + cell.value.len());
             }
@@ -45,8 +45,8 @@ impl Transaction {
         Ok(added > removed)
     }
 
-    /// From this commit on, a node below `level` cannot join. The commit conflicts with a concurrent change of a member's level, which a
-    /// join is too.
+    /// From this commit on, a node below `level` can neither join nor open the store. The commit conflicts with a
+    /// concurrent change of a member's level, which a join is too.
     ///
     /// # Errors
     /// As [`Transaction::peek`].
@@ -58,13 +58,17 @@ impl Transaction {
         Ok(())
     }
 
-    pub(crate) fn required_level(&mut self) -> Result<FeatureLevel> {
+    /// The feature level that the data requires. Joins the read set.
+    ///
+    /// # Errors
+    /// As [`Transaction::peek`].
+    pub fn required_level(&mut self) -> Result<FeatureLevel> {
         let key = FeatureLevel::required_key();
         self.depend_on(Space::Meta, &key);
         Ok(FeatureLevel::decode(self.peek(Space::Meta, &key)?.as_ref())?)
     }
 
-    fn peek_stored(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
+    pub(super) fn peek_stored(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
         self.node.progress.check_reads()?;
         let cells = self.snapshot.get_many(space, std::slice::from_ref(key), self.version);
         Ok(cells.map_err(|error| self.read_error(error))?.pop().flatten())

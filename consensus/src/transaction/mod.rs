@@ -4,6 +4,7 @@
 
 mod begin;
 mod commit;
+mod history;
 mod metadata;
 mod read_budget;
 mod scan;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 use tombstone::Tombstones;
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version, key};
 
 /// A transaction. Dropping it without committing leaves nothing behind.
 pub struct Transaction {
@@ -99,12 +100,25 @@ impl Transaction {
     /// version.
     pub fn known_count(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
         let known = || self.snapshot.known_count(database, collection);
-        (!self.recording && self.version >= self.snapshot.version()).then(known).flatten()
+        (!self.recording && !self.is_historical()).then(known).flatten()
+    }
+
+    /// As [`Transaction::known_count`], but also while reads are recorded: the collection then joins the read set.
+    pub fn read_count(&mut self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
+        let count = self.snapshot.known_count(database, collection).filter(|_| self.sees_newest_documents())?;
+        if self.recording {
+            self.read_set.range(Space::Document, key::documents(database, collection));
+        }
+        Some(count)
+    }
+
+    fn sees_newest_documents(&self) -> bool {
+        !self.is_historical() && self.writes.is_untouched(Space::Document)
     }
 
     /// Remembers how many documents a collection has, after they were counted.
     pub fn cache_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
-        if !self.recording && self.version >= self.snapshot.version() {
+        if self.sees_newest_documents() {
             self.snapshot.cache_count(database, collection, count);
         }
     }
@@ -118,6 +132,12 @@ impl Transaction {
     pub fn read_only(&mut self) {
         assert!(self.writes.is_empty(), "a read-only transaction has no writes");
         self.recording = false;
+    }
+
+    /// Ends the transaction and returns its recorded reads, for [`crate::Node::changed`].
+    pub fn into_reads(mut self) -> ReadSet {
+        self.read_set.coarsen();
+        self.read_set
     }
 
     /// Limits the transaction's total reads. Reads beyond the limit fail.
@@ -155,7 +175,7 @@ impl Transaction {
     }
 
     async fn stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
-        self.load_tombstones(space, keys.first().map(|key| &**key))?;
+        self.prepare_reads(space, keys.first().map(|key| &**key))?;
         if self.recording {
             keys.iter().for_each(|key| self.read_set.key(space, key));
         }

@@ -3,6 +3,8 @@
 //! Reads proceed in pieces; the limit and the clock are checked between pieces.
 
 use crate::{Error, Result};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use vivarium_storage::runtime::{self, Instant, buggify};
 
@@ -28,15 +30,24 @@ pub struct ReadLimit {
 }
 
 /// What a transaction has read so far.
+#[derive(Clone)]
 pub(crate) struct ReadBudget {
     rows: u64,
+    /// Replaces `rows` once the transaction has been forked.
+    shared_rows: OnceLock<Arc<AtomicU64>>,
     limit: Option<ReadLimit>,
     slice_start: Instant,
 }
 
 impl ReadBudget {
     pub fn new() -> ReadBudget {
-        ReadBudget { rows: 0, limit: None, slice_start: runtime::now() }
+        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start: runtime::now() }
+    }
+
+    /// The budget of a fork: the reads of both count against the limit.
+    pub fn share(&self) -> ReadBudget {
+        self.shared_rows.get_or_init(|| Arc::new(AtomicU64::new(self.rows)));
+        self.clone()
     }
 
     pub fn limit(&mut self, limit: ReadLimit) {
@@ -48,7 +59,8 @@ impl ReadBudget {
     /// # Errors
     /// `ReadsTooMuch`, `DeadlineExceeded`.
     pub async fn charge(&mut self, rows: usize) -> Result<()> {
-        self.rows += rows as u64;
+        let rows = rows as u64;
+        self.rows = rows + self.shared_rows.get().map_or(self.rows, |shared| shared.fetch_add(rows, Ordering::Relaxed));
         let now = runtime::now();
         if let Some(limit) = &self.limit {
             if self.rows > limit.rows_max {

@@ -17,7 +17,7 @@ impl Transaction {
     pub async fn scan_many(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
         self.node.progress.check_reads()?;
         self.batches += 1;
-        self.load_tombstones(space, scans.first().map(|scan| &*scan.range.start))?;
+        self.prepare_reads(space, scans.first().map(|scan| &*scan.range.start))?;
         let mut all = Vec::with_capacity(scans.len());
         for scans in scans.chunks(SCANS_AT_ONCE) {
             let most = ROWS_AT_ONCE.min(SCANS_AT_ONCE * SCANS_AT_ONCE / scans.len());
@@ -52,7 +52,7 @@ impl Transaction {
     pub async fn scan_rows(&mut self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
         self.node.progress.check_reads()?;
         self.batches += 1;
-        self.load_tombstones(space, Some(&scan.range.start))?;
+        self.prepare_reads(space, Some(&scan.range.start))?;
         let rows = self.scan_visible(space, scan).await?;
         if self.recording {
             rows.iter().for_each(|(key, _)| self.read_set.key(space, &(**key).into()));
@@ -73,7 +73,7 @@ impl Transaction {
     ) -> Result<Option<Bytes>> {
         self.node.progress.check_reads()?;
         self.batches += 1;
-        self.load_tombstones(space, Some(&scan.range.start))?;
+        self.prepare_reads(space, Some(&scan.range.start))?;
         let (mut piece, mut left) = (scan.clone(), scan.limit);
         let last = loop {
             piece.limit = left.min(VISITED_AT_ONCE);

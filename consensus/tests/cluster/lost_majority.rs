@@ -2,6 +2,7 @@
 
 use crate::fixture::{Cluster, read, until, write};
 use vivarium_consensus::{MemberState, Node, recover};
+use vivarium_storage::Version;
 
 async fn trouble_with(node: &Node, other: u64) -> Option<String> {
     let members = node.members().ok()?;
@@ -18,6 +19,7 @@ async fn the_recovered_cluster_refuses_a_former_member() {
     for number in [3, 2, 1] {
         cluster.nodes.remove(&number).unwrap().close().await.unwrap();
     }
+    let kept = recover(&cluster.options(1), false).await.unwrap().version;
     let report = recover(&cluster.options(1), true).await.unwrap();
     assert_eq!(report.others, [2, 3]);
     cluster.open(1).await;
@@ -37,6 +39,8 @@ async fn the_recovered_cluster_refuses_a_former_member() {
     assert_eq!(joined, 4);
     write(&cluster.nodes[&joined], "joined", "1").await.unwrap();
     assert!(read(&cluster.nodes[&joined], "before").await.unwrap().is_some());
+    let lost = cluster.nodes[&joined].store().unwrap().snapshot().lost_around(Version(report.version.0 - 1)).unwrap();
+    assert!(lost.is_some_and(|lost| lost.kept >= kept && lost.resumed == report.version), "{lost:?}");
     let members = cluster.nodes[&1].members().unwrap();
     let voters: Vec<u64> =
         members.iter().filter(|member| member.state == MemberState::Voter).map(|member| member.node).collect();

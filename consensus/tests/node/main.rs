@@ -2,9 +2,11 @@
 #![cfg(not(madsim))]
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
+mod cost;
 mod dead_links;
 mod failures;
 mod fixture;
+mod history;
 mod idempotency;
 mod measure;
 mod reads;
@@ -12,3 +14,4 @@ mod recovery;
 mod serializability;
 mod snapshots;
 mod transactions;
+mod watches;

@@ -5,7 +5,7 @@
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
 use crate::recovery::{self, Recovery, SalvageAssessment};
-use crate::state_machine::{Entry, MemberTable, StateMachine, stored_configuration};
+use crate::state_machine::{Entry, MemberTable, StateMachine, recovery_commit, stored_configuration};
 use crate::{Error, Result};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -269,10 +269,10 @@ struct Survivor<'a> {
 fn remove_other_members(store: &Store, options: &NodeOptions, alone: Survivor<'_>) -> Result<Position> {
     let Position { index, version, .. } = store.position();
     let Survivor { own, term, configuration } = alone;
-    let encoded = MemberTable::read(&store.snapshot())?.remove_others_command(own, version);
-    let version = Version(options.runtime.now_micros().max(version.0 + 1));
+    let writes = MemberTable::read(&store.snapshot())?.remove_others(own);
+    let (_, command) = recovery_commit(version, writes, &options.runtime);
     let entries = vec![
-        Entry::without_waiter(index + 1, term, Payload::Command(encoded.finish(version).into())),
+        Entry::without_waiter(index + 1, term, Payload::Command(command.into())),
         Entry::without_waiter(index + 2, term, Payload::Configuration(configuration.to_vec())),
     ];
     StateMachine::new(store.clone()).apply(entries)?;

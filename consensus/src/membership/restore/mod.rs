@@ -7,7 +7,7 @@ use crate::Result;
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
 use crate::recovery::{self, FIRST_NODE};
-use crate::state_machine::{Entry, MemberTable, StateMachine, watermark};
+use crate::state_machine::{Entry, MemberTable, StateMachine, recovery_commit, watermark};
 use serde::Serialize;
 use vivarium_storage::engine::Position;
 use vivarium_storage::{RestoreMarker, Result as StorageResult, Store, Version, Wal};
@@ -56,10 +56,10 @@ pub async fn restore(
 /// New versions are later than all that the source cluster issued.
 fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
     let Position { index, term, version } = store.position();
-    let encoded = MemberTable::read(&store.snapshot())?.clear_command(version);
-    let version = Version(options.runtime.now_micros().max(version.0 + 1));
+    let writes = MemberTable::read(&store.snapshot())?.delete_all();
+    let (version, command) = recovery_commit(version, writes, &options.runtime);
     let payloads = [
-        Payload::Command(encoded.finish(version).into()),
+        Payload::Command(command.into()),
         Payload::Command(watermark(version, version).into()),
         Payload::Configuration(raft::configuration_of(vec![FIRST_NODE])),
     ];

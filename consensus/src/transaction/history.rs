@@ -1,0 +1,140 @@
+//! Reads of the past: forks at earlier versions, the changes of a collection or record, and their retention.
+
+use super::Transaction;
+use crate::state_machine::FeatureLevel;
+use crate::{Error, Result};
+use vivarium_storage::engine::{ChangePage, CommitChanges, Retention};
+use vivarium_storage::runtime::sometimes;
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Space, Version, key};
+
+impl Transaction {
+    /// A read-only transaction at `version`, on the same snapshot and under the same read limit. It does not see this
+    /// transaction's writes, and its metadata is the snapshot's newest. Below the watermark, a read of a collection
+    /// or index without enough retention fails with `NotRetained`.
+    ///
+    /// # Errors
+    /// `VersionGone` if `version` is later than the snapshot: see [`crate::Node::close_version`].
+    pub fn at(&self, version: Version) -> Result<Transaction> {
+        if version > self.snapshot.version() {
+            return Err(Error::VersionGone { version, oldest: self.watermark() });
+        }
+        let fork = Transaction::new(self.node.clone(), self.snapshot.clone(), version, false);
+        Ok(Transaction { recording: false, budget: self.budget.share(), ..fork })
+    }
+
+    /// True if its snapshot has commits after its version.
+    pub fn is_historical(&self) -> bool {
+        self.version < self.snapshot.version()
+    }
+
+    /// The oldest version at which every collection can be read.
+    pub fn watermark(&self) -> Version {
+        self.snapshot.watermark()
+    }
+
+    /// The oldest version at which a collection can be read.
+    pub fn oldest_version(&self, database: DatabaseId, collection: CollectionId) -> Version {
+        self.snapshot.oldest_version(database, collection)
+    }
+
+    /// The oldest version at which some collection of a database can be read.
+    pub fn oldest_database_version(&self, database: DatabaseId) -> Version {
+        self.snapshot.oldest_database_version(database)
+    }
+
+    /// The commits of a collection after `after`, up to this transaction's version. The page ends with the commit that
+    /// brings it to `limit` changes. The whole collection joins the read set.
+    ///
+    /// # Errors
+    /// `VersionGone` if some of these changes are not kept, or `after` is later than the transaction; `VersionLost`;
+    /// those of [`Transaction::get_many`].
+    pub async fn changes(
+        &mut self,
+        database: DatabaseId,
+        collection: CollectionId,
+        after: Version,
+        limit: usize,
+    ) -> Result<ChangePage> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        if after > self.version {
+            return Err(Error::VersionGone { version: after, oldest: self.oldest_version(database, collection) });
+        }
+        if let Some(lost) = self.snapshot.lost_around(after).map_err(|error| self.read_error(error))? {
+            sometimes("a token names a version that a recovery lost");
+            return Err(Error::VersionLost { version: after, kept: lost.kept });
+        }
+        if self.recording {
+            self.read_set.range(Space::Document, key::documents(database, collection));
+        }
+        let page = self.snapshot.changes((database, collection), after, self.version, limit);
+        let page = page.map_err(|error| self.read_error(error))?;
+        self.budget.charge(page.commits.len()).await?;
+        Ok(page)
+    }
+
+    /// At most `limit` committed changes of a record up to `through`, newest first, as far back as its history is
+    /// kept. The record joins the read set.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub async fn versions(
+        &mut self,
+        database: DatabaseId,
+        collection: CollectionId,
+        id: DocumentId,
+        through: Version,
+        limit: usize,
+    ) -> Result<Vec<CommitChanges>> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
+        let key = key::document(database, collection, id);
+        self.depend_on(Space::Document, &key);
+        let found = self.snapshot.versions(&key, through.min(self.version), limit);
+        let found = found.map_err(|error| self.read_error(error))?;
+        self.budget.charge(found.len()).await?;
+        Ok(found)
+    }
+
+    /// Sets the retention of a collection from this commit on; `None` releases its retained history for good. Writes
+    /// nothing if nothing changes. A retention requires [`FeatureLevel::LIVE_DATA`] of every member.
+    ///
+    /// # Errors
+    /// As [`Transaction::peek`].
+    pub fn set_retention(
+        &mut self,
+        database: DatabaseId,
+        collection: CollectionId,
+        retention: Option<Retention>,
+    ) -> Result<()> {
+        let key = Retention::key(database, collection);
+        self.depend_on(Space::Meta, &key);
+        let stored = self.peek_stored(Space::Meta, &key)?;
+        let value = retention.map(|retention| retention.encode(stored.as_ref())).transpose()?;
+        if value.is_some() {
+            self.require_level(FeatureLevel::LIVE_DATA)?;
+        }
+        if value.as_deref() == stored.as_ref().map(|cell| &*cell.value) {
+            // The cell's version is part of its meaning, so even an equal value must not be written.
+            self.writes.restore(Space::Meta, key, None);
+        } else {
+            self.write(Space::Meta, key, value);
+        }
+        Ok(())
+    }
+
+    /// Prepares a batch of reads that begins with `first`. The store checks the retention of every key; this check
+    /// names the collection or index.
+    pub(super) fn prepare_reads(&mut self, space: Space, first: Option<&[u8]>) -> Result<()> {
+        if self.version < self.watermark()
+            && let (Space::Document | Space::Index, Some(key)) = (space, first)
+            && let Some(id) = key.as_chunks().0.get(1)
+        {
+            let (version, oldest) = (self.version, self.snapshot.oldest_readable(space, key));
+            if version < oldest {
+                return Err(Error::NotRetained { version, oldest, space, id: u32::from_be_bytes(*id) });
+            }
+        }
+        self.load_tombstones(space, first)
+    }
+}

@@ -1,0 +1,122 @@
+//! Finds the watches that a written key concerns, in logarithmic time.
+//!
+//! Hashes of keys and truncated bounds of ranges yield a superset of them; each read set then decides exactly.
+
+use super::WrittenKey;
+use crate::conflict_check::ReadSet;
+use iset::IntervalMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use tokio::sync::oneshot;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{KeyRange, Space, Version};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// The bytes of a key that a [`Point`] keeps: an index prefix, a UUID element and the start of another element.
+const KEY_BYTES_KEPT: usize = 38;
+
+/// `[space][key, truncated or padded with zeros][0]` as big-endian words. Points sort as their keys do, but for ties.
+type Point = [u64; 5];
+
+/// Never reused within a table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WatchId(u64);
+
+/// Dropping it fires its watch.
+pub(super) struct Registration {
+    reads: ReadSet,
+    since: Version,
+    _fire: oneshot::Sender<()>,
+}
+
+#[derive(Default)]
+pub(super) struct WatchIndex {
+    registrations: BTreeMap<WatchId, Registration>,
+    keys: BTreeSet<(u64, WatchId)>,
+    ranges: IntervalMap<Point, BTreeSet<WatchId>>,
+    next_id: u64,
+}
+
+impl WatchIndex {
+    /// Adds a normalized read set.
+    pub fn insert(&mut self, reads: ReadSet, since: Version) -> (WatchId, oneshot::Receiver<()>) {
+        let id = WatchId(self.next_id);
+        self.next_id += 1;
+        self.keys.extend(hashes(&reads).map(|hash| (hash, id)));
+        for interval in intervals(&reads).filter(|_| !mutant("watch-02")) {
+            self.ranges.entry(interval).or_default().insert(id);
+        }
+        let (fire, fired) = oneshot::channel();
+        self.registrations.insert(id, Registration { reads, since, _fire: fire });
+        (id, fired)
+    }
+
+    pub fn remove(&mut self, id: WatchId) -> Option<Registration> {
+        let registration = self.registrations.remove(&id)?;
+        for hash in hashes(&registration.reads) {
+            self.keys.remove(&(hash, id));
+        }
+        for interval in intervals(&registration.reads) {
+            if self.ranges.get_mut(interval.clone()).is_some_and(|ids| ids.remove(&id) && ids.is_empty()) {
+                self.ranges.remove(interval);
+            }
+        }
+        debug_assert!(self.count() > 0 || self.keys.is_empty() && self.ranges.is_empty(), "entries have a watch");
+        Some(registration)
+    }
+
+    /// Removes and returns the watches that read a key before it was written.
+    pub fn remove_matches(&mut self, written: &[WrittenKey]) -> Vec<Registration> {
+        let mut removed = Vec::new();
+        for write in written {
+            if self.registrations.is_empty() {
+                break;
+            }
+            removed.extend(self.matches(write).into_iter().filter_map(|id| self.remove(id)));
+        }
+        removed
+    }
+
+    pub fn count(&self) -> usize {
+        self.registrations.len()
+    }
+
+    fn matches(&self, WrittenKey { version, space, key }: &WrittenKey) -> Vec<WatchId> {
+        let hash = hash(*space, key);
+        let by_key = self.keys.range((hash, WatchId(0))..).take_while(|(other, _)| *other == hash).map(|(_, id)| id);
+        let by_range = self.ranges.values_overlap(point(*space, key)).flatten();
+        let is_concerned = |id: &WatchId| {
+            let Registration { reads, since, .. } = &self.registrations[id];
+            version > since && reads.covers(*space, key)
+        };
+        by_key.chain(by_range).copied().filter(is_concerned).collect()
+    }
+}
+
+fn hashes(reads: &ReadSet) -> impl Iterator<Item = u64> {
+    reads.by_space().flat_map(|(space, reads)| reads.keys().iter().map(move |key| hash(space, key)))
+}
+
+fn hash(space: Space, key: &[u8]) -> u64 {
+    xxh3_64_with_seed(key, space as u64)
+}
+
+fn intervals(reads: &ReadSet) -> impl Iterator<Item = Range<Point>> {
+    reads.by_space().flat_map(|(space, reads)| reads.ranges().iter().filter_map(move |range| interval(space, range)))
+}
+
+fn interval(space: Space, range: &KeyRange) -> Option<Range<Point>> {
+    let (start, mut end) = (point(space, &range.start), point(space, &range.end));
+    // A key inside the range may have the same point as the range's end.
+    if !mutant("watch-03") {
+        end[4] |= 1;
+    }
+    (start < end).then_some(start..end)
+}
+
+fn point(space: Space, key: &[u8]) -> Point {
+    let (mut bytes, kept) = ([0; size_of::<Point>()], key.len().min(KEY_BYTES_KEPT));
+    bytes[0] = space as u8;
+    bytes[1..=kept].copy_from_slice(&key[..kept]);
+    std::array::from_fn(|word| u64::from_be_bytes(bytes.as_chunks().0[word]))
+}

@@ -1,0 +1,135 @@
+//! Watches: one-shot notifications that a commit has written into a read set.
+//!
+//! Invariant: a watch that has not fired has missed no published commit after its version. Registration checks the
+//! recent writes under the same lock under which the applier publishes new ones.
+
+mod index;
+#[cfg(test)]
+mod tests;
+
+use crate::conflict_check::ReadSet;
+use index::{WatchId, WatchIndex};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::oneshot;
+use vivarium_storage::runtime::{buggify, mutant, sometimes};
+use vivarium_storage::{Key, Space, Version};
+
+/// Memory for recent writes: some 15,000 keys, which a registration checks within a millisecond.
+const RECENT_BYTES_MAX: usize = 1 << 20;
+
+/// A key that a commit wrote.
+#[derive(Debug)]
+pub(crate) struct WrittenKey {
+    pub version: Version,
+    pub space: Space,
+    pub key: Key,
+}
+
+/// The watches of an open store.
+pub(crate) struct WatchTable(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    index: WatchIndex,
+    /// Every write after `floor`, oldest first.
+    recent: VecDeque<WrittenKey>,
+    recent_bytes: usize,
+    floor: Version,
+    is_closed: bool,
+}
+
+/// A registered watch. Dropping it removes it from the table.
+pub(crate) struct Watch {
+    table: Arc<WatchTable>,
+    id: WatchId,
+    /// Resolves when the table drops the sender.
+    fired: oneshot::Receiver<()>,
+}
+
+impl WatchTable {
+    /// The table of a store that is at `version`.
+    pub fn new(version: Version) -> WatchTable {
+        WatchTable(Mutex::new(State { floor: version, ..State::default() }))
+    }
+
+    /// Registers a watch; `None` if a commit after `since` may already have written into `reads`.
+    pub fn watch(self: Arc<WatchTable>, mut reads: ReadSet, since: Version) -> Option<Watch> {
+        reads.coarsen();
+        let mut state = self.state();
+        if state.is_closed || state.may_have_changed(&reads, since) && !mutant("watch-01") {
+            sometimes("a read set is written before it is watched");
+            return None;
+        }
+        let (id, fired) = state.index.insert(reads, since);
+        drop(state);
+        Some(Watch { table: self, id, fired })
+    }
+
+    /// Fires the watches that these writes concern. The snapshot that has them must be published.
+    pub fn publish(&self, written: Vec<WrittenKey>) {
+        let mut state = self.state();
+        let fired = if mutant("watch-04") { Vec::new() } else { state.index.remove_matches(&written) };
+        state.remember(written);
+        drop(state);
+        // Wakes the tasks, which take the lock.
+        drop(fired);
+    }
+
+    /// Fires watches for writes that are not applied yet; used only by a planted bug.
+    pub fn fire_early(&self, written: &[WrittenKey]) {
+        self.state().index.remove_matches(written);
+    }
+
+    /// Fires all watches, and every later one at once: no further commit will be published.
+    pub fn close(&self) {
+        let open = std::mem::replace(&mut *self.state(), State { is_closed: true, ..State::default() });
+        drop(open);
+    }
+
+    /// The number of registered watches.
+    pub fn count(&self) -> usize {
+        self.state().index.count()
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        // `close` must work while the applier unwinds.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn may_have_changed(&self, reads: &ReadSet, since: Version) -> bool {
+        let mut later = self.recent.iter().rev().take_while(|write| write.version > since);
+        since < self.floor || later.any(|write| reads.covers(write.space, &write.key))
+    }
+
+    fn remember(&mut self, written: Vec<WrittenKey>) {
+        let bytes = |write: &WrittenKey| size_of::<WrittenKey>() + write.key.len();
+        let bytes_max = if buggify("buggify: the watch table forgets recent writes") { 0 } else { RECENT_BYTES_MAX };
+        for write in written {
+            self.recent_bytes += bytes(&write);
+            self.recent.push_back(write);
+            while self.recent_bytes > bytes_max
+                && let Some(oldest) = self.recent.pop_front()
+            {
+                self.recent_bytes -= bytes(&oldest);
+                self.floor = oldest.version;
+            }
+        }
+    }
+}
+
+impl Watch {
+    /// Waits until the watch fires.
+    pub async fn fired(mut self) {
+        // Nothing is ever sent.
+        let _ = (&mut self.fired).await;
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        self.table.state().index.remove(self.id);
+    }
+}
