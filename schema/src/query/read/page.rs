@@ -211,7 +211,7 @@ impl Reader<'_> {
             let records = rows.records(&mut self.view).await?;
             return Ok(SliceRecords { records, skipped, more });
         };
-        let (mut records, mut skipped) = (Vec::with_capacity(count.min(BATCH)), 0);
+        let (mut records, mut skipped) = (Vec::new(), 0);
         let mut batch = if access_path.leaves_only_read_rule() {
             (offset + count + usize::from(more_wanted)).clamp(1, BATCH)
         } else {
@@ -235,14 +235,12 @@ impl Reader<'_> {
             if mutant("idx-04") && found.len() == batch {
                 found.pop();
             }
-            for record in self.matching(Some(filter), found).await? {
-                if skipped < offset {
-                    skipped += 1;
-                } else if records.len() < count {
-                    records.push(record);
-                } else {
-                    return Ok(SliceRecords { records, skipped, more: true });
-                }
+            let mut matched = self.matching(Some(filter), found).await?;
+            skipped += matched.drain(..matched.len().min(offset - skipped)).len();
+            records.append(&mut matched);
+            if records.len() > count {
+                records.truncate(count);
+                return Ok(SliceRecords { records, skipped, more: true });
             }
             if skipped == offset && records.len() == count && !more_wanted {
                 return Ok(SliceRecords { records, skipped, more: false });
