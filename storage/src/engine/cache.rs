@@ -1,4 +1,4 @@
-//! The newest cells of documents, in memory.
+//! The newest cells of one space, in memory.
 //!
 //! A cell in here is the newest one of its key, or of a commit that is being published: it is right for every
 //! snapshot at or after its version. A reader may add one only while no later apply has begun.
@@ -15,12 +15,12 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const SHARDS: usize = 16;
 /// What an entry costs beside its key and its value.
 const ENTRY_BYTES: usize = 96;
-/// A guess at what a document takes, to size the tables of the cache.
-const DOCUMENT_BYTES: u64 = 512;
+/// A guess at what a cell takes, to size the tables of the cache.
+const CELL_BYTES: u64 = 512;
 
 type Shard = unsync::Cache<Box<[u8]>, Cell, CellWeighter, KeyHash>;
 
-pub(super) struct DocumentCache {
+pub(super) struct CellCache {
     shards: Vec<Mutex<Shard>>,
     /// The number of the newest apply that has begun.
     applying: AtomicU64,
@@ -58,14 +58,14 @@ impl quick_cache::Weighter<Box<[u8]>, Cell> for CellWeighter {
     }
 }
 
-impl DocumentCache {
-    pub fn new(bytes: u64) -> DocumentCache {
+impl CellCache {
+    pub fn new(bytes: u64) -> CellCache {
         let bytes = bytes / SHARDS as u64;
         let shard = || {
-            let items = (bytes / DOCUMENT_BYTES) as usize;
+            let items = (bytes / CELL_BYTES) as usize;
             Mutex::new(unsync::Cache::with(items, bytes, CellWeighter, KeyHash::default(), Default::default()))
         };
-        DocumentCache {
+        CellCache {
             shards: (0..SHARDS).map(|_| shard()).collect(),
             applying: AtomicU64::new(0),
             hits: AtomicU64::new(0),
@@ -83,7 +83,7 @@ impl DocumentCache {
         counter.fetch_add(1, Ordering::Relaxed);
         cell
     }
-    /// As [`DocumentCache::get`], without affecting recency or statistics.
+    /// As [`CellCache::get`], without affecting recency or statistics.
     pub fn peek(&self, key: &[u8]) -> Option<Cell> {
         self.shard(key).peek(key).cloned()
     }

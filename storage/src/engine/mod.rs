@@ -120,7 +120,7 @@ pub struct Apply<'a> {
 pub struct StoreOptions {
     /// Threads for flush and compaction; 0 leaves both to [`Store::maintain`], as simulation does.
     pub workers: usize,
-    /// Bytes of documents and blocks kept in memory.
+    /// Bytes of documents, unique index entries and blocks kept in memory.
     pub cache_bytes: u64,
     /// Bytes a memtable may hold before it is flushed.
     pub memtable_bytes: u64,

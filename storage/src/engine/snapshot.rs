@@ -1,6 +1,6 @@
 //! A view of the store at one position, and of every version before it that is still kept.
 
-use super::cache::DocumentCache;
+use super::cache::CellCache;
 use super::cell::{Cell, history_end, history_key, history_range, past_key, split_history_key};
 use super::counts::{BaseCounts, CountDeltas};
 use super::fjall::{Bytes, Rows, Table, Tables, View};
@@ -8,7 +8,7 @@ use super::header::Header;
 use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
 use super::{META_INTERNAL_END, Position, Scan, Space};
 use crate::runtime::sometimes;
-use crate::{CollectionId, DatabaseId, Document, Error, Key, KeyRange, Result, Version};
+use crate::{CollectionId, DatabaseId, Document, DocumentId, Error, Key, KeyRange, Result, Version};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -16,7 +16,9 @@ use tokio::sync::watch;
 /// What snapshots and the applier share.
 pub(super) struct Engine {
     pub tables: Tables,
-    pub documents: DocumentCache,
+    pub documents: CellCache,
+    /// Index entries whose value is a document id.
+    pub unique_entries: CellCache,
     pub base_counts: BaseCounts,
     /// Declared last, so that it drops after the tables close: see [`super::Store::closed`].
     pub closed: watch::Sender<()>,
@@ -186,7 +188,8 @@ impl Snapshot {
         self.check(space, key, at)?;
         let newest = match space {
             Space::Document => self.newest_document(key, at)?,
-            Space::Meta | Space::Index | Space::KeyValue => self.newest(space.newest(), key)?,
+            Space::Index => self.newest_entry(key, at)?,
+            Space::Meta | Space::KeyValue => self.newest(space.newest(), key)?,
         };
         match (newest, space.history()) {
             (Some(cell), Some(_)) if cell.version <= at => Ok(Some(cell)),
@@ -205,6 +208,16 @@ impl Snapshot {
         let Some(cell) = self.newest(Table::Document, key)? else { return Ok(None) };
         Document::open(&cell.value)?;
         Ok(Some(self.engine.documents.add(key, &cell, self.apply)))
+    }
+    fn newest_entry(&self, key: &[u8], at: Version) -> Result<Option<Cell>> {
+        let cache = &self.engine.unique_entries;
+        if let Some(cell) = cache.get(key).filter(|cell| cell.version <= at) {
+            return Ok(Some(cell));
+        }
+        Ok(match self.newest(Table::Index, key)? {
+            Some(cell) if cell.value.len() == size_of::<DocumentId>() => Some(cache.add(key, &cell, self.apply)),
+            other => other,
+        })
     }
     /// The newest cell, for an apply that overwrites it. Does not fill the cache, since no client read it.
     pub(super) fn newest_for_apply(&self, space: Space, key: &[u8]) -> Result<Option<Cell>> {

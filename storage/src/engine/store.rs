@@ -1,6 +1,6 @@
 //! The store's write path: applies committed entries, publishes snapshots and tracks the exact log position.
 
-use super::cache::DocumentCache;
+use super::cache::CellCache;
 use super::cell::Cell;
 use super::corruption;
 use super::counts::{BaseCounts, CountDeltas};
@@ -76,9 +76,15 @@ impl Store {
         tables.persist()?;
         tables.allow_dropping(header.watermark, retained.clone());
         let size = Size::of(&tables);
-        let documents = DocumentCache::new(options.cache_bytes / 2);
-        let engine =
-            Arc::new(Engine { tables, documents, base_counts: BaseCounts::default(), closed: watch::Sender::new(()) });
+        let unique_entries = CellCache::new(options.cache_bytes / 16);
+        let documents = CellCache::new(options.cache_bytes / 2 - options.cache_bytes / 16);
+        let engine = Arc::new(Engine {
+            tables,
+            documents,
+            unique_entries,
+            base_counts: BaseCounts::default(),
+            closed: watch::Sender::new(()),
+        });
         let (catalogs, count_deltas) = (Arc::new(catalogs), CountDeltas::default());
         let snapshot = Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, apply: 0 };
         Ok(Store {
@@ -161,13 +167,18 @@ impl Store {
         header.write(&before.header, &engine.tables, &mut batch);
         let apply = before.apply + 1;
         engine.documents.begin(apply);
+        engine.unique_entries.begin(apply);
         engine.tables.commit(batch)?;
         // After a power failure, an older release would otherwise open the store and replay this entry from the log.
         if format > before.header.format {
             engine.tables.persist()?;
         }
-        for ((_, key), cell) in newest.into_iter().filter(|((space, _), _)| *space == Space::Document) {
-            engine.documents.replace(key, cell);
+        for ((space, key), cell) in newest {
+            match space {
+                Space::Document => engine.documents.replace(key, cell),
+                Space::Index => engine.unique_entries.replace(key, None),
+                Space::Meta | Space::KeyValue => {}
+            }
         }
         let view = engine.tables.view();
         let snapshot = Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, apply };

@@ -452,23 +452,32 @@ fn a_catalog_is_followed_by_its_version() {
 
 #[test]
 fn the_document_cache_serves_no_stale_and_no_future_cell() {
+    check_cache(Space::Document, document, |store| store.usage().cache_hits);
+}
+
+#[test]
+fn the_cache_of_unique_entries_serves_no_stale_and_no_future_cell() {
+    check_cache(Space::Index, |id| vec![id; 16], |store| store.snapshot().engine.unique_entries.hits());
+}
+
+fn check_cache(space: Space, encode: fn(u8) -> Vec<u8>, hits: fn(&Store) -> u64) {
     let dir = scratch();
     let store = open(dir.path());
     let key: Key = [9, 1].into();
     let put = |index: u64, value: Option<u8>| {
-        let value = value.map(|value| document(value).into());
-        let mutations = [Mutation { space: Space::Document, key: key.clone(), value }];
+        let value = value.map(|value| encode(value).into());
+        let mutations = [Mutation { space, key: key.clone(), value }];
         let position = Position { index, term: 1, version: Version(index) };
         store.apply(&[Apply { position, mutations: &mutations }]).unwrap();
     };
     let read = |snapshot: &Snapshot| {
-        let cells = snapshot.get_many(Space::Document, std::slice::from_ref(&key), snapshot.version()).unwrap();
+        let cells = snapshot.get_many(space, std::slice::from_ref(&key), snapshot.version()).unwrap();
         cells[0].as_ref().map(|cell| cell.version.0)
     };
     put(1, Some(1));
     let first = store.snapshot();
     assert_eq!(read(&first), Some(1));
-    assert_eq!((read(&first), store.usage().cache_hits), (Some(1), 1));
+    assert_eq!((read(&first), hits(&store)), (Some(1), 1));
     put(2, Some(2));
     let second = store.snapshot();
     // A read at an old snapshot must not put its stale cell back into the cache.
