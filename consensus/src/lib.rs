@@ -8,6 +8,7 @@ mod address_book;
 mod conflict_check;
 mod error;
 mod events;
+mod log_holds;
 mod membership;
 mod node;
 mod options;
@@ -29,11 +30,12 @@ pub use error::{Error, Result};
 pub use events::RaftEvent;
 #[cfg(madsim)]
 pub use events::set_listener;
+pub use log_holds::LogHolder;
 pub use membership::{
-    Connection, Member, MemberState, NODES_MAX, RecoveryReport, Restored, Token, initialise, join, recover, restore,
-    token,
+    Connection, LoggedCommit, Member, MemberState, NODES_MAX, RecoveryReport, Restored, Token, initialise, join,
+    recover, restore, restore_and_replay, token,
 };
-pub use node::Node;
+pub use node::{LogGap, LogPage, Node};
 pub use options::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX};
 pub use raft::{Follower, Role};
 pub use raft_loop::QueueDepths;

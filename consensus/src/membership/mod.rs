@@ -25,5 +25,5 @@ pub use join::{initialise, join, token};
 pub use members::{Connection, Member, MemberState};
 pub(crate) use members::{members, remove};
 pub(crate) use replace::{begin_replacement, replace};
-pub use restore::{Restored, restore};
+pub use restore::{LoggedCommit, Restored, restore, restore_and_replay};
 pub use token::Token;

@@ -1,11 +1,14 @@
 //! The public handle of a node: opening and closing, transactions and cluster administration.
 
 mod announcer;
+mod backup_log;
 mod lifecycle;
 mod rpc_server;
 #[cfg(test)]
 #[cfg(not(madsim))]
 mod tests;
+
+pub use backup_log::{LogGap, LogPage};
 
 use crate::address_book::AddressBook;
 use crate::conflict_check::ReadSet;

@@ -23,6 +23,7 @@ pub(crate) use proposal::{CommitReply, CommitRequest, Proposal, Rejection, commi
 pub(crate) use status::RaftStatus;
 
 use crate::address_book::AddressBook;
+use crate::log_holds::LogHolds;
 use crate::progress::{PanicGuard, Progress};
 use crate::raft::Group;
 use crate::state_transfer::{SnapshotFetcher, SnapshotSender};
@@ -60,6 +61,7 @@ pub(crate) struct DriverConfig {
     pub address_book: Arc<AddressBook>,
     /// Serves snapshots to lagging peers.
     pub snapshot_sender: Arc<SnapshotSender>,
+    pub log_holds: Arc<LogHolds>,
     /// Fetches snapshots; `None` on a standalone node.
     pub fetcher: Option<SnapshotFetcher>,
 }
@@ -90,6 +92,7 @@ impl Driver {
             sink,
             address_book,
             snapshot_sender,
+            log_holds,
             fetcher,
         } = config;
         let raft_status = Arc::new(ArcSwap::from_pointee(RaftStatus::of(&group)));
@@ -104,6 +107,7 @@ impl Driver {
             sink,
             address_book,
             snapshot_sender,
+            log_holds,
         };
         let replicas = BTreeMap::from([(GROUP, Replica::new(GROUP, group, installer, context))]);
         Driver { replicas, progress, receiver, raft_status, next_tick: now() + TICK, close_by: None }

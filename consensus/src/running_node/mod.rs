@@ -8,6 +8,7 @@ pub use status::Status;
 
 use crate::address_book::AddressBook;
 use crate::conflict_check::RetryQueues;
+use crate::log_holds::LogHolds;
 use crate::options::{NodeOptions, transaction_bytes_max};
 use crate::progress::Progress;
 use crate::raft::Role;
@@ -42,6 +43,7 @@ pub(crate) struct RunningNode {
     pub progress: Arc<Progress>,
     /// Serves snapshots to lagging peers.
     pub snapshot_sender: Arc<SnapshotSender>,
+    pub log_holds: Arc<LogHolds>,
     pub leader: LeaderClient,
     pub watches: Arc<WatchTable>,
     pub clock: ClusterClock,
@@ -146,6 +148,7 @@ impl RunningNode {
         let snapshot_sender =
             Arc::new(SnapshotSender::new(store.clone(), group.initial_voters(), group.term(), options.runtime.clone()));
         let fetcher = access.fetcher(folder, &identity, options);
+        let log_holds = Arc::new(LogHolds::default());
         let driver = Driver::new(DriverConfig {
             group,
             wal: wal.clone(),
@@ -158,6 +161,7 @@ impl RunningNode {
             sink: access.sink.clone(),
             address_book: access.address_book.clone(),
             snapshot_sender: snapshot_sender.clone(),
+            log_holds: log_holds.clone(),
             fetcher,
         });
         let raft_status = driver.raft_status();
@@ -177,6 +181,7 @@ impl RunningNode {
             store,
             progress,
             snapshot_sender,
+            log_holds,
             leader,
             watches,
             clock: ClusterClock::new(options.runtime.clone()),

@@ -166,7 +166,7 @@ fn rows(snapshot: &Snapshot, pending: &WriteSet, scan: Scan) -> Result<Vec<(Byte
 }
 
 /// The key in [`Space::Meta`] under which an outcome is kept.
-fn key_of(key: &IdempotencyKey) -> Key {
+pub(crate) fn key_of(key: &IdempotencyKey) -> Key {
     assert!(key.0.len() <= KEY_BYTES_MAX, "an idempotency key is hashed to at most {KEY_BYTES_MAX} bytes");
     let mut bytes = Vec::with_capacity(1 + key.0.len());
     bytes.push(PREFIX);

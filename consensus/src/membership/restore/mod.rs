@@ -2,6 +2,10 @@
 //!
 //! The log starts at the backup's position, so that no node can mistake an empty store for the complete state.
 
+mod replay;
+
+pub use replay::LoggedCommit;
+
 use super::forced_recovery::write_checkpoint_record;
 use crate::Result;
 use crate::options::NodeOptions;
@@ -30,10 +34,23 @@ pub async fn restore(
     options: &NodeOptions,
     chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),
 ) -> Result<Restored> {
+    restore_and_replay(options, chunks, &mut std::iter::empty()).await
+}
+
+/// As [`restore`], and applies the commits that followed the snapshot.
+///
+/// # Errors
+/// As [`restore`]; `Corrupt` for commits that are out of order; whatever `commits` yields.
+pub async fn restore_and_replay(
+    options: &NodeOptions,
+    chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),
+    commits: &mut (dyn Iterator<Item = StorageResult<LoggedCommit>> + Send),
+) -> Result<Restored> {
     let restoring = RestoreMarker::begin(&options.dir)?;
     let folder = restoring.folder();
     let identity = recovery::identify(folder, &options.runtime)?;
     let store = Store::restore(&folder.store(), options.store.clone(), chunks)?;
+    replay::replay(&store, commits)?;
     let wal = Wal::open(&folder.log(), options.wal.clone(), &options.runtime)?;
     let position = reset_membership(&store, options)?;
     store.persist()?;

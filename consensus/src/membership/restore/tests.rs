@@ -118,3 +118,36 @@ async fn a_failed_restore_leaves_nothing_behind() {
     let rows = transaction.scan_many(Space::KeyValue, &[Scan { range, reverse: false, limit: 9 }]).await.unwrap();
     assert_eq!(rows[0].len(), 1);
 }
+
+const HOLDER: crate::LogHolder = crate::LogHolder { database: None, id: 1 };
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_omits_filtered_writes_and_skipped_duplicates() {
+    let dir = TempDir::new().unwrap();
+    let node = Node::open(options(&dir.path().join("source"))).await.unwrap();
+    let keep = |space, key: &[u8]| space == Space::KeyValue && key != b"other";
+    put(&node, "a", "first", Some("once")).await;
+    let snapshot = node.store().unwrap().snapshot();
+    let start = snapshot.position();
+    let chunks: Vec<_> = snapshot.export_newest().retain(keep).collect();
+    put(&node, "a", "duplicate", Some("once")).await;
+    put(&node, "other", "secret", Some("other")).await;
+    let kept = put(&node, "b", "kept", None).await;
+    let read_after = |after| node.read_log(&node.store().unwrap().snapshot(), HOLDER, after, keep).unwrap();
+    let page = read_after(start).unwrap();
+    assert_eq!(Vec::from_iter(page.commits.iter().map(LoggedCommit::version)), [kept]);
+    assert!(read_after(page.end).unwrap().commits.is_empty());
+    for foreign in
+        [Position { index: u64::MAX, ..start }, Position { term: 9, ..start }, Position { version: kept, ..start }]
+    {
+        assert_eq!(read_after(foreign).unwrap_err(), crate::LogGap::Diverged);
+    }
+    node.close().await.unwrap();
+
+    let options = options(&dir.path().join("restored"));
+    restore_and_replay(&options, &mut chunks.into_iter(), &mut page.commits.into_iter().map(Ok)).await.unwrap();
+    let node = Node::open(options).await.unwrap();
+    assert_eq!(read(&node, "a").await.unwrap(), b"first");
+    assert_eq!(read(&node, "b").await.unwrap(), b"kept");
+    node.close().await.unwrap();
+}

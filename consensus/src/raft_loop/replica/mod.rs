@@ -16,6 +16,7 @@ use super::reconfiguration::{self, NextStep};
 use super::snapshot_installer::SnapshotInstaller;
 use crate::Result;
 use crate::address_book::AddressBook;
+use crate::log_holds::LogHolds;
 use crate::progress::Progress;
 use crate::raft::{Group, GroupFailed, Input, MembershipChange, Message, SnapshotRequired};
 use crate::state_transfer::{FetchedSnapshot, SnapshotSender};
@@ -45,6 +46,7 @@ pub(super) struct ReplicaContext {
     pub sink: Arc<dyn MessageSink>,
     pub address_book: Arc<AddressBook>,
     pub snapshot_sender: Arc<SnapshotSender>,
+    pub log_holds: Arc<LogHolds>,
 }
 
 /// This node's replica of one group.
@@ -224,12 +226,12 @@ impl Replica {
         }
         self.step(Input::Applied(self.context.progress.applied()))?;
         self.context.snapshot_sender.expire();
-        // Retain the entries that follow a snapshot in transfer, unless that would fill the disk.
-        let held = self
-            .context
-            .snapshot_sender
-            .oldest_pinned_index()
-            .filter(|_| self.context.wal.disk_bytes() < PINNED_LOG_BYTES_MAX);
+        // Retain the entries that a snapshot in transfer or a continuous backup needs, unless that would fill the disk.
+        let holds = [
+            self.context.snapshot_sender.oldest_pinned_index(),
+            self.context.log_holds.oldest_index(self.group.first_index()),
+        ];
+        let held = holds.into_iter().flatten().min().filter(|_| self.context.wal.disk_bytes() < PINNED_LOG_BYTES_MAX);
         let index = held.map_or(index, |held| index.min(held)).min(self.context.wal.purgeable_index(self.id));
         if index > self.group.first_index() {
             let term = self.group.purged(index);

@@ -1,0 +1,128 @@
+//! Reads applied commits from the Raft log, for continuous backups.
+//!
+//! Invariant: a page continues exactly the history that led to the requested position, or the read reports a gap.
+
+use super::Node;
+use crate::Result;
+use crate::log_holds::LogHolder;
+use crate::membership::LoggedCommit;
+use crate::raft::{self, Payload};
+use crate::state_machine::command::{Command, Commit};
+use crate::state_machine::{FeatureLevel, idempotency};
+use bytes::Bytes;
+use vivarium_storage::engine::Position;
+use vivarium_storage::wal::GROUP;
+use vivarium_storage::{Error as StorageError, Snapshot, Space, Wal};
+
+/// The log bytes that one page covers, unless a single entry is larger.
+const PAGE_BYTES_MAX: u64 = 4 << 20;
+
+/// The commits of consecutive log entries.
+#[derive(Debug)]
+pub struct LogPage {
+    /// In commit order.
+    pub commits: Vec<LoggedCommit>,
+    /// The position after which the next page begins.
+    pub end: Position,
+    /// Whether further entries are applied already.
+    pub has_more: bool,
+}
+
+/// Why a node's log does not continue from a position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LogGap {
+    /// The entries after it are deleted.
+    #[error("the node has purged the log entries that follow the backup")]
+    Purged,
+    /// It is not part of this node's history.
+    #[error("the cluster was recovered or rolled back, and no longer has the backup's last commits")]
+    Diverged,
+}
+
+impl Node {
+    /// Renews a hold on the log, or begins one at the last applied entry.
+    ///
+    /// # Errors
+    /// `Reopened`, `Stopped`.
+    pub fn hold_log(&self, holder: LogHolder) -> Result<()> {
+        let running = self.running()?;
+        let index = running.log_holds.get(holder).unwrap_or_else(|| running.progress.applied());
+        running.log_holds.set(holder, index);
+        Ok(())
+    }
+
+    /// The next commits between `after` and `snapshot`, reduced to the writes that `keep` accepts. Moves the hold to
+    /// `after`. The snapshot must follow a linearizable read, or a lagging node appears to have diverged.
+    ///
+    /// # Errors
+    /// `Reopened`, `Stopped`, storage errors.
+    pub fn read_log(
+        &self,
+        snapshot: &Snapshot,
+        holder: LogHolder,
+        after: Position,
+        keep: impl Fn(Space, &[u8]) -> bool,
+    ) -> Result<std::result::Result<LogPage, LogGap>> {
+        let running = self.running()?;
+        if let Some(gap) = find_gap(&running.wal, snapshot, after)? {
+            running.log_holds.release(holder);
+            return Ok(Err(gap));
+        }
+        running.log_holds.set(holder, after.index);
+        let applied = snapshot.position().index;
+        let (mut commits, mut end) = (Vec::new(), after);
+        // After a concurrent purge this page is empty, and the next read reports the gap.
+        for (index, term, payload) in running.wal.entries(GROUP, after.index + 1..applied + 1, PAGE_BYTES_MAX)? {
+            (end.index, end.term) = (index, term);
+            let Some(commit) = decode(payload)? else { continue };
+            if commit.version <= end.version {
+                return Ok(Err(LogGap::Diverged));
+            }
+            end.version = commit.version;
+            if !is_duplicate(snapshot, &commit)? {
+                commits.extend(reduce(commit, &keep));
+            }
+        }
+        Ok(Ok(LogPage { commits, end, has_more: end.index < applied }))
+    }
+}
+
+fn find_gap(wal: &Wal, snapshot: &Snapshot, after: Position) -> Result<Option<LogGap>> {
+    if after.index > snapshot.position().index || snapshot.lost_around(after.version)?.is_some() {
+        return Ok(Some(LogGap::Diverged));
+    }
+    let Some(term) = wal.term(GROUP, after.index) else { return Ok(Some(LogGap::Purged)) };
+    // A sole node whose disk was rolled back repeats indexes and terms, but not versions.
+    let entry = wal.entries(GROUP, after.index..after.index + 1, 0)?.pop();
+    let commit = entry.map_or(Ok(None), |(.., payload)| decode(payload))?;
+    let is_same = term == after.term && commit.is_none_or(|commit| commit.version == after.version);
+    Ok((!is_same).then_some(LogGap::Diverged))
+}
+
+fn decode(payload: Bytes) -> Result<Option<Commit>> {
+    let Payload::Command(bytes) = raft::payload(payload) else { return Ok(None) };
+    match Command::decode(&bytes) {
+        Ok(Command::Commit(commit)) => Ok(Some(commit)),
+        Ok(Command::Watermark { .. }) => Ok(None),
+        Err(detail) => Err(StorageError::Corrupt { what: "log entry", path: "log".into(), detail }.into()),
+    }
+}
+
+/// Whether the state machine skipped the commit. A replay cannot always tell: the snapshot of a single database has no
+/// idempotency records.
+fn is_duplicate(snapshot: &Snapshot, commit: &Commit) -> Result<bool> {
+    let Some((key, _)) = &commit.idempotency else { return Ok(false) };
+    Ok(idempotency::find(snapshot, key)?.is_some_and(|first| first.outcome.version < commit.version))
+}
+
+/// The part of a commit that belongs in the backup, if there is one.
+fn reduce(mut commit: Commit, keep: impl Fn(Space, &[u8]) -> bool) -> Option<LoggedCommit> {
+    let (written, required_level) = (commit.mutations.len(), FeatureLevel::required_key());
+    commit
+        .mutations
+        .retain(|write| keep(write.space, &write.key) || (write.space == Space::Meta && write.key == required_level));
+    // Otherwise the stored answer may belong to another database.
+    let is_whole = written > 0 && commit.mutations.len() == written;
+    commit.idempotency.take_if(|(key, _)| !is_whole && !keep(Space::Meta, &idempotency::key_of(key)));
+    (!commit.mutations.is_empty() || commit.idempotency.is_some()).then(|| LoggedCommit::encode(&commit))
+}
