@@ -180,3 +180,8 @@ pub(crate) fn bad_input(message: &str, path: &[PathItem]) -> Failure {
     let path = serde_json::to_value(path).expect("names and numbers are JSON");
     Failure::new(Code::BadUserInput, message).with("inputPath", path)
 }
+
+/// `BAD_USER_INPUT` at one argument.
+pub(crate) fn bad_argument(name: &str, message: &str) -> Failure {
+    bad_input(message, &[PathItem::Name(name.to_owned())])
+}

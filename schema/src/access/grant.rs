@@ -10,13 +10,13 @@ use crate::catalog::{AccessOperation, Catalog, Rule};
 pub struct Grant {
     /// The role.
     pub role: String,
-    /// The collection's type.
+    /// The collection's type, or `bucket NAME`.
     pub collection: String,
     /// The field, if the rule is a field's.
     pub field: Option<String>,
     /// What is allowed.
     pub operation: AccessOperation,
-    /// The rule's `where`, as GraphQL.
+    /// The rule's `where`, or a bucket rule's `owner`, as GraphQL.
     pub filter: Option<String>,
     /// The rule's `check`, as GraphQL, if the operation has one.
     pub check: Option<String>,
@@ -30,6 +30,11 @@ pub fn grants(catalog: &Catalog) -> Vec<Grant> {
         for field in &collection.fields {
             grants.extend(Grant::of(&collection.name, Some(&field.name), &field.rules));
         }
+    }
+    for each in &catalog.buckets {
+        let owner = |owner| Input::Object(vec![("owner".to_owned(), Input::String(owner))]);
+        let rule = Rule { filter: each.owner.clone().map(owner), ..each.rule.clone() };
+        grants.extend(Grant::of(&format!("bucket {}", each.bucket), None, &[rule]));
     }
     grants
 }

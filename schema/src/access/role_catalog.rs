@@ -2,7 +2,7 @@
 //! are compiled against it. Planning and execution use the whole catalog.
 
 use super::roles::{Coverage, Roles};
-use crate::catalog::AccessOperation::{Create, Delete, Read, Update};
+use crate::catalog::AccessOperation::{Create, Delete, History, Read, Subscribe, Update};
 use crate::catalog::{AbstractType, Catalog, Collection, Field, FieldKind, IndexElement, Restrictions};
 use vivarium_storage::runtime::mutant;
 
@@ -11,6 +11,7 @@ pub(crate) fn role_catalog(whole: &Catalog, roles: &Roles) -> Catalog {
     let restrictor = Restrictor { whole, roles };
     let mut catalog = Catalog { sdl: String::new(), pending: None, is_restricted: true, ..whole.clone() };
     catalog.collections.retain(|collection| restrictor.is_named(collection) || mutant("acc-25"));
+    catalog.buckets.retain(|each| roles.applies(&each.rule));
     for field in catalog.embedded.iter_mut().flat_map(|embedded| &mut embedded.fields) {
         restrictor.restrict_reads(field, Coverage::All);
     }
@@ -62,6 +63,8 @@ impl Restrictor<'_> {
         operations.update &= updates;
         operations.upsert &= creates && updates;
         operations.delete &= reads && allows(Delete);
+        operations.subscribe &= reads && allows(Subscribe);
+        collection.history = collection.history.filter(|_| reads && allows(History));
     }
 
     fn restrict_reads(&self, field: &mut Field, at_most: Coverage) {

@@ -90,13 +90,19 @@ impl Roles {
 
     /// The parameters of the applicable rules and of all defaults.
     pub(crate) fn parameters(&self, catalog: &Catalog) -> BTreeSet<String> {
-        let conditions = catalog.rules().filter(|rule| self.applies(rule)).flat_map(Rule::conditions);
         let fields = catalog.collections.iter().flat_map(|collection| &collection.fields);
         let defaults = fields.filter_map(|field| match &field.default {
             Some(Default::Caller(parameter)) => Some(parameter.clone()),
             _ => None,
         });
-        conditions.flat_map(parameters).chain(defaults).collect()
+        self.rule_parameters(catalog).chain(defaults).collect()
+    }
+
+    /// The parameters of the applicable rules.
+    pub(crate) fn rule_parameters(&self, catalog: &Catalog) -> impl Iterator<Item = String> {
+        let conditions = catalog.rules().filter(|rule| self.applies(rule)).flat_map(Rule::conditions);
+        let buckets = catalog.buckets.iter().filter(|each| self.applies(&each.rule));
+        conditions.flat_map(parameters).chain(buckets.filter_map(|each| each.owner.clone()))
     }
 
     fn field_coverage(&self, field: &Field, operation: AccessOperation) -> Coverage {

@@ -47,6 +47,23 @@ pub(super) struct Member {
     pub(super) declared_by: String,
 }
 
+/// The names that the types of changes and buckets must avoid, because schemas are free to take them.
+pub(super) struct TypeNames(BTreeSet<String>);
+
+impl TypeNames {
+    pub(super) fn of(definitions: &[Definition]) -> TypeNames {
+        TypeNames(definitions.iter().map(|definition| definition.name.clone()).collect())
+    }
+    /// The name, with underscores appended while it is taken.
+    pub(super) fn unused(&self, name: &str) -> String {
+        let mut name = name.to_owned();
+        while self.0.contains(&name) {
+            name.push('_');
+        }
+        name
+    }
+}
+
 impl Definition {
     pub(super) fn new(form: Form, name: impl Into<String>, members: Vec<Member>) -> Definition {
         Definition {
@@ -128,7 +145,7 @@ fn reached(definitions: &[Definition]) -> BTreeSet<&str> {
     let is_root = |each: &&Definition| {
         // Every record is a Node, which the root can always be asked for.
         matches!(each.form, Form::Directive(_) | Form::Object(["Node"]))
-            || ["Query", "Mutation"].contains(&each.name.as_str())
+            || ["Query", "Mutation", "Subscription"].contains(&each.name.as_str())
     };
     let mut ahead: Vec<&Definition> = definitions.iter().filter(is_root).collect();
     let mut reached: BTreeSet<&str> = ahead.iter().map(|each| each.name.as_str()).collect();

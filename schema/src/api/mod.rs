@@ -4,17 +4,19 @@
 
 mod abstract_type;
 mod aggregate;
+mod change;
 mod collection;
 mod definition;
 mod filter;
 mod input;
+mod kv;
 mod root;
 mod shared;
 
 use crate::Catalog;
 use apollo_compiler::Schema;
 use apollo_compiler::validation::Valid;
-use definition::{Definition, Member};
+use definition::{Definition, TypeNames};
 use std::collections::BTreeMap;
 
 pub(crate) use input::literal;
@@ -57,7 +59,8 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<NameCollision> {
     let definitions = definitions(catalog);
     let reserved = shared::reserved(catalog);
     let mut seen: BTreeMap<&str, &Definition> = BTreeMap::new();
-    for definition in &definitions {
+    // The collisions in `Subscription` are those of `Query`.
+    for definition in definitions.iter().filter(|each| each.name != "Subscription") {
         if let Some(earlier) = seen.insert(&definition.name, definition) {
             clashes.push(match (definition.is_declared(), earlier.is_declared()) {
                 (true, _) => type_clash(&definition.name, &definition.declared_by, &earlier.declared_by),
@@ -109,22 +112,19 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<NameCollision> {
     clashes
 }
 
-/// Root fields that a coming release has for key-value data.
-const KEY_VALUE_FIELDS: [&str; 5] = ["kv", "kvs", "putKv", "incrementKv", "deleteKv"];
-
-/// A warning for each allowed name that a future release will use.
+/// A warning for each key-value field and change stream that the API lacks because a declared type has its name.
 pub fn warnings(catalog: &Catalog) -> Vec<String> {
-    let roots =
-        root::definitions(catalog).into_iter().filter(|each| ["Query", "Mutation"].contains(&each.name.as_str()));
-    let taken = roots.flat_map(|root| root.members).filter(|field| KEY_VALUE_FIELDS.contains(&field.name.as_str()));
-    let sentence = |field: Member| {
-        let Member { name, declared_by, .. } = field;
-        format!(
-            "{declared_by} takes the root field \"{name}\", which a coming release has for key-value data. It would be \
-             missing from this API: choose another name with @collection(name:, plural:)."
-        )
+    let buckets = kv::FIELDS.map(|name| (name.to_owned(), "key-value data".to_owned()));
+    let streamed = catalog.collections.iter().filter(|each| each.operations.subscribe);
+    let streams = streamed.map(|each| (each.changes_field(), format!("the changes of {}", each.name)));
+    let sentence = |(name, purpose): (String, String)| {
+        let owner = catalog.root_field_owner(&name)?;
+        Some(format!(
+            "{owner} takes the root field \"{name}\", so the API lacks that field for {purpose}: \
+             choose another name with @collection(name:, plural:)."
+        ))
     };
-    taken.map(sentence).collect()
+    buckets.into_iter().chain(streams).filter_map(sentence).collect()
 }
 
 fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
@@ -137,8 +137,20 @@ fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
 }
 
 fn definitions(catalog: &Catalog) -> Vec<Definition> {
-    let mut definitions = shared::directives(catalog);
-    definitions.extend(root::definitions(catalog));
+    let types = record_types(catalog);
+    let names = TypeNames::of(&types);
+    let roots = root::definitions(catalog, &names);
+    let mut definitions = shared::directives(catalog, &roots);
+    definitions.extend(roots);
+    definitions.extend(change::types(catalog, &names));
+    definitions.extend(kv::types(&names));
+    definitions.extend(types);
+    definitions
+}
+
+/// The types for reading and writing records.
+fn record_types(catalog: &Catalog) -> Vec<Definition> {
+    let mut definitions: Vec<Definition> = catalog.collections.iter().flat_map(root::payloads).collect();
     definitions.extend(shared::types());
     definitions.extend(aggregate::types());
     for collection in &catalog.collections {

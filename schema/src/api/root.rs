@@ -1,8 +1,8 @@
 //! The root fields and the payloads of mutations.
 
 use super::collection::page_arguments;
-use super::definition::{Definition, Form, Member};
-use super::{abstract_type, input};
+use super::definition::{Definition, Form, Member, TypeNames};
+use super::{abstract_type, change, input, kv, shared};
 use crate::catalog::{Catalog, Collection};
 
 /// The API description of a database without collections.
@@ -13,27 +13,23 @@ const EMPTY: &str = "This database declares no collections yet. Write a schema, 
 /// The default of `maxAffected` in bulk updates and deletes.
 const AFFECTED_DEFAULT: usize = 1_000;
 
-/// `Query`, `Mutation` and what mutations answer.
-pub(super) fn definitions(catalog: &Catalog) -> Vec<Definition> {
-    let mut definitions = vec![query(catalog)];
-    if has_mutations(catalog) {
-        let members = catalog.collections.iter().flat_map(mutations).collect();
+/// `Query`, and `Mutation` and `Subscription` if they have anything to offer.
+pub(super) fn definitions(catalog: &Catalog, names: &TypeNames) -> Vec<Definition> {
+    let mut definitions = vec![query(catalog, names)];
+    let writes = catalog.collections.iter().flat_map(|each| mutations(each).into_iter().chain(restore(each)));
+    let members: Vec<Member> = writes.chain(kv::mutations(catalog, names)).collect();
+    if !members.is_empty() {
         let all_or_nothing =
             "All root fields of one mutation operation commit in one serializable transaction, or none does.";
         definitions.push(Definition::new(Form::Object(&[]), "Mutation", members).described(all_or_nothing));
     }
-    for collection in &catalog.collections {
-        definitions.extend(payloads(collection));
+    if !shared::is_closed(catalog) {
+        definitions.push(change::subscription(catalog, &definitions[0], names));
     }
     definitions
 }
 
-/// Whether some collection can be written.
-pub(super) fn has_mutations(catalog: &Catalog) -> bool {
-    catalog.collections.iter().any(|collection| !mutations(collection).is_empty())
-}
-
-fn query(catalog: &Catalog) -> Definition {
+fn query(catalog: &Catalog, names: &TypeNames) -> Definition {
     let mut members = vec![
         Member::new("node", "Node")
             .with(vec![Member::new("id", "ID!").described("The record's own `id`.")])
@@ -55,8 +51,12 @@ fn query(catalog: &Catalog) -> Definition {
             let description = format!("Records of {}, page by page.", collection.name);
             members.push(many.described(description).by(&collection.name));
         }
+        if collection.has_history_field() {
+            members.push(change::history(collection, by(collection), names));
+        }
     }
     members.extend(catalog.abstract_types.iter().map(abstract_type::root));
+    members.extend(kv::queries(catalog, names));
     let query = Definition::new(Form::Object(&[]), "Query", members);
     if catalog.collections.is_empty() && !catalog.is_restricted { query.described(EMPTY) } else { query }
 }
@@ -127,7 +127,21 @@ fn mutations(collection: &Collection) -> Vec<Member> {
     members
 }
 
-fn payloads(collection: &Collection) -> Vec<Definition> {
+fn restore(collection: &Collection) -> Option<Member> {
+    if collection.history.is_none() || !(collection.operations.create || collection.operations.update) {
+        return None;
+    }
+    let arguments = vec![
+        Member::new("ids", "[ID!]!").described("Existing or deleted records, as many as a page may hold."),
+        Member::new("version", "CommitVersion!").described("A version at which all of them existed."),
+    ];
+    let field = Member::new(collection.restore_field(), format!("{}!", collection.many_payload_type()));
+    let description = format!("Writes records of {} as they were, under today's constraints.", collection.name);
+    Some(field.with(arguments).described(description).by(&collection.name))
+}
+
+/// The results of a collection's mutations.
+pub(super) fn payloads(collection: &Collection) -> Vec<Definition> {
     let one = || Member::new(&collection.singular, format!("{}!", collection.name));
     let end = || [Member::new("commit", "Commit!"), Member::new("query", "Query!")];
     let edge = || {

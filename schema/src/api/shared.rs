@@ -5,9 +5,14 @@ use crate::catalog::{Scalar, capitalize};
 use crate::{Catalog, scalar};
 use std::collections::BTreeMap;
 
+/// Whether no rule opens anything to the API's callers.
+pub(super) fn is_closed(catalog: &Catalog) -> bool {
+    catalog.is_restricted && catalog.collections.is_empty() && catalog.buckets.is_empty()
+}
+
 /// The executable directives.
-pub(super) fn directives(catalog: &Catalog) -> Vec<Definition> {
-    if catalog.collections.is_empty() {
+pub(super) fn directives(catalog: &Catalog, roots: &[Definition]) -> Vec<Definition> {
+    if is_closed(catalog) {
         return Vec::new();
     }
     let consistency = Definition::new(
@@ -16,8 +21,11 @@ pub(super) fn directives(catalog: &Catalog) -> Vec<Definition> {
         vec![Member::new("level", "ConsistencyLevel!"), Member::new("maxStaleness", "Duration")],
     )
     .described("STRONG = linearizable read (default). STALE = any replica, at most `maxStaleness` old.");
-    let mut directives = vec![consistency];
-    if super::root::has_mutations(catalog) {
+    let moment = vec![Member::new("time", "DateTime"), Member::new("version", "CommitVersion")];
+    let as_of = Definition::new(Form::Directive("QUERY"), "asOf", moment)
+        .described("Reads the database as it was at a time or at a version: give one of them.");
+    let mut directives = vec![consistency, as_of];
+    if roots.iter().any(|root| root.name == "Mutation") {
         directives.push(
             Definition::new(Form::Directive("MUTATION"), "idempotent", vec![Member::new("key", "String!")])
                 .described("Makes a retried mutation return the first result."),
@@ -68,7 +76,7 @@ pub(super) fn types() -> Vec<Definition> {
             "Commit",
             vec![Member::new("version", "CommitVersion!"), Member::new("time", "DateTime!")],
         )
-        .described("Where the transaction of this operation committed."),
+        .described("Where a transaction committed."),
     );
     types.push(Definition::new(Form::Enum, "ConflictAction", values(&["ERROR", "IGNORE", "UPDATE"])));
     types.push(Definition::new(Form::Enum, "ConsistencyLevel", values(&["STRONG", "SNAPSHOT", "STALE"])));

@@ -1,4 +1,4 @@
-//! `@access` and `@account`, as the catalog stores them.
+//! `@access`, `@bucket` and `@account`, as the catalog stores them.
 
 use super::{Catalog, Collection, Default, Field};
 use crate::Input;
@@ -16,6 +16,17 @@ pub struct Rule {
     pub filter: Option<Input>,
     /// `check`: what must hold of a record after a write. Defaults to `filter`.
     pub check: Option<Input>,
+}
+
+/// One `@bucket` directive. The rules of one bucket are alternatives.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct BucketRule {
+    /// The bucket's name.
+    pub bucket: String,
+    /// The operations and roles. It has no conditions.
+    pub rule: Rule,
+    /// A parameter such as `$user.id`, which limits the rule to the keys `VALUE` and `VALUE/...`.
+    pub owner: Option<String>,
 }
 
 /// What a rule can allow.
@@ -142,14 +153,15 @@ impl Catalog {
         self.collection(self.account?.collection)
     }
 
-    /// The rules of all collections and fields.
+    /// The rules of all collections, fields and buckets.
     pub fn rules(&self) -> impl Iterator<Item = &Rule> {
         self.collections
             .iter()
             .flat_map(|each| each.rules.iter().chain(each.fields.iter().flat_map(|field| &field.rules)))
+            .chain(self.buckets.iter().map(|each| &each.rule))
     }
 
-    /// Whether there is any `@access` rule.
+    /// Whether there is any `@access` or `@bucket` rule.
     pub fn has_rules(&self) -> bool {
         self.rules().next().is_some()
     }

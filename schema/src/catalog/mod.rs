@@ -6,14 +6,19 @@ mod access;
 mod aggregation;
 mod conversion;
 mod expression;
+mod foreign_key;
+mod lifetime;
 mod lookup;
 mod names;
 
 pub use crate::scalar::{Precision, Scalar};
-pub use access::{AccessOperation, Account, Restrictions, Rule};
+pub use access::{AccessOperation, Account, BucketRule, Restrictions, Rule};
 pub use aggregation::{Aggregation, KeyForm};
 pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
 pub use expression::{Computed, Expression, Function, ListAggregate};
+pub(crate) use foreign_key::{ForeignKey, foreign_keys};
+pub(crate) use lifetime::ChangeKind;
+pub use lifetime::{History, Ttl};
 pub use names::capitalize;
 pub(crate) use names::is_create_input;
 
@@ -44,6 +49,9 @@ pub struct Catalog {
     /// `@account`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account: Option<Account>,
+    /// `@bucket`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub buckets: Vec<BucketRule>,
     /// The next number for a collection.
     pub next_collection: u32,
     /// The next number for an enum or embedded type.
@@ -85,6 +93,12 @@ pub struct Collection {
     /// `@access`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rules: Vec<Rule>,
+    /// `@history`. The catalog of a set of roles has it only if they may read the past.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
+    /// `@ttl`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl: Option<Ttl>,
     /// The next number for a field.
     pub next_field: u16,
 }

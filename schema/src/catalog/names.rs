@@ -52,6 +52,19 @@ pub(crate) fn is_create_input(type_name: &str) -> bool {
     type_name.ends_with("Create") || type_name.ends_with("Input") || type_name.contains("CreateWithout")
 }
 
+impl Catalog {
+    /// The declared type that has taken the name of a key-value field or a change stream.
+    pub(crate) fn root_field_owner(&self, name: &str) -> Option<&str> {
+        let deletes = |each: &Collection| {
+            name.starts_with("delete") && (each.delete_field() == name || each.delete_many_field() == name)
+        };
+        match self.collections.iter().find(|each| each.singular == name || each.plural == name || deletes(each)) {
+            Some(collection) => Some(&collection.name),
+            None => self.abstract_types.iter().find(|each| each.plural == name).map(|each| each.name.as_str()),
+        }
+    }
+}
+
 impl Collection {
     /// `CustomerKey`: exactly one unique key.
     pub fn key_type(&self) -> String {
@@ -174,6 +187,33 @@ impl Collection {
     /// `deleteCustomer`.
     pub fn delete_field(&self) -> String {
         format!("delete{}", capitalize(&self.singular))
+    }
+    /// `restoreCustomers`.
+    pub fn restore_field(&self) -> String {
+        format!("restore{}", capitalize(&self.plural))
+    }
+    /// `customerChanges`.
+    pub fn changes_field(&self) -> String {
+        format!("{}Changes", self.singular)
+    }
+    /// `customerHistory`.
+    pub fn history_field(&self) -> String {
+        format!("{}History", self.singular)
+    }
+    /// Whether the API has [`Collection::history_field`].
+    pub(crate) fn has_history_field(&self) -> bool {
+        self.history.is_some() && self.operations.get
+    }
+    /// `CustomerChange`.
+    pub(crate) fn change_type(&self) -> String {
+        format!("{}Change", self.name)
+    }
+    /// `customer`, in a change; `record` if a change has a field of that name itself.
+    pub(crate) fn changed_record_field(&self) -> &str {
+        match self.singular.as_str() {
+            "kind" | "id" | "previous" | "changedFields" | "commit" => "record",
+            singular => singular,
+        }
     }
     /// `customerEdge`, in payloads.
     pub fn edge_field(&self) -> String {

@@ -9,10 +9,10 @@ use crate::plan::bound::Bound;
 use crate::plan::tree::*;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Cursor, Order, Page};
-use crate::view::{Record, UNCOMMITTED};
+use crate::view::Record;
 use crate::{Code, Failure, GlobalId, PathItem, filter, scalar};
 use vivarium_storage::value::RecordRef;
-use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef, Version, runtime};
+use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef, Version};
 
 /// A placeholder for a value that is known only after the commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,6 +133,8 @@ impl JsonWriter<'_> {
             (Root::Nodes { variants, .. }, RootLevel::Nodes { places, variants: levels }) => {
                 self.list(places.iter(), |out, place| out.node(variants, levels, *place))
             }
+            (Root::History(plan), RootLevel::History(level)) => self.history(plan, level),
+            (Root::Kv(plan), RootLevel::Kv(outcome)) => self.kv(plan, outcome),
             _ => unreachable!("each root has its own level"),
         }
     }
@@ -143,12 +145,18 @@ impl JsonWriter<'_> {
         self.nullable(|out| out.record(&variants[variant], &level.records[at], &level.children, at))
     }
 
-    /// Writes a record as an object. `at` is its place in its level.
-    pub(super) fn record(&mut self, plan: &RecordPlan, record: &Record, children: &[Child], at: usize) -> Written {
+    /// Ends an answer that has outgrown its limit.
+    pub(super) fn check_size(&mut self) -> Written {
         if self.answer.data.len() > self.bytes_max {
             self.too_large = true;
             return Err(Null);
         }
+        Ok(())
+    }
+
+    /// Writes a record as an object. `at` is its place in its level.
+    pub(super) fn record(&mut self, plan: &RecordPlan, record: &Record, children: &[Child], at: usize) -> Written {
+        self.check_size()?;
         let source = Source::Record { record, document: record.document(), at, collection: plan.collection };
         let scope = Scope { source, plans: &plan.children, children };
         self.object(&plan.fields, |out, _, field| out.field(field, &scope))
@@ -347,42 +355,6 @@ impl JsonWriter<'_> {
         Ok(())
     }
 
-    fn meta(&mut self, fields: &[Selected<MetaField>], record: &Record) -> Written {
-        let version = record.version();
-        let created = record.document().created().unwrap_or(version);
-        self.object(fields, |out, _, field| match field.kind {
-            MetaField::Typename => out.raw(b"\"RecordMeta\""),
-            MetaField::Version => out.commit_version(version),
-            MetaField::ReadVersion => out.commit_version(out.shown),
-            MetaField::CreatedAt => out.commit_time(created),
-            MetaField::UpdatedAt => out.commit_time(version),
-        })
-    }
-
-    /// Writes a version, or a placeholder for that of this transaction's commit.
-    pub(super) fn commit_version(&mut self, version: Version) -> Written {
-        self.answer.data.push(b'"');
-        if version == UNCOMMITTED {
-            self.answer.patches.push((self.answer.data.len(), Placeholder::Version));
-        } else {
-            scalar::write_version(version, &mut self.answer.data);
-        }
-        self.answer.data.push(b'"');
-        Ok(())
-    }
-
-    /// Writes a version's time, or a placeholder for that of this transaction's commit.
-    pub(super) fn commit_time(&mut self, version: Version) -> Written {
-        self.answer.data.push(b'"');
-        if version == UNCOMMITTED {
-            self.answer.patches.push((self.answer.data.len(), Placeholder::Time));
-        } else {
-            scalar::write_date_time(runtime::micros(version), &mut self.answer.data);
-        }
-        self.answer.data.push(b'"');
-        Ok(())
-    }
-
     /// A record's global id.
     pub(super) fn id(&mut self, collection: CollectionId, document: DocumentId) -> Written {
         self.answer.data.push(b'"');
@@ -483,7 +455,7 @@ impl JsonWriter<'_> {
     }
 
     /// Puts a step in front of the paths of all failures since `from`.
-    fn place(&mut self, from: usize, item: impl Fn() -> PathItem) {
+    pub(super) fn place(&mut self, from: usize, item: impl Fn() -> PathItem) {
         for failure in &mut self.answer.failures[from..] {
             failure.path.insert(0, item());
         }

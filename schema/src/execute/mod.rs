@@ -5,13 +5,17 @@
 
 mod abstract_type;
 mod aggregate;
+mod change;
 mod json;
 mod json_aggregate;
+mod json_commit;
+mod kv;
 mod level;
 pub(crate) mod mutation;
 mod roots;
 mod unchanged_since;
 
+pub(crate) use change::write_changes;
 pub(crate) use json::{JsonWriter, Placeholder, ResponseData};
 pub(crate) use level::Resolver;
 pub(crate) use roots::read_roots;

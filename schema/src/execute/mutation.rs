@@ -81,6 +81,9 @@ impl Attempt<'_> {
                         (_, abort) => abort,
                     })?
                 }
+                (Root::Kv(plan), _) => {
+                    Box::pin(self.kv(plan, out)).await.map_err(|abort| abort_at_root(abort, root))?
+                }
                 (Root::Typename(name), _) => out.raw(name),
                 _ => out.null(),
             };
@@ -115,6 +118,11 @@ impl Attempt<'_> {
                 let conflict = bound.conflict.as_ref();
                 let created = self.writer().create_unless(collection, &bound.data, conflict, &path("data")).await?;
                 AffectedRecords { ids: created.ids, affected: created.affected, created: true }
+            }
+            Action::Restore => {
+                let (ids, version) = bound.restore.as_ref().expect("a restore has its arguments");
+                let restored = Box::pin(self.writer().restore(collection, ids, *version)).await?;
+                AffectedRecords { ids: restored.ids, affected: restored.affected, created: false }
             }
             Action::Upsert => match self.find_target(collection, bound).await? {
                 Some(record) => {
@@ -301,11 +309,7 @@ impl Attempt<'_> {
             (PayloadField::AffectedCount, _) => out.raw(affected.to_string().as_bytes()),
             (PayloadField::DeletedId, _) => out.id(plan.collection, ids.first().copied().ok_or(Null)?),
             (PayloadField::DeletedIds, _) => out.list(ids.iter(), |out, id| out.id(plan.collection, *id)),
-            (PayloadField::Commit(fields), _) => out.object(fields, |out, _, field| match field.kind {
-                CommitField::Typename => out.raw(b"\"Commit\""),
-                CommitField::Version => out.commit_version(UNCOMMITTED),
-                CommitField::Time => out.commit_time(UNCOMMITTED),
-            }),
+            (PayloadField::Commit(fields), _) => out.commit(fields, UNCOMMITTED),
             (PayloadField::Query(roots), PayloadLevel::Query(levels)) => out.query(roots, levels),
             _ => unreachable!("each field was read as it was planned"),
         }))

@@ -1,11 +1,12 @@
 //! The roots of an operation: each is read with everything below it.
 
 use super::abstract_type::AbstractTypeLevel;
+use super::change::HistoryLevel;
 use super::level::{ConnectionLevel, Level, Resolver};
 use crate::plan::tree::{Root, Selected};
 use crate::record_key::RecordKey;
 use crate::view::IndexRef;
-use crate::{Abort, GlobalId};
+use crate::{Abort, GlobalId, kv};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, KeyRange, key};
 
@@ -19,6 +20,8 @@ pub(crate) enum RootLevel {
     Get(Level),
     List(ConnectionLevel),
     AbstractType(AbstractTypeLevel),
+    History(HistoryLevel),
+    Kv(kv::Outcome),
     /// Of each id: which variant, and the place among its records.
     Nodes {
         places: Vec<Option<(usize, usize)>>,
@@ -40,6 +43,9 @@ impl Resolver<'_> {
         let bound = self.bound;
         Ok(match root {
             Root::Typename(_) | Root::Introspection | Root::Write(_) => RootLevel::Plain,
+            Root::Changes(_) => unreachable!("a change stream is read commit by commit"),
+            Root::History(plan) => RootLevel::History(Box::pin(self.history(plan)).await?),
+            Root::Kv(plan) => RootLevel::Kv(Box::pin(self.kv(plan)).await?),
             Root::Get { slot, .. } | Root::Node { slot, .. } | Root::Nodes { slot, .. } if bound.is_null(*slot) => {
                 RootLevel::Unanswered
             }

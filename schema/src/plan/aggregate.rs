@@ -6,7 +6,7 @@ use super::selection::{json_string, location, selected};
 use super::template::Template;
 use super::tree::{Leaf, RecordPlan, Selected, Slot};
 use crate::Failure;
-use crate::catalog::{Aggregation, Collection, FieldKind};
+use crate::catalog::{Collection, FieldKind};
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::FieldAggregate;
 use crate::query::aggregate::add_field_aggregate;
@@ -128,7 +128,7 @@ impl<'d> Builder<'d> {
                         known => known.and_then(FieldAggregate::of),
                     };
                     let mut plan = plan.ok_or_else(|| unplanned(field.field()))?;
-                    let fields = self.aggregation_fields(plan.aggregation, field)?;
+                    let fields = self.aggregation_fields(field)?;
                     fields.iter().for_each(|field| plan.wants.add(field.kind));
                     AggregateField::Aggregation { aggregation: add_field_aggregate(aggregations, plan), fields }
                 }
@@ -138,12 +138,8 @@ impl<'d> Builder<'d> {
         Ok(fields)
     }
 
-    fn aggregation_fields(
-        &mut self,
-        aggregation: Aggregation,
-        field: &CollectedField<'d>,
-    ) -> Result<Vec<Selected<AggregationField>>, Failure> {
-        self.simple(aggregation.type_name(), field, |name| match name {
+    fn aggregation_fields(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<AggregationField>>, Failure> {
+        self.simple(field, |name| match name {
             "__typename" => Some(AggregationField::Typename),
             "count" => Some(AggregationField::Count),
             "countDistinct" => Some(AggregationField::CountDistinct),

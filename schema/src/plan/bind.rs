@@ -9,17 +9,18 @@ use super::tree::{BulkWriteSlot, ListSlot, Plan, Slot};
 use super::variables::Variables;
 use super::{Limits, cardinality, order_by, paging};
 use crate::catalog::{Catalog, Collection};
-use crate::error::bad_input;
+use crate::error::{bad_argument, bad_input};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::query::planner::access_path::Access;
 use crate::query::read::merge::input_window;
 use crate::query::{Aggregate, Order, Planner, Select, SelectPlan, Window};
 use crate::record_key::RecordKey;
-use crate::{Code, Failure, GlobalId, Input, PathItem};
+use crate::view::Policy;
+use crate::{Code, Failure, GlobalId, Input, PathItem, scalar};
 use std::borrow::Cow;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, IndexId};
+use vivarium_storage::{CollectionId, IndexId, Version};
 
 /// Records that one `nodes(ids:)` may ask for at most, or a plan's page limit if that is less.
 const IDS_MAX: usize = 1_000;
@@ -55,8 +56,9 @@ impl Binder<'_> {
             keeps_version: matches!(level.as_deref(), Some(Input::Enum(level)) if matches!(level.as_str(), "SNAPSHOT" | "STALE")),
         };
         let mut failures = Vec::new();
-        for slot in &plan.slots {
-            let filled = self.slot(plan, slot, &bound.slots, &mut bound.warnings);
+        for (at, slot) in plan.slots.iter().enumerate() {
+            let binder = if plan.past_slots.iter().any(|slots| slots.contains(&at)) { &self.for_past() } else { self };
+            let filled = binder.slot(plan, slot, &bound.slots, &mut bound.warnings);
             bound.slots.push(filled.unwrap_or_else(|failure| {
                 failures.push(failure);
                 BoundSlot::Path(Vec::new())
@@ -67,6 +69,10 @@ impl Binder<'_> {
         }
         bound.cost = cardinality::of(plan, &bound.slots, None);
         Ok(bound)
+    }
+
+    fn for_past(&self) -> Self {
+        Binder { planner: Planner { policy: self.planner.policy.map(Policy::past), ..self.planner }, ..*self }
     }
 
     /// Binds the slot that follows those in `earlier`.
@@ -90,6 +96,9 @@ impl Binder<'_> {
             Slot::BulkWrite(slot) => {
                 BoundSlot::List(Box::new(self.bulk_targets(slot, warnings).map_err(at(slot.location))?))
             }
+            Slot::Changes(slot) => BoundSlot::Changes(Box::new(self.changes(slot).map_err(at(slot.location))?)),
+            Slot::History(slot) => BoundSlot::History(Box::new(self.history(slot).map_err(at(slot.location))?)),
+            Slot::Kv(slot) => BoundSlot::Kv(Box::new(self.kv(slot).map_err(at(slot.location))?)),
             Slot::Key { by: given, .. } | Slot::Ids(given) if self.is_null(given) => BoundSlot::Null,
             Slot::Key { collection, by, index } => {
                 self.warn_of_hidden(*collection, warnings);
@@ -219,7 +228,11 @@ impl Binder<'_> {
     }
 
     /// Compiles the `where` of a list. Conditions on variables without a value are dropped.
-    fn condition(&self, collection: &Collection, template: Option<&Template>) -> Result<Option<Filter>, Failure> {
+    pub(super) fn condition(
+        &self,
+        collection: &Collection,
+        template: Option<&Template>,
+    ) -> Result<Option<Filter>, Failure> {
         match template.and_then(|template| template.bind_condition(self.variables)).as_deref() {
             None | Some(Input::Null) => Ok(None),
             Some(input) => Filter::of_query(self.catalog, collection, input, &[name("where")]),
@@ -249,7 +262,12 @@ impl Binder<'_> {
         }
     }
 
-    fn key(&self, collection: &Collection, by: &Template, index: Option<IndexId>) -> Result<RecordKey, Failure> {
+    pub(super) fn key(
+        &self,
+        collection: &Collection,
+        by: &Template,
+        index: Option<IndexId>,
+    ) -> Result<RecordKey, Failure> {
         if let (Template::Object(fields), Some(index)) = (by, index)
             && let [(key_name, value)] = fields.as_slice()
             && let Some(value) = value.bind(self.variables)
@@ -264,6 +282,34 @@ impl Binder<'_> {
         self.record_key(collection, &input, &[name("by")])
     }
 
+    /// The value of an argument, unless it is absent or null.
+    pub(super) fn value<'t>(&'t self, template: Option<&'t Template>) -> Option<Cow<'t, Input>> {
+        template?.bind(self.variables).filter(|input| **input != Input::Null)
+    }
+
+    /// The value of an argument that cannot be null. Validation lets null through in a variable that has a default.
+    pub(super) fn required<'t>(
+        &'t self,
+        template: Option<&'t Template>,
+        argument: &str,
+    ) -> Result<Cow<'t, Input>, Failure> {
+        self.value(template)
+            .ok_or_else(|| bad_argument(argument, &format!("{argument} cannot be null: give it a value.")))
+    }
+
+    /// An argument of the type `CommitVersion`.
+    pub(super) fn version(&self, template: Option<&Template>, argument: &str) -> Result<Option<Version>, Failure> {
+        let text = match self.value(template).as_deref().map(Input::source) {
+            None => return Ok(None),
+            Some(Input::String(text)) => text.clone(),
+            Some(Input::Int(number)) => format!("{number:016}"),
+            Some(_) => return Err(bad_argument(argument, "A version is a string of digits.")),
+        };
+        scalar::parse_version(&text)
+            .map(Some)
+            .ok_or_else(|| bad_argument(argument, "This is no version that this server gave."))
+    }
+
     fn is_null(&self, given: &Template) -> bool {
         match given.bind(self.variables).as_deref() {
             Some(Input::List(elements)) => elements.contains(&Input::Null),
@@ -271,7 +317,7 @@ impl Binder<'_> {
         }
     }
 
-    fn ids(&self, template: &Template) -> Result<Vec<Option<GlobalId>>, Failure> {
+    pub(super) fn ids(&self, template: &Template) -> Result<Vec<Option<GlobalId>>, Failure> {
         let own = |id: GlobalId| self.catalog.collection(id.collection).map(|_| id);
         let id = |input: &Input| match input {
             Input::String(text) => GlobalId::parse(text).and_then(own),

@@ -5,13 +5,13 @@ use super::template::Template;
 use super::tree::{Action, WritePlan};
 use super::variables::Variables;
 use crate::catalog::{Catalog, Collection};
-use crate::error::bad_input;
+use crate::error::{bad_argument, bad_input};
 use crate::filter::Filter;
 use crate::record_key::RecordKey;
 use crate::write::{Conflict, Edit, Overwrite};
-use crate::{Code, Failure, Input, PathItem, scalar};
+use crate::{Code, Failure, GlobalId, Input, PathItem};
 use std::borrow::Cow;
-use vivarium_storage::Version;
+use vivarium_storage::{DocumentId, Version};
 
 /// A root field of a mutation with its arguments bound: what each attempt begins with.
 #[derive(Debug)]
@@ -28,6 +28,8 @@ pub(crate) struct BoundWrite<'a> {
     pub(crate) version: Option<Version>,
     /// The version that the client has read the record and its relations at.
     pub(crate) since: Option<Version>,
+    /// The records of a restore, and the version to restore.
+    pub(crate) restore: Option<(Vec<DocumentId>, Version)>,
 }
 
 /// The arguments of a root field, as far as they can be checked before anything is read.
@@ -90,9 +92,10 @@ pub(crate) fn bind<'a>(
             "The condition has no value, and the write would be made without it: give it one, or leave `if` out.";
         return Err(bad_input(message, &argument("if")));
     }
-    let version = version(value(&plan.version).as_deref(), "ifVersion")?;
-    let since = self::version(value(&plan.since).as_deref(), "ifUnchangedSince")?;
-    Ok(BoundWrite { data, edit, conflict, by, key, condition, version, since })
+    let version = binder.version(plan.version.as_ref(), "ifVersion")?;
+    let since = binder.version(plan.since.as_ref(), "ifUnchangedSince")?;
+    let restore = plan.restore.as_ref().map(|arguments| restore(binder, collection, arguments)).transpose()?;
+    Ok(BoundWrite { data, edit, conflict, by, key, condition, version, since, restore })
 }
 
 /// Binds `onConflict`; `None` if a conflict is an error.
@@ -151,15 +154,21 @@ fn conflict(
     }
 }
 
-fn version(input: Option<&Input>, argument: &str) -> Result<Option<Version>, Failure> {
-    let refuse = |message: &str| bad_input(message, &[PathItem::Name(argument.to_owned())]);
-    let text = match input.map(Input::source) {
-        None | Some(Input::Null) => return Ok(None),
-        Some(Input::String(text)) => text.clone(),
-        Some(Input::Int(number)) => format!("{number:016}"),
-        Some(_) => return Err(refuse("A version is a string of digits.")),
+fn restore(
+    binder: &Binder<'_>,
+    collection: &Collection,
+    (ids, version): &(Template, Template),
+) -> Result<(Vec<DocumentId>, Version), Failure> {
+    let own = |(at, id): (usize, Option<GlobalId>)| match id {
+        Some(id) if id.collection == collection.id => Ok(id.document),
+        _ => {
+            let path = [PathItem::Name("ids".to_owned()), PathItem::Index(at)];
+            Err(bad_input(&format!("This is not an id of {}.", collection.name), &path))
+        }
     };
-    scalar::parse_version(&text).map(Some).ok_or_else(|| refuse("This is no version that this server gave."))
+    let ids = binder.ids(ids)?.into_iter().enumerate().map(own).collect::<Result<_, _>>()?;
+    let version = binder.version(Some(version), "version")?;
+    Ok((ids, version.ok_or_else(|| bad_argument("version", "A restore needs a version."))?))
 }
 
 fn json(input: &Input) -> serde_json::Value {

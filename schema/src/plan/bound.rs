@@ -2,13 +2,15 @@
 
 use super::cardinality;
 use super::cardinality::Sizes;
+use super::change::{BoundChanges, BoundHistory};
+use super::kv::BoundKv;
 use super::tree::Plan;
 use crate::query::planner::aggregate::AggregatePlan;
 use crate::query::read::analysis::Analysis;
 use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
 use crate::record_key::RecordKey;
 use crate::{Code, Failure, GlobalId};
-use vivarium_storage::Version;
+use vivarium_storage::{CollectionId, Version};
 
 /// A plan's slots, filled in.
 #[derive(Debug)]
@@ -42,6 +44,9 @@ pub(crate) enum BoundSlot {
     Ids(Vec<Option<GlobalId>>),
     Path(Vec<String>),
     Order(Order),
+    Changes(Box<BoundChanges>),
+    History(Box<BoundHistory>),
+    Kv(Box<BoundKv>),
     /// A non-null argument is null. This field fails, and the others are executed.
     Null,
 }
@@ -61,16 +66,21 @@ impl Bound {
     }
 
     /// # Errors
-    /// `QUERY_TOO_COMPLEX` when it costs more than `limit`.
-    pub(crate) fn check_cost(&self, limit: u64) -> Result<(), Failure> {
+    /// `QUERY_TOO_COMPLEX` when it costs more than `limit`, the value of `setting`.
+    pub(crate) fn check_cost(&self, limit: u64, setting: &str) -> Result<(), Failure> {
         let cost = self.cost;
         if cost <= limit {
             return Ok(());
         }
-        let message = format!(
-            "The operation may answer {cost} records, more than {limit} (limits.cost_max): ask for smaller pages."
-        );
+        let message =
+            format!("The operation may answer {cost} records, more than {limit} ({setting}): ask for smaller pages.");
         Err(Failure::new(Code::QueryTooComplex, message).with("cost", cost).with("limit", limit))
+    }
+
+    /// The collection and the `after` argument, if the operation is a change stream.
+    pub(crate) fn change_stream(&self) -> Option<(CollectionId, Option<Version>)> {
+        let BoundSlot::Changes(changes) = self.slots.first()? else { return None };
+        Some((changes.collection, changes.after))
     }
 
     /// The snapshot versions in the operation's cursors.
@@ -104,6 +114,24 @@ impl Bound {
     pub(crate) fn abstract_type(&self, slot: usize) -> &BoundAbstractType {
         match &self.slots[slot] {
             BoundSlot::AbstractType(abstract_type) => abstract_type,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn changes(&self, slot: usize) -> &BoundChanges {
+        match &self.slots[slot] {
+            BoundSlot::Changes(changes) => changes,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn history(&self, slot: usize) -> &BoundHistory {
+        match &self.slots[slot] {
+            BoundSlot::History(history) => history,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn kv(&self, slot: usize) -> &BoundKv {
+        match &self.slots[slot] {
+            BoundSlot::Kv(kv) => kv,
             _ => unreachable!("the plan numbers its slots"),
         }
     }

@@ -2,16 +2,17 @@
 
 use super::collect::CollectedField;
 use super::lines::Lines;
-use super::selection::{json_string, selected};
+use super::selection::json_string;
 use super::template::{Template, Templates};
 use super::tree::{Freshness, Plan, Root, Selected, Slot};
 use super::variables::Variables;
 use super::{Limits, mutation};
 use crate::catalog::{Catalog, Collection};
 use crate::{Code, Failure, Input};
-use apollo_compiler::executable::{Field, Operation, SelectionSet};
+use apollo_compiler::executable::{Field, Operation, OperationType, SelectionSet};
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{ExecutableDocument, Node, Schema};
+use std::ops::Range;
 use vivarium_storage::IndexId;
 
 /// Builds the plan of one operation.
@@ -32,6 +33,8 @@ pub(super) struct Builder<'d> {
     /// The current records were reached by a reference, so several parents may share one.
     pub(super) shared: bool,
     introspects: bool,
+    pub(super) reads_past: bool,
+    pub(super) past_slots: Vec<Range<usize>>,
 }
 
 /// The values of the variables of `@skip` and `@include`.
@@ -68,21 +71,24 @@ impl<'d> Builder<'d> {
             within: Vec::new(),
             shared: false,
             introspects: false,
+            reads_past: false,
+            past_slots: Vec::new(),
         }
     }
 
     /// The plan of the operation.
     pub(super) fn plan(mut self, operation: &'d Operation) -> Result<Plan, Vec<Failure>> {
-        if operation.is_subscription() {
-            let message = "Subscriptions are not served yet: ask with a query.";
-            return Err(vec![Failure::new(Code::GraphqlValidationFailed, message)]);
-        }
         let sets = [&operation.selection_set];
-        let roots = match operation.is_mutation() {
-            true => self.mutation_roots(&sets),
-            false => self.query_roots(&sets),
+        let roots = match operation.operation_type {
+            OperationType::Query => self.query_roots(&sets),
+            OperationType::Mutation => self.members("Mutation", &sets, Self::mutation_root),
+            OperationType::Subscription => self.members("Subscription", &sets, Self::subscription_root),
         };
         let roots = roots.map_err(|failure| vec![failure])?;
+        if operation.is_subscription() && roots.len() != 1 {
+            let message = "A subscription has exactly one root field: subscribe to each field separately.";
+            return Err(vec![Failure::new(Code::GraphqlValidationFailed, message)]);
+        }
         if roots.len() > self.limits.root_fields_max {
             let limit = self.limits.root_fields_max;
             let message = format!("The operation has more than {limit} root fields (limits.root_fields_max).");
@@ -97,25 +103,25 @@ impl<'d> Builder<'d> {
             level: self.untyped(level),
             age_max: directive("consistency", "maxStaleness").map(|value| self.untyped(value)),
         });
-        for directive in ["asOf", "cached"] {
-            if operation.directives.has(directive) {
-                let message = format!("@{directive} is not served yet: leave it out.");
-                return Err(vec![Failure::new(Code::GraphqlValidationFailed, message)]);
-            }
-        }
-        let (slots, followed, introspects) = (self.slots, self.followed, self.introspects);
-        Ok(Plan { mutation: operation.is_mutation(), roots, slots, followed, consistency, idempotency, introspects })
+        let Builder { slots, followed, introspects, reads_past, past_slots, .. } = self;
+        let (mutation, subscription) = (operation.is_mutation(), operation.is_subscription());
+        Ok(Plan {
+            mutation,
+            subscription,
+            roots,
+            slots,
+            followed,
+            consistency,
+            idempotency,
+            introspects,
+            reads_past,
+            past_slots,
+        })
     }
 
     /// The fields of `Query`, at the root or in a payload.
     pub(super) fn query_roots(&mut self, sets: &[&'d SelectionSet]) -> Result<Vec<Selected<Root>>, Failure> {
-        let collected = self.collect("Query", sets)?;
-        let mut roots = Vec::with_capacity(collected.len());
-        for (at, field) in collected.iter().enumerate() {
-            let root = self.query_root(field)?;
-            roots.push(selected(self.lines, field, at, root));
-        }
-        Ok(roots)
+        self.members("Query", sets, Self::query_root)
     }
 
     fn query_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
@@ -141,6 +147,11 @@ impl<'d> Builder<'d> {
             }
             name => {
                 let catalog = self.catalog;
+                if let Some(collection) =
+                    catalog.collections.iter().find(|each| each.has_history_field() && each.history_field() == name)
+                {
+                    return Ok(Root::History(self.history(field, collection)?));
+                }
                 if let Some(collection) = catalog.collections.iter().find(|collection| collection.singular == name) {
                     let by = self.argument(field.field(), "by").expect("by is required");
                     let index = match &by {
@@ -156,28 +167,30 @@ impl<'d> Builder<'d> {
                 {
                     return Ok(Root::AbstractType(self.abstract_type(field, abstract_type)?));
                 }
-                let collection = catalog.collections.iter().find(|collection| collection.plural == name);
-                let collection = collection.ok_or_else(|| unplanned(field.field()))?;
-                Root::List(self.connection(field, collection, None)?)
+                match catalog.collections.iter().find(|collection| collection.plural == name) {
+                    Some(collection) => Root::List(self.connection(field, collection, None)?),
+                    None => Root::Kv(self.kv(field)?),
+                }
             }
         })
     }
 
-    fn mutation_roots(&mut self, sets: &[&'d SelectionSet]) -> Result<Vec<Selected<Root>>, Failure> {
-        let collected = self.collect("Mutation", sets)?;
-        let mut roots = Vec::with_capacity(collected.len());
-        for (at, field) in collected.iter().enumerate() {
-            let root = match field.name() {
-                "__typename" => Root::Typename(json_string("Mutation")),
-                name => {
-                    let found = mutation::action_named(self.catalog, name);
-                    let (collection, action) = found.ok_or_else(|| unplanned(field.field()))?;
-                    Root::Write(Box::new(self.write(field, collection, action)?))
-                }
-            };
-            roots.push(selected(self.lines, field, at, root));
+    fn mutation_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
+        Ok(match mutation::action_named(self.catalog, field.name()) {
+            Some((collection, action)) => Root::Write(Box::new(self.write(field, collection, action)?)),
+            None if field.name() == "__typename" => Root::Typename(json_string("Mutation")),
+            None => Root::Kv(self.kv(field)?),
+        })
+    }
+
+    fn subscription_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
+        let (catalog, name) = (self.catalog, field.name());
+        match catalog.collections.iter().find(|each| each.operations.subscribe && each.changes_field() == name) {
+            Some(collection) if catalog.root_field_owner(name).is_none() => {
+                Ok(Root::Changes(self.changes(field, collection)?))
+            }
+            _ => self.query_root(field),
         }
-        Ok(roots)
     }
 
     /// What is selected of a Node, for each collection.

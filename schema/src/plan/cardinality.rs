@@ -1,6 +1,7 @@
 //! The cost of an operation: an upper bound on the records in its response, from page sizes or collection sizes.
 //!
 //! It is never less than what the answer holds in the end, as long as nothing is written meanwhile.
+//! The cost of a change stream is that of one change.
 
 use super::bound::BoundSlot;
 use super::tree::{ListSlot, Plan, Slot};
@@ -68,6 +69,8 @@ pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64
             (_, BoundSlot::List(list)) => one_by_one(list.window.count + 1),
             // One id may be given several times.
             (_, BoundSlot::Ids(ids)) => Cardinality { all: ids.len() as u64, times: ids.len() as u64 },
+            (_, BoundSlot::History(history)) => Cardinality { all: history.first as u64, times: history.first as u64 },
+            (_, BoundSlot::Kv(kv)) => one_by_one(kv.entries_max()),
             _ => ONE,
         };
         if !matches!(slot, Slot::Path(_) | Slot::Order { .. }) {

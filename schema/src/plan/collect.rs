@@ -24,6 +24,10 @@ impl<'d> CollectedField<'d> {
     pub(super) fn name(&self) -> &'d str {
         self.fields[0].name.as_str()
     }
+    /// The name of its type, without list and non-null wrappers.
+    pub(super) fn type_name(&self) -> &'d str {
+        self.field().ty().inner_named_type().as_str()
+    }
     /// What is selected below, of all of them.
     pub(super) fn selections(&self) -> Vec<&'d SelectionSet> {
         self.fields.iter().filter_map(|field| field.selection_set.as_ref()).collect()

@@ -10,20 +10,25 @@ const LISTED_MAX: usize = 16;
 
 /// The hint for an output type without the field `given`.
 pub(super) fn output_field(schema: &Schema, owner: &str, given: &str) -> String {
-    let roots = [&schema.schema_definition.query, &schema.schema_definition.mutation];
-    let [query, mutation] = roots.map(|root| root.as_ref().map_or("", |name| name.as_str()));
+    let roots =
+        [&schema.schema_definition.query, &schema.schema_definition.mutation, &schema.schema_definition.subscription];
+    let [query, mutation, subscription] = roots.map(|root| root.as_ref().map_or("", |name| name.as_str()));
     let has = |owner: &str| output_fields(schema, owner).any(|field| field.name == given);
-    if owner == query && has(mutation) {
+    let reads = owner == query || owner == subscription;
+    if reads && has(mutation) {
         return " It writes: send it as a mutation.".to_owned();
     }
     if owner == mutation && has(query) {
         return " It reads: send it as a query.".to_owned();
     }
+    if (owner == query || owner == mutation) && has(subscription) {
+        return " It is a stream: send it as a subscription.".to_owned();
+    }
     // The records of a page, the record that was written.
     let is_holder = |field: &&FieldDefinition| {
         !field.arguments.iter().any(|argument| argument.is_required()) && has(field.ty.inner_named_type())
     };
-    if let Some(holder) = output_fields(schema, owner).find(is_holder).filter(|_| owner != query) {
+    if let Some(holder) = output_fields(schema, owner).find(is_holder).filter(|_| !reads) {
         return format!(" Did you mean {} {{ {given} }}?", holder.name);
     }
     if let Some(member) = members(schema, owner).into_iter().find(|member| has(member)) {

@@ -2,9 +2,12 @@
 
 use super::aggregate::AggregateNode;
 use super::bound::Bound;
+use super::change::{ChangeField, ChangePlan};
+use super::kv::BoundKv;
 use super::plan_node::{Estimate, PlanNode};
 use super::tree::*;
 use crate::catalog::{Catalog, Collection, FieldKind};
+use crate::kv::{Change, Operation};
 use crate::query::order::{OrderLeaf, Step};
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
 use crate::query::planner::index_advice::suggestion;
@@ -34,7 +37,13 @@ impl Display for Explainer<'_> {
 impl Explainer<'_> {
     /// The whole plan.
     pub(crate) fn tree(&self) -> PlanNode {
-        let (op, name) = if self.plan.mutation { ("Mutation", "mutation") } else { ("Query", "query") };
+        let (op, name) = if self.plan.mutation {
+            ("Mutation", "mutation")
+        } else if self.plan.subscription {
+            ("Subscription", "subscription")
+        } else {
+            ("Query", "query")
+        };
         let children = self.plan.roots.iter().filter_map(|root| self.root(root)).collect();
         PlanNode { children, ..PlanNode::new(op, format!("{name} cost={}", self.bound.cost)) }
     }
@@ -60,7 +69,29 @@ impl Explainer<'_> {
                 PlanNode { children, ..PlanNode::new("Get", format!("{key}: records by id")) }
             }
             Root::Write(write) => self.write(key, write),
+            Root::Changes(plan) => {
+                let filter = if self.bound.changes(plan.slot).filter.is_some() { " then filter" } else { "" };
+                let name = &self.collection(plan.collection).name;
+                self.changes("Changes", format!("{key}: changes of {name} in commit order{filter}"), plan)
+            }
+            Root::History(plan) => {
+                let (name, first) = (&self.collection(plan.collection).name, self.bound.history(plan.slot).first);
+                self.changes("History", format!("{key}: versions of one {name} first {first}"), plan)
+            }
+            Root::Kv(plan) => key_value(key, self.bound.kv(plan.slot)),
         })
+    }
+
+    fn changes(&self, op: &'static str, detail: String, plan: &ChangePlan) -> PlanNode {
+        let state = |field: &Selected<ChangeField>| {
+            let (when, record) = match &field.kind {
+                ChangeField::Record(record) => ("after", record),
+                ChangeField::Previous(record) => ("before", record),
+                _ => return None,
+            };
+            Some(self.record("Get", format!("{}: {when} each commit", field.key), record))
+        };
+        PlanNode { children: plan.fields.iter().filter_map(state).collect(), ..PlanNode::new(op, detail) }
     }
 
     fn write(&self, key: &str, write: &WritePlan) -> PlanNode {
@@ -72,6 +103,7 @@ impl Explainer<'_> {
             Action::Upsert => "upsert",
             Action::Delete => "delete",
             Action::DeleteMany => "delete many",
+            Action::Restore => "restore",
         };
         let detail = format!("{key}: {action} {}", self.collection(write.collection).name);
         let mut node = PlanNode::new("Write", detail);
@@ -327,6 +359,19 @@ impl Explainer<'_> {
     fn collection(&self, id: vivarium_storage::CollectionId) -> &Collection {
         self.catalog.collection(id).expect("a plan is used with its own catalog")
     }
+}
+
+fn key_value(key: &str, BoundKv { bucket, operation }: &BoundKv) -> PlanNode {
+    let action = match operation {
+        Operation::Get { .. } => "get",
+        Operation::List(list) => &format!("first {} keys", list.first),
+        Operation::Write(write) => match write.change {
+            Change::Put { .. } => "put",
+            Change::Increment { .. } => "increment",
+            Change::Delete => "delete",
+        },
+    };
+    PlanNode::new("KeyValue", format!("{key}: {action} in bucket {bucket}"))
 }
 
 fn direction(direction: Direction) -> &'static str {

@@ -11,8 +11,10 @@ pub(crate) fn indexes(plan: &Plan, bound: &Bound) -> Vec<IndexId> {
     let mut found = plan.followed.clone();
     for slot in &bound.slots {
         found.extend(slot.selects().iter().flat_map(SelectPlan::indexes));
-        if let BoundSlot::Key(key) = slot {
-            found.extend(key.index());
+        match slot {
+            BoundSlot::Key(key) => found.extend(key.index()),
+            BoundSlot::History(history) => found.extend(history.key.index()),
+            _ => {}
         }
     }
     found.sort_unstable();

@@ -33,6 +33,16 @@ pub struct Limits {
     pub gather_max: usize,
     /// Refuse filters that no index serves instead of warning.
     pub refuse_scans: bool,
+    /// Subscriptions on one node.
+    pub subscriptions_max: usize,
+    /// Distinct live queries on one node.
+    pub live_queries_max: usize,
+    /// Cost of a live query, or of one change of a stream.
+    pub subscription_cost_max: u64,
+    /// Bytes of a live query's answer.
+    pub live_answer_bytes_max: usize,
+    /// Bytes that all subscriptions on one node hold.
+    pub subscription_memory_bytes_max: usize,
 }
 
 impl Limits {
@@ -64,6 +74,11 @@ impl Default for Limits {
             // About two milliseconds of work: little enough to be wasted on a wrong guess.
             gather_max: 5_000,
             refuse_scans: false,
+            subscriptions_max: 100_000,
+            live_queries_max: 20_000,
+            subscription_cost_max: 10_000,
+            live_answer_bytes_max: 1 << 20,
+            subscription_memory_bytes_max: 512 << 20,
         }
     }
 }

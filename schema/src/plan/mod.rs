@@ -10,6 +10,7 @@ pub(crate) mod bind_write;
 pub(crate) mod bound;
 mod build;
 mod cardinality;
+pub(crate) mod change;
 mod collect;
 mod did_you_mean;
 pub(crate) mod document;
@@ -18,6 +19,7 @@ pub(crate) mod groups;
 pub(crate) mod having;
 mod hints;
 pub(crate) mod index_usage;
+pub(crate) mod kv;
 mod limits;
 mod lines;
 mod mutation;
@@ -34,5 +36,6 @@ pub(crate) mod variables;
 
 pub(crate) use cardinality::Sizes;
 pub use limits::Limits;
+pub(crate) use rules::without_commas;
 
 pub(crate) use tree::Plan;

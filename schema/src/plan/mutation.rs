@@ -2,7 +2,7 @@
 
 use super::build::{Builder, unplanned};
 use super::collect::CollectedField;
-use super::selection::{json_string, location, selected};
+use super::selection::{json_string, location};
 use super::tree::*;
 use crate::Failure;
 use crate::catalog::{AccessOperation, Catalog, Collection};
@@ -24,6 +24,8 @@ pub(super) fn action_named<'a>(catalog: &'a Catalog, name: &str) -> Option<(&'a 
             Action::Delete
         } else if name == collection.delete_many_field() {
             Action::DeleteMany
+        } else if name == collection.restore_field() {
+            Action::Restore
         } else {
             return None;
         };
@@ -51,6 +53,7 @@ impl<'d> Builder<'d> {
             merge: argument("merge"),
         };
         let conflict = argument("onConflict");
+        let restore = argument("ids").zip(argument("version"));
         let bulk_targets = argument("where").map(|filter| BulkWriteSlot {
             operation: if action == Action::DeleteMany { AccessOperation::Delete } else { AccessOperation::Update },
             collection: collection.id,
@@ -60,19 +63,9 @@ impl<'d> Builder<'d> {
             at_most: argument("maxAffected"),
         });
         let bulk_targets = bulk_targets.map(|bulk_targets| self.slot(Slot::BulkWrite(Box::new(bulk_targets))));
-        let type_name = match action {
-            Action::Create | Action::Update => collection.payload_type(),
-            Action::CreateMany | Action::UpdateMany => collection.many_payload_type(),
-            Action::Upsert => collection.upsert_payload_type(),
-            Action::Delete => collection.delete_payload_type(),
-            Action::DeleteMany => collection.many_delete_payload_type(),
-        };
-        let collected = self.collect(&type_name, &field.selections())?;
-        let mut payload = Vec::with_capacity(collected.len());
-        for (at, field) in collected.iter().enumerate() {
-            let kind = self.payload_field(field, collection, &type_name)?;
-            payload.push(selected(self.lines, field, at, kind));
-        }
+        self.reads_past |= action == Action::Restore;
+        let payload =
+            self.object(field, |builder, member| builder.payload_field(member, collection, field.type_name()))?;
         Ok(WritePlan {
             collection: collection.id,
             action,
@@ -83,6 +76,7 @@ impl<'d> Builder<'d> {
             condition,
             version,
             since,
+            restore,
             bulk_targets,
             payload,
         })
@@ -100,12 +94,7 @@ impl<'d> Builder<'d> {
             "created" => PayloadField::Created,
             "deletedId" => PayloadField::DeletedId,
             "deletedIds" => PayloadField::DeletedIds,
-            "commit" => PayloadField::Commit(self.simple("Commit", field, |name| match name {
-                "__typename" => Some(CommitField::Typename),
-                "version" => Some(CommitField::Version),
-                "time" => Some(CommitField::Time),
-                _ => None,
-            })?),
+            "commit" => PayloadField::Commit(self.commit(field)?),
             "query" => PayloadField::Query(self.query_roots(&field.selections())?),
             name if name == collection.singular => PayloadField::Record(self.record(collection, &field.selections())?),
             name if name == collection.plural => PayloadField::Records(self.record(collection, &field.selections())?),

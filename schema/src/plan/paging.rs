@@ -4,8 +4,9 @@ use super::Limits;
 use super::template::Template;
 use super::tree::ListSlot;
 use super::variables::Variables;
+use crate::error::bad_argument;
 use crate::query::{Cursor, Order, Window};
-use crate::{Code, Failure, Input, PathItem};
+use crate::{Code, Failure, Input};
 
 /// Records that a page may skip: further ones cost as much to pass as to read. Use a cursor.
 const OFFSET_MAX: i64 = 1_000_000;
@@ -26,33 +27,42 @@ pub(super) fn window(
     let after = cursor("after", slot.after.as_ref(), order, variables)?;
     let before = cursor("before", slot.before.as_ref(), order, variables)?;
     if first.is_some() && last.is_some() {
-        return Err(failure("last", "Give first or last, not both.".to_owned()));
+        return Err(bad_argument("last", "Give first or last, not both."));
     }
     if offset > OFFSET_MAX {
-        return Err(failure("offset", format!("An offset is at most {OFFSET_MAX}: page with a cursor instead.")));
+        return Err(bad_argument("offset", &format!("An offset is at most {OFFSET_MAX}: page with a cursor instead.")));
     }
     // A window that is only bounded at its end is read from there.
     let backward = last.is_some() || (first.is_none() && before.is_some() && after.is_none());
-    let asked = first.or(last);
+    let count = page_size(if backward { "last" } else { "first" }, first.or(last), limits)?;
+    let offset = usize::try_from(offset).unwrap_or(usize::MAX);
+    Ok(Window { backward, count, offset, after, before })
+}
+
+/// The size that the argument `name` asks for, or the default.
+pub(super) fn page_size(name: &str, asked: Option<i64>, limits: &Limits) -> Result<usize, Failure> {
     let count = asked.and_then(|count| usize::try_from(count).ok()).unwrap_or(limits.page_default);
     if count > limits.page_max {
-        let name = if backward { "last" } else { "first" };
         let most = limits.page_max;
         let message =
             format!("A page holds at most {most} records (limits.page_max): ask for fewer and page with a cursor.");
         let failure = Failure::new(Code::PageTooLarge, message);
         return Err(failure.with("limit", limits.page_max).with("inputPath", vec![name]));
     }
-    let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-    Ok(Window { backward, count, offset, after, before })
+    Ok(count)
 }
 
-fn number(name: &'static str, template: Option<&Template>, variables: &Variables) -> Result<Option<i64>, Failure> {
+/// An argument that is a count.
+pub(super) fn number(
+    name: &'static str,
+    template: Option<&Template>,
+    variables: &Variables,
+) -> Result<Option<i64>, Failure> {
     match template.and_then(|template| template.bind(variables)).as_deref() {
         None | Some(Input::Null) => Ok(None),
-        Some(&Input::Int(number)) if number < 0 => Err(failure(name, format!("{name} cannot be negative."))),
+        Some(&Input::Int(number)) if number < 0 => Err(bad_argument(name, &format!("{name} cannot be negative."))),
         Some(&Input::Int(number)) => Ok(Some(number)),
-        Some(_) => Err(failure(name, format!("{name} is a whole number."))),
+        Some(_) => Err(bad_argument(name, &format!("{name} is a whole number."))),
     }
 }
 
@@ -69,11 +79,6 @@ fn cursor(
         Some(Input::String(text)) => {
             Cursor::parse(order, text).map(Some).map_err(|failure| failure.with("inputPath", vec![name]))
         }
-        Some(_) => Err(failure(name, format!("{name} is a cursor that a page gave."))),
+        Some(_) => Err(bad_argument(name, &format!("{name} is a cursor that a page gave."))),
     }
-}
-
-fn failure(name: &'static str, message: String) -> Failure {
-    let path = serde_json::to_value([PathItem::Name(name.to_owned())]).expect("names are JSON");
-    Failure::new(Code::BadUserInput, message).with("inputPath", path)
 }

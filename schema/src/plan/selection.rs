@@ -135,7 +135,7 @@ impl<'d> Builder<'d> {
     }
 
     fn meta(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<MetaField>>, Failure> {
-        self.simple("RecordMeta", field, |name| match name {
+        self.simple(field, |name| match name {
             "__typename" => Some(MetaField::Typename),
             "version" => Some(MetaField::Version),
             "readVersion" => Some(MetaField::ReadVersion),
@@ -145,17 +145,44 @@ impl<'d> Builder<'d> {
         })
     }
 
+    pub(super) fn commit(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<CommitField>>, Failure> {
+        self.simple(field, |name| match name {
+            "__typename" => Some(CommitField::Typename),
+            "version" => Some(CommitField::Version),
+            "time" => Some(CommitField::Time),
+            _ => None,
+        })
+    }
+
     /// The fields of a type that holds nothing but plain values.
     pub(super) fn simple<T>(
         &mut self,
-        type_name: &str,
         field: &CollectedField<'d>,
         kind: impl Fn(&str) -> Option<T>,
     ) -> Result<Vec<Selected<T>>, Failure> {
-        let collected = self.collect(type_name, &field.selections())?;
+        self.object(field, |_, member| kind(member.name()).ok_or_else(|| unplanned(member.field())))
+    }
+
+    /// The selection of a field whose type is an object type.
+    pub(super) fn object<T>(
+        &mut self,
+        field: &CollectedField<'d>,
+        kind: impl Fn(&mut Self, &CollectedField<'d>) -> Result<T, Failure>,
+    ) -> Result<Vec<Selected<T>>, Failure> {
+        self.members(field.type_name(), &field.selections(), kind)
+    }
+
+    /// Plans each field that `sets` select of an object type.
+    pub(super) fn members<T>(
+        &mut self,
+        type_name: &str,
+        sets: &[&'d SelectionSet],
+        kind: impl Fn(&mut Self, &CollectedField<'d>) -> Result<T, Failure>,
+    ) -> Result<Vec<Selected<T>>, Failure> {
+        let collected = self.collect(type_name, sets)?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
-            let kind = kind(field.name()).ok_or_else(|| unplanned(field.field()))?;
+            let kind = kind(self, field)?;
             fields.push(selected(self.lines, field, at, kind));
         }
         Ok(fields)
@@ -303,7 +330,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         outputs: &mut Outputs,
     ) -> Result<Vec<Selected<PageInfoField>>, Failure> {
-        let fields = self.simple("PageInfo", field, |name| match name {
+        let fields = self.simple(field, |name| match name {
             "__typename" => Some(PageInfoField::Typename),
             "hasNextPage" => Some(PageInfoField::HasNextPage),
             "hasPreviousPage" => Some(PageInfoField::HasPreviousPage),

@@ -1,15 +1,19 @@
 //! The plan's tree: what is read, level by level, and where it stands in the answer.
 
 use super::aggregate::{AggregateField, AggregateNode, AggregateSlot, GroupField};
+use super::change::{ChangePlan, ChangesSlot, HistorySlot};
+use super::kv::{KvPlan, KvSlot};
 use super::template::Template;
 use crate::catalog::Scalar;
 use crate::query::{Outputs, RelationPath};
+use std::ops::Range;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 /// One operation, ready to be given variables.
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(crate) mutation: bool,
+    pub(crate) subscription: bool,
     pub(crate) roots: Vec<Selected<Root>>,
     /// What variables still have to fill in, by the numbers that nodes refer to.
     pub(crate) slots: Vec<Slot>,
@@ -21,6 +25,10 @@ pub(crate) struct Plan {
     pub(crate) idempotency: Option<Template>,
     /// `__schema` or `__type` is selected.
     pub(crate) introspects: bool,
+    /// It has an `xHistory` or a `restoreXs` field.
+    pub(crate) reads_past: bool,
+    /// The slots within `xHistory` fields, to which the rules of the past apply.
+    pub(crate) past_slots: Vec<Range<usize>>,
 }
 
 /// The arguments of `@consistency`.
@@ -53,6 +61,9 @@ pub(crate) enum Slot {
     AbstractType(Vec<ListSlot>),
     /// `where:` and `maxAffected:` of a bulk write.
     BulkWrite(Box<BulkWriteSlot>),
+    Changes(Box<ChangesSlot>),
+    History(Box<HistorySlot>),
+    Kv(Box<KvSlot>),
     /// `by:` of one record, and the unique index that it names where the document says which.
     Key {
         collection: CollectionId,
@@ -129,6 +140,10 @@ pub(crate) enum Root {
         variants: Vec<RecordPlan>,
     },
     Write(Box<WritePlan>),
+    /// A change stream, which is the only root of its plan.
+    Changes(ChangePlan),
+    History(ChangePlan),
+    Kv(KvPlan),
 }
 
 /// A selection over records of one collection.
@@ -295,6 +310,8 @@ pub(crate) struct WritePlan {
     pub(crate) condition: Option<Template>,
     pub(crate) version: Option<Template>,
     pub(crate) since: Option<Template>,
+    /// `ids` and `version` of a restore.
+    pub(crate) restore: Option<(Template, Template)>,
     /// The slot of a bulk write's targets.
     pub(crate) bulk_targets: Option<usize>,
     pub(crate) payload: Vec<Selected<PayloadField>>,
@@ -321,6 +338,7 @@ pub(crate) enum Action {
     Upsert,
     Delete,
     DeleteMany,
+    Restore,
 }
 
 /// A field of a payload.

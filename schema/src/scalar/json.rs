@@ -55,32 +55,61 @@ fn coerce_number(digits: &str) -> Option<Value> {
     }
 }
 
+/// An input as JSON text, with its numbers as they were written.
+///
+/// # Errors
+/// Those of the JSON scalar.
+pub(crate) fn json_text(input: &Input) -> Result<Vec<u8>, String> {
+    coerce_json(input)?;
+    let mut text = Vec::new();
+    write_input(input, &mut text);
+    Ok(text)
+}
+
+fn write_input(input: &Input, out: &mut Vec<u8>) {
+    match input {
+        Input::Coerced(coerced) => write_input(&coerced.source, out),
+        Input::Null => write(ValueRef::Null, out),
+        Input::Bool(value) => write(ValueRef::Bool(*value), out),
+        Input::Int(value) => number::write_int(*value, out),
+        Input::Number(digits) => out.extend_from_slice(digits.as_bytes()),
+        Input::String(text) | Input::Enum(text) => super::write_string(text, out),
+        Input::List(items) => write_items(*b"[]", items.iter(), out, write_input),
+        Input::Object(members) => write_items(*b"{}", members.iter(), out, |(name, value), out| {
+            super::write_string(name, out);
+            out.push(b':');
+            write_input(value, out);
+        }),
+    }
+}
+
+/// Appends items between brackets, separated by commas.
+fn write_items<T>(
+    [open, close]: [u8; 2],
+    items: impl Iterator<Item = T>,
+    out: &mut Vec<u8>,
+    write: impl Fn(T, &mut Vec<u8>),
+) {
+    out.push(open);
+    for (at, item) in items.enumerate() {
+        if at > 0 {
+            out.push(b',');
+        }
+        write(item, out);
+    }
+    out.push(close);
+}
+
 /// Appends a stored tree as JSON.
 pub(super) fn write(value: ValueRef<'_>, out: &mut Vec<u8>) {
     match value {
         ValueRef::Decimal(value) => number::write_decimal(value, out),
-        ValueRef::List(items) => {
-            out.push(b'[');
-            for (at, item) in items.iter().enumerate() {
-                if at > 0 {
-                    out.push(b',');
-                }
-                write(item, out);
-            }
-            out.push(b']');
-        }
-        ValueRef::Map(entries) => {
-            out.push(b'{');
-            for (at, (name, value)) in entries.iter().enumerate() {
-                if at > 0 {
-                    out.push(b',');
-                }
-                super::write_string(name, out);
-                out.push(b':');
-                write(value, out);
-            }
-            out.push(b'}');
-        }
+        ValueRef::List(items) => write_items(*b"[]", items.iter(), out, write),
+        ValueRef::Map(entries) => write_items(*b"{}", entries.iter(), out, |(name, value), out| {
+            super::write_string(name, out);
+            out.push(b':');
+            write(value, out);
+        }),
         // No JSON field holds an embedded object: they have no names without the catalog.
         ValueRef::Record(_) => out.extend_from_slice(b"null"),
         value => super::write_json(super::Scalar::String, value, out),

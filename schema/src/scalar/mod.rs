@@ -15,6 +15,7 @@ use std::sync::Arc;
 use vivarium_storage::{Value, ValueRef, Version};
 
 pub(crate) use bucket::Bucket;
+pub(crate) use json::json_text;
 pub use json::{JSON_DEPTH_MAX, JSON_VALUES_MAX};
 pub use number::Precision;
 pub(crate) use number::{exact, is_integer as is_whole};

@@ -13,16 +13,33 @@ use crate::suggest::did_you_mean;
 use crate::{GlobalId, Input, scalar};
 use vivarium_storage::{DocumentId, ValueRef};
 
+pub(super) const NO_CALLER: &str =
+    "it names no caller. Add role: \"user\" for signed-in users, or role: \"public\" for every caller.";
+
 /// The rules of a field.
 pub(super) fn field_rules(uses: &Directives<'_>) -> Vec<Rule> {
     uses.all("access").map(rule).collect()
 }
 
-/// The rules of a type. One without roles uses values that only users have.
+/// The rules of a type.
 pub(super) fn type_rules(uses: &Directives<'_>) -> Vec<Rule> {
-    let with_role =
-        |rule: Rule| if rule.roles.is_empty() { Rule { roles: vec![USER.to_owned()], ..rule } } else { rule };
-    uses.all("access").map(rule).map(with_role).collect()
+    uses.all("access").map(rule_with_role).collect()
+}
+
+/// The rule of a type or a bucket. One without roles uses values that only users have.
+pub(super) fn rule_with_role(each: DirectiveUse<'_>) -> Rule {
+    let rule = rule(each);
+    if rule.roles.is_empty() { Rule { roles: vec![USER.to_owned()], ..rule } } else { rule }
+}
+
+/// Checks the argument `role`, if it is given.
+pub(super) fn check_roles(each: DirectiveUse<'_>) -> Result<(), &'static str> {
+    match each.texts("role") {
+        Some(roles) if roles.is_empty() || roles.iter().any(|(role, _)| role.trim().is_empty()) => {
+            Err("name at least one role, and no empty one.")
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Reports the rules and defaults that cannot work.
@@ -96,8 +113,8 @@ fn check_rule(
     if rule.operations.is_empty() {
         refuse("to", "it allows nothing. To close a field, write @access(to: [READ], role: \"admin\").");
     }
-    if each.value("role").is_some() && (rule.roles.is_empty() || rule.roles.iter().any(|role| role.trim().is_empty())) {
-        refuse("role", "name at least one role, and no empty one.");
+    if let Err(reason) = check_roles(each) {
+        refuse("role", reason);
     }
     if rule.check.is_some() && !rule.operations.iter().any(|operation| operation.has_check()) {
         refuse("check", "check applies to CREATE, UPDATE and LINK. Use where to choose the records.");
@@ -105,10 +122,7 @@ fn check_rule(
     match field {
         Some(field) => misplaced(&rule, field).into_iter().for_each(|reason| refuse("", reason)),
         None if each.value("role").is_none() && rule.conditions().flat_map(parameters).next().is_none() => {
-            refuse(
-                "",
-                "it names no caller. Add role: \"user\" for signed-in users, or role: \"public\" for every caller.",
-            );
+            refuse("", NO_CALLER);
         }
         None => {}
     }
@@ -155,7 +169,7 @@ fn check_default(catalog: &Catalog, field: &Field, parameter: &str) -> Result<()
 }
 
 /// A value of a parameter's type.
-fn sample(catalog: &Catalog, text: &str) -> Result<Input, String> {
+pub(super) fn sample(catalog: &Catalog, text: &str) -> Result<Input, String> {
     let unknown = || format!("\"{text}\" is not $user.FIELD or $jwt.CLAIM. For the text itself, write \"${text}\".");
     let users = || catalog.users().ok_or_else(|| format!("{text} needs a collection with @account."));
     let id = DocumentId([0; 16]);

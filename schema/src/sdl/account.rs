@@ -4,9 +4,9 @@ use super::directive::DirectiveUse;
 use super::ids::Ids;
 use super::report::Report;
 use super::shape::Shapes;
-use crate::access::{self, Coverage, PUBLIC, Roles, USER};
+use crate::access::{Coverage, PUBLIC, Roles, USER};
 use crate::catalog::AccessOperation::{Create, Update};
-use crate::catalog::{Account, Catalog, Collection, Field, FieldKind, Rule, Scalar};
+use crate::catalog::{Account, Catalog, Collection, Field, FieldKind, Scalar};
 use vivarium_storage::FieldId;
 
 /// The account collection, if one is declared.
@@ -43,11 +43,7 @@ pub(super) fn check_escalation(catalog: &Catalog, shapes: &Shapes<'_>, report: &
             && account.verified.is_none()
             && field.kind == FieldKind::Scalar(Scalar::Email)
             && any_user.coverage(&users.rules, Create) != Coverage::None
-            && catalog
-                .rules()
-                .flat_map(Rule::conditions)
-                .flat_map(access::parameters)
-                .any(|used| used == format!("$user.{}", field.name))
+            && all_roles.rule_parameters(catalog).any(|used| used == format!("$user.{}", field.name))
         {
             let message = format!(
                 "A rule trusts $user.{}, but users can sign up with any address: add verified: \"FIELD\" to @account.",

@@ -8,11 +8,11 @@ use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
-use super::{access, account, default};
+use super::{access, account, bucket, default, lifetime};
 use crate::Input;
 use crate::catalog::{
     AbstractType, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind, Index,
-    IndexElement, OnDelete, Restrictions,
+    IndexElement, OnDelete, Restrictions, Ttl,
 };
 use crate::filter::CompiledCheck;
 use apollo_compiler::Node;
@@ -35,6 +35,7 @@ struct Builder<'a, 'b> {
     references: BTreeMap<FieldAt, IndexId>,
     /// The entries of each side of links.
     links: BTreeMap<FieldAt, (IndexId, IndexId)>,
+    ttls: BTreeMap<ObjectAt, Ttl>,
 }
 
 /// Builds the catalog that follows `previous`.
@@ -56,6 +57,7 @@ pub(super) fn catalog(
         next_index,
         references: BTreeMap::new(),
         links: BTreeMap::new(),
+        ttls: BTreeMap::new(),
     };
     let mut indexes: BTreeMap<ObjectAt, Vec<Index>> = BTreeMap::new();
     for (at, shape) in shapes.objects.iter().enumerate() {
@@ -67,17 +69,13 @@ pub(super) fn catalog(
     let mut catalog = Catalog {
         version: previous.map_or(0, |previous| previous.version) + 1,
         sdl: sdl.to_owned(),
-        collections: Vec::new(),
-        embedded: Vec::new(),
         enums: builder.enums(),
         abstract_types: builder.abstract_types(),
         next_collection: numbers.next_collection,
         next_type: numbers.next_type,
         next_index: builder.next_index,
         conversions: builder.conversions(),
-        pending: None,
-        account: None,
-        is_restricted: false,
+        ..Catalog::default()
     };
     for (at, shape) in shapes.objects.iter().enumerate() {
         let description = shape.object.definition.description.as_ref().map(|text| text.to_string());
@@ -97,6 +95,8 @@ pub(super) fn catalog(
                 indexes: indexes.remove(&at).expect("every collection's indexes were made above"),
                 checks,
                 rules: access::type_rules(&shape.object.uses),
+                history: lifetime::history(shape, report),
+                ttl: builder.ttls.remove(&at),
                 next_field,
             }),
             None => {
@@ -111,6 +111,8 @@ pub(super) fn catalog(
     check_api_names(&catalog, shapes, report);
     check_predicates(&catalog, shapes, numbers, report);
     catalog.account = account::resolve(&catalog, shapes, numbers, report);
+    catalog.buckets = bucket::rules(&catalog, shapes.buckets, report);
+    lifetime::check(&catalog, shapes, numbers, report);
     access::check(&catalog, shapes, numbers, report);
     account::check_escalation(&catalog, shapes, report);
     catalog
@@ -134,8 +136,13 @@ impl Builder<'_, '_> {
             let index = self.index(object, names.join("_"), &[element], false, true);
             indexes.push(index);
         }
-        for declared in index::declared(self.shapes, self.relations, object, report) {
+        let mut declared = index::declared(self.shapes, self.relations, object, report);
+        let ttl = lifetime::ttl(self.shapes, object, &mut declared, report);
+        for (position, declared) in declared.into_iter().enumerate() {
             let index = self.index(object, declared.name, &declared.elements, declared.unique, false);
+            if let Some(ttl) = ttl.as_ref().filter(|ttl| ttl.index == position) {
+                self.ttls.insert(object, ttl.with_ids(self.numbers.field(ttl.field), index.id));
+            }
             indexes.push(index);
         }
         indexes.sort_by_key(|index| index.id);

@@ -14,6 +14,7 @@ pub(super) enum Location {
     EnumValue,
     /// An interface or a union.
     AbstractType,
+    Schema,
 }
 
 impl Location {
@@ -24,6 +25,7 @@ impl Location {
             Location::Enum => "an enum",
             Location::EnumValue => "a value of an enum",
             Location::AbstractType => "an interface or a union",
+            Location::Schema => "\"extend schema\"",
         }
     }
 }
@@ -56,6 +58,7 @@ struct Rule {
 
 const OPERATIONS: &[&str] = &["GET", "LIST", "AGGREGATE", "CREATE", "UPDATE", "UPSERT", "DELETE", "SUBSCRIBE"];
 const ACCESS_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE", "LINK", "SUBSCRIBE", "HISTORY"];
+const BUCKET_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE"];
 const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const INDEX_KINDS: &[&str] = &["BTREE", "HASH", "GEO"];
 
@@ -165,10 +168,20 @@ const RULES: &[Rule] = &[
             ("verified", ArgumentType::Text, false),
         ],
     ),
+    now("history", &[Location::Object], &[("retain", ArgumentType::Text, false)]),
+    now("ttl", &[Location::Object], &[("field", ArgumentType::Text, true), ("after", ArgumentType::Text, false)]),
+    repeatable(
+        "bucket",
+        &[Location::Schema],
+        &[
+            ("name", ArgumentType::Text, true),
+            ("to", ArgumentType::Names(BUCKET_OPERATIONS), true),
+            ("role", ArgumentType::Texts, false),
+            ("owner", ArgumentType::Text, false),
+        ],
+    ),
     later("search"),
     later("vector"),
-    later("ttl"),
-    later("history"),
     later("deprecated"),
 ];
 

@@ -3,7 +3,7 @@
 //! Unsupported constructs are reported here, with their names and locations.
 
 use super::SchemaError;
-use super::directive::{self, Directives, Location};
+use super::directive::{self, DirectiveUse, Directives, Location};
 use super::report::Report;
 use crate::catalog::Scalar;
 use apollo_compiler::ast::{
@@ -25,11 +25,13 @@ const FIELDS_MAX: usize = 500;
 const VALUES_MAX: usize = 1_000;
 
 /// What a document declares, in its order.
+#[derive(Default)]
 pub(super) struct Document<'a> {
     pub(super) objects: Vec<Object<'a>>,
     pub(super) enums: Vec<Enum<'a>>,
     pub(super) interfaces: Vec<Interface<'a>>,
     pub(super) unions: Vec<Union<'a>>,
+    pub(super) buckets: Vec<DirectiveUse<'a>>,
 }
 
 /// An interface.
@@ -119,7 +121,7 @@ pub(super) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
 
 /// Sorts definitions, checks names and directives.
 pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> Document<'a> {
-    let mut sorted = Document { objects: Vec::new(), enums: Vec::new(), interfaces: Vec::new(), unions: Vec::new() };
+    let mut sorted = Document::default();
     let mut names: BTreeMap<&str, ()> = BTreeMap::new();
     for definition in &document.definitions {
         match definition {
@@ -143,6 +145,9 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
                     let uses = directive::read(&union.directives, Location::AbstractType, report);
                     sorted.unions.push(Union { definition: union, uses });
                 }
+            }
+            Definition::SchemaExtension(schema) if schema.root_operations.is_empty() => {
+                sorted.buckets.extend(directive::read(&schema.directives, Location::Schema, report).all("bucket"));
             }
             other => refuse(other, report),
         }

@@ -6,6 +6,7 @@
 mod abstract_type;
 mod access;
 mod account;
+mod bucket;
 mod build;
 mod carry_over;
 mod computed;
@@ -14,6 +15,7 @@ mod directive;
 mod document;
 mod ids;
 mod index;
+mod lifetime;
 mod plural;
 mod previous;
 mod relation;

@@ -23,6 +23,7 @@ pub(super) struct Shapes<'a> {
     pub(super) objects: Vec<ObjectShape<'a>>,
     pub(super) enums: &'a [Enum<'a>],
     pub(super) abstract_types: Vec<AbstractTypeShape<'a>>,
+    pub(super) buckets: &'a [DirectiveUse<'a>],
 }
 
 /// An object type.
@@ -89,7 +90,8 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
         document.objects.iter().enumerate().map(|(at, object)| (object.definition.name.as_str(), at)).collect();
     let enums: BTreeMap<&str, usize> =
         document.enums.iter().enumerate().map(|(at, each)| (each.definition.name.as_str(), at)).collect();
-    let mut shapes = Shapes { objects: Vec::new(), enums: &document.enums, abstract_types: Vec::new() };
+    let mut shapes =
+        Shapes { objects: Vec::new(), enums: &document.enums, abstract_types: Vec::new(), buckets: &document.buckets };
     for object in &document.objects {
         let name = &object.definition.name;
         let collection = object.is_collection().then(|| collection_shape(object, report));

@@ -36,27 +36,12 @@ fn the_example_schemas_generate_valid_apis() {
 
 #[test]
 fn an_empty_schema_says_how_to_begin() {
-    assert_snapshot!(generate("# Nothing is declared yet."), @r#"
-    "This database declares no collections yet. Write a schema, for example `type Note @collection { id: ID! text: String! }`, save it as schema.graphql, and apply it: `vivarium schema apply schema.graphql`."
-    type Query {
-      "Any record by its id; null where there is none."
-      node(
-        "The record's own `id`."
-        id: ID!
-      ): Node
-      "Records by their ids, in this order, with null for what is not there."
-      nodes(
-        "As many as a page may hold."
-        ids: [ID!]!
-      ): [Node]!
-    }
-
-    "Relay Global Object Identification"
-    interface Node {
-      "Globally unique, opaque, stable across renames."
-      id: ID!
-    }
-    "#);
+    let api = api::compile(&generate("# Nothing is declared yet."));
+    let fields = |root| api.get_object(root).unwrap().fields.keys().map(|name| name.as_str()).collect::<Vec<_>>();
+    assert_eq!(fields("Query"), ["node", "nodes", "kv", "kvs"]);
+    assert_eq!(fields("Mutation"), ["putKv", "incrementKv", "deleteKv"]);
+    let description = api.get_object("Query").unwrap().description.as_deref().unwrap();
+    assert_snapshot!(description, @"This database declares no collections yet. Write a schema, for example `type Note @collection { id: ID! text: String! }`, save it as schema.graphql, and apply it: `vivarium schema apply schema.graphql`.");
 }
 
 #[test]
@@ -140,7 +125,7 @@ fn generate(text: &str) -> String {
     generated
 }
 
-fn declare(text: &str) -> Catalog {
+pub(super) fn declare(text: &str) -> Catalog {
     sdl::declare(text, None).unwrap_or_else(|errors| {
         let lines: Vec<String> = errors.iter().map(SchemaError::to_string).collect();
         panic!("{}", lines.join("\n"))

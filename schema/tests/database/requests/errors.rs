@@ -34,7 +34,7 @@ fn invalid_documents_are_refused() {
                 "mutation { deleteOrder(by: { number: 1 }) { query { __schema { queryType { name } } } } }",
                 "GRAPHQL_VALIDATION_FAILED",
             ),
-            ("subscription { customers { nodes { name } } }", "GRAPHQL_VALIDATION_FAILED"),
+            ("subscription { customers { nodes { name } } }", "OPERATION_NOT_ALLOWED"),
             ("{ customer(by: { email: \"a@b.c\", customerNo: 1 }) { name } }", "GRAPHQL_VALIDATION_FAILED"),
         ];
         for (query, wanted) in cases {

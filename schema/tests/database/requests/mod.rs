@@ -1,5 +1,7 @@
 //! Validation of requests, and the errors that clients receive.
 
+mod changes;
 mod errors;
+mod kv;
 mod specification;
 mod variables;

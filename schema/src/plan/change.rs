@@ -1,0 +1,159 @@
+//! `xChanges` and `xHistory`: their nodes in the plan, and the binding of their arguments.
+
+use super::bind::Binder;
+use super::build::{Builder, unplanned};
+use super::collect::CollectedField;
+use super::paging;
+use super::selection::{json_string, location};
+use super::template::Template;
+use super::tree::{CommitField, RecordPlan, Selected, Slot};
+use crate::catalog::{ChangeKind, Collection};
+use crate::error::bad_argument;
+use crate::filter::Filter;
+use crate::record_key::RecordKey;
+use crate::{Code, Failure, Input};
+use vivarium_storage::{CollectionId, FieldId, Version};
+
+/// A selection over changes of one collection's records.
+#[derive(Debug)]
+pub(crate) struct ChangePlan {
+    pub(crate) slot: usize,
+    pub(crate) collection: CollectionId,
+    pub(crate) fields: Vec<Selected<ChangeField>>,
+}
+
+/// A field of a change.
+#[derive(Debug)]
+pub(crate) enum ChangeField {
+    Typename(Box<[u8]>),
+    Kind,
+    Id,
+    /// The record after the commit.
+    Record(RecordPlan),
+    Previous(RecordPlan),
+    /// The stored fields that the caller's API shows, with their names as JSON.
+    ChangedFields(Vec<(FieldId, Box<[u8]>)>),
+    Commit(Vec<Selected<CommitField>>),
+}
+
+/// The arguments of a change stream.
+#[derive(Debug)]
+pub(crate) struct ChangesSlot {
+    pub(super) location: (u32, u32),
+    collection: CollectionId,
+    filter: Option<Template>,
+    kinds: Option<Template>,
+    after: Option<Template>,
+}
+
+/// The arguments of a record's history.
+#[derive(Debug)]
+pub(crate) struct HistorySlot {
+    pub(super) location: (u32, u32),
+    collection: CollectionId,
+    by: Template,
+    first: Option<Template>,
+    before: Option<Template>,
+}
+
+/// The changes that a stream delivers.
+#[derive(Debug)]
+pub(crate) struct BoundChanges {
+    pub(crate) collection: CollectionId,
+    pub(crate) filter: Option<Filter>,
+    pub(crate) kinds: Vec<ChangeKind>,
+    pub(crate) after: Option<Version>,
+}
+
+/// A page of a record's history.
+#[derive(Debug)]
+pub(crate) struct BoundHistory {
+    pub(crate) key: RecordKey,
+    pub(crate) first: usize,
+    /// Exclusive.
+    pub(crate) before: Option<Version>,
+}
+
+impl<'d> Builder<'d> {
+    pub(super) fn changes(
+        &mut self,
+        field: &CollectedField<'d>,
+        collection: &'d Collection,
+    ) -> Result<ChangePlan, Failure> {
+        let [filter, kinds, after] = ["where", "kinds", "after"].map(|name| self.argument(field.field(), name));
+        let slot =
+            ChangesSlot { location: location(self.lines, field), collection: collection.id, filter, kinds, after };
+        self.change_plan(field, collection, Slot::Changes(Box::new(slot)))
+    }
+
+    pub(super) fn history(
+        &mut self,
+        field: &CollectedField<'d>,
+        collection: &'d Collection,
+    ) -> Result<ChangePlan, Failure> {
+        let [by, first, before] = ["by", "first", "before"].map(|name| self.argument(field.field(), name));
+        let by = by.expect("by is required");
+        let slot = HistorySlot { location: location(self.lines, field), collection: collection.id, by, first, before };
+        self.reads_past = true;
+        let plan = self.change_plan(field, collection, Slot::History(Box::new(slot)))?;
+        self.past_slots.push(plan.slot + 1..self.slots.len());
+        Ok(plan)
+    }
+
+    fn change_plan(
+        &mut self,
+        field: &CollectedField<'d>,
+        collection: &'d Collection,
+        slot: Slot,
+    ) -> Result<ChangePlan, Failure> {
+        let slot = self.slot(slot);
+        self.within.push(slot);
+        let fields = self.object(field, |builder, member| {
+            Ok(match member.name() {
+                "__typename" => ChangeField::Typename(json_string(field.type_name())),
+                "kind" => ChangeField::Kind,
+                "id" => ChangeField::Id,
+                "previous" => ChangeField::Previous(builder.record(collection, &member.selections())?),
+                "changedFields" => {
+                    let shown = collection.fields.iter().filter(|each| each.is_stored() && !each.hidden);
+                    ChangeField::ChangedFields(shown.map(|each| (each.id, json_string(&each.name))).collect())
+                }
+                "commit" => ChangeField::Commit(builder.commit(member)?),
+                name if name == collection.changed_record_field() => {
+                    ChangeField::Record(builder.record(collection, &member.selections())?)
+                }
+                _ => return Err(unplanned(member.field())),
+            })
+        })?;
+        self.within.pop();
+        Ok(ChangePlan { slot, collection: collection.id, fields })
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn changes(&self, slot: &ChangesSlot) -> Result<BoundChanges, Failure> {
+        let filter = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
+        let mut kinds = ChangeKind::ALL.to_vec();
+        if let Some(Input::List(given)) = self.value(slot.kinds.as_ref()).as_deref() {
+            kinds.retain(|kind| {
+                given.iter().any(|each| matches!(each, Input::Enum(name) | Input::String(name) if name == kind.name()))
+            });
+        }
+        if kinds.is_empty() {
+            return Err(bad_argument("kinds", "No change has one of these kinds: name one, or leave kinds out."));
+        }
+        let after = self
+            .version(slot.after.as_ref(), "after")
+            .map_err(|failure| Failure { code: Code::InvalidCursor, ..failure })?;
+        Ok(BoundChanges { collection: slot.collection, filter, kinds, after })
+    }
+
+    pub(super) fn history(&self, slot: &HistorySlot) -> Result<BoundHistory, Failure> {
+        let first = paging::number("first", slot.first.as_ref(), self.variables)?;
+        Ok(BoundHistory {
+            key: self.key(self.collection(slot.collection), &slot.by, None)?,
+            first: paging::page_size("first", first, self.limits)?,
+            before: self.version(slot.before.as_ref(), "before")?,
+        })
+    }
+}
