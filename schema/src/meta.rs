@@ -15,6 +15,8 @@ pub(crate) const DATABASE_ID_END: u32 = 1 << 30;
 pub(crate) const CREDENTIALS: u8 = 0x0b;
 pub(crate) const AUDIT: u8 = 0x0c;
 pub(crate) const REGISTRY: u8 = 0x0d;
+pub(crate) const EXPIRY: u8 = 0x12;
+pub(crate) const CATALOG_HISTORY: u8 = 0x18;
 
 /// An empty cell under the catalog key of a reserved id. Every snapshot has the versions of these cells in memory.
 #[derive(Clone, Copy)]

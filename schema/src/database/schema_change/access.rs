@@ -3,11 +3,11 @@
 use super::{Error, diff};
 use crate::auth::{self, audit};
 use crate::database::registry::Registration;
-use crate::{Abort, Catalog};
-use vivarium_consensus::{Node, Transaction};
+use crate::{Abort, Catalog, feature_level};
+use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
 
-/// Refuses any schema for a dropped database, and rules and accounts while a member would ignore them.
+/// Refuses any schema for a dropped database, and any directive that a member would ignore.
 pub(super) async fn check_applicable(
     (node, database): (&Node, DatabaseId),
     transaction: &mut Transaction,
@@ -20,6 +20,11 @@ pub(super) async fn check_applicable(
     Registration::new(database).check_live(transaction).map_err(refused)?;
     if target.has_rules() || target.account.is_some() {
         auth::require_level(node, transaction).await.map_err(refused)?;
+    }
+    if !target.buckets.is_empty() || target.collections.iter().any(|each| each.history.is_some() || each.ttl.is_some())
+    {
+        let reason = "Older releases ignore @history, @ttl and @bucket.";
+        feature_level::require(node, transaction, FeatureLevel::LIVE_DATA, reason).await.map_err(refused)?;
     }
     Ok(())
 }

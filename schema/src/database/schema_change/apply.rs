@@ -5,12 +5,12 @@
 
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
-use super::document_migrator::Migration;
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, resume};
 use super::transition;
 use super::validate::Validator;
 use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff};
+use crate::migrate::Migration;
 use crate::{Catalog, sdl};
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Node};
@@ -127,9 +127,10 @@ async fn try_apply(
             &mut transaction,
             database,
             &legacy.unwrap_or_else(|| transition::transitional(migration)),
-        );
+        )
+        .await?;
     } else {
-        catalog_store::put_catalog(&mut transaction, database, &target);
+        catalog_store::put_catalog(&mut transaction, database, &target).await?;
         access::audit_changes((node, database), &mut transaction, (&previous, &target), &options.actor)?;
         catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros());
     }

@@ -2,14 +2,15 @@
 //!
 //! All are in `Space::Meta`, the first three as JSON. The store defines the catalog's key ([`engine::catalog_key`]).
 
-use super::SchemaVersion;
-use super::document_migrator::Migration;
+use super::{SchemaVersion, catalog_history};
 use crate::Catalog;
 use crate::catalog::{Conversion, Owner};
+use crate::migrate::Migration;
+use crate::write::delete::link_sides;
 use crate::write::sequence_key;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::path::PathBuf;
-use vivarium_consensus::{Result, Transaction};
+use vivarium_consensus::{Result, Retention, Transaction};
 use vivarium_storage::engine::{self, Scan};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, Space, Version};
 
@@ -137,8 +138,20 @@ pub(super) fn put_resume_point(transaction: &mut Transaction, database: Database
     transaction.put(Space::Meta, resume_point_key(database), bytes);
 }
 
-pub(super) fn put_catalog(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog) {
+/// Puts a catalog into service with its retention, and archives the one that it replaces.
+pub(super) async fn put_catalog(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog) -> Result<()> {
+    catalog_history::archive(transaction, database).await?;
+    let sides = link_sides(catalog);
+    for collection in &catalog.collections {
+        // A restore also needs the links that only their other end declares.
+        let own = sides.iter().filter(|side| side.collection == collection.id);
+        let links = own.flat_map(|side| [side.links, side.inverse_links]);
+        let indexes = collection.indexes.iter().map(|index| index.id).chain(links).collect();
+        let retention = collection.history.map(|history| Retention { retain_micros: history.retain_micros, indexes });
+        transaction.set_retention(database, collection.id, retention)?;
+    }
     transaction.put(Space::Meta, engine::catalog_key(database), json(catalog));
+    Ok(())
 }
 
 /// Stores the pending change, or deletes it if no work remains. Resets the resume point.

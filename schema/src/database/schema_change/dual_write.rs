@@ -2,11 +2,11 @@
 //!
 //! Invariant: a record that the backfill has migrated stays migrated, whatever is written later.
 
-use super::document_migrator::Migration;
 use super::pairs::{self, LinkState};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use crate::catalog::{Catalog, Conversion, PendingCatalog};
 use crate::database::Database;
+use crate::migrate::Migration;
 use crate::{Abort, Failure};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::Transaction;

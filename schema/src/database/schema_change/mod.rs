@@ -5,11 +5,11 @@
 mod access;
 mod apply;
 mod backfill;
+mod catalog_history;
 mod catalog_store;
+mod checks;
 mod compatibility;
-mod convert;
 mod diff;
-mod document_migrator;
 mod dual_write;
 mod pairs;
 mod progress;
@@ -20,7 +20,9 @@ mod throttle;
 mod transition;
 mod validate;
 
+pub(super) use catalog_history::Archived;
 pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
+pub(super) use transition::{index_ids, tightened};
 
 use super::{Database, Error};
 use crate::{Catalog, sdl};

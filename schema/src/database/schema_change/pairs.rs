@@ -1,8 +1,8 @@
 //! Reads pairs of related records from references or links, for relations whose storage changes.
 
-use super::document_migrator::record_name;
 use super::record_migrator::InvalidDocument;
 use crate::catalog::{Catalog, Collection, Conversion, Pairs};
+use crate::migrate::record_name;
 use crate::view::relation_prefix;
 use crate::write::entries;
 use std::collections::BTreeSet;

@@ -1,8 +1,9 @@
 //! Migrates records and their index entries to the target catalog, for the backfill and for dual writes. Idempotent.
 
-use super::document_migrator::{DocumentMigrator, LostValues, Migration, record_name};
+use super::checks::Checks;
 use super::{pairs, transition};
 use crate::catalog::{Catalog, Collection, Conversion, Index};
+use crate::migrate::{DocumentMigrator, LostValues, Migration, record_name};
 use crate::write::{entries, sequence_key};
 use crate::{Code, Failure, compute};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,6 +66,7 @@ pub(super) struct RecordMigrator<'a> {
     pub(super) database: DatabaseId,
     migration: Migration<'a>,
     documents: DocumentMigrator<'a>,
+    checks: Checks<'a>,
 }
 
 /// Buffered writes of documents and index entries.
@@ -94,7 +96,12 @@ impl<'a> RecordMigrator<'a> {
         now_micros: i64,
         wanted: impl Fn(CollectionId) -> bool,
     ) -> RecordMigrator<'a> {
-        RecordMigrator { database, migration, documents: DocumentMigrator::new(migration, now_micros, wanted) }
+        RecordMigrator {
+            database,
+            migration,
+            documents: DocumentMigrator::new(migration, now_micros),
+            checks: Checks::new(migration.target, wanted),
+        }
     }
 
     /// Migrates records of one collection. Returns how many were rewritten or indexed.
@@ -231,6 +238,8 @@ impl<'a> RecordMigrator<'a> {
                 continue;
             };
             let document = self.documents.document(collection, *id, cell, references).map_err(InvalidDocument::data)?;
+            let result = Document::trusted(document.as_deref().unwrap_or(&cell.value));
+            self.checks.test(collection, *id, result).map_err(InvalidDocument::data)?;
             all.push(document.map(|document| self.with_previous_computed(collection, document)));
         }
         Ok(all)

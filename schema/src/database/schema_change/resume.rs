@@ -173,7 +173,8 @@ pub(in crate::database) async fn adopt(node: &Node, database: DatabaseId) -> Res
             return Ok(());
         }
         let pending = PendingCatalog { target: build.target, lossy: build.lossy };
-        catalog_store::put_catalog(&mut transaction, database, &Catalog { pending: Some(Box::new(pending)), ..served });
+        catalog_store::put_catalog(&mut transaction, database, &Catalog { pending: Some(Box::new(pending)), ..served })
+            .await?;
         match transaction.commit(CommitOptions::default(), deadline).await {
             // Another node was first, or this commit succeeded unconfirmed: read again.
             Err(NodeError::Conflict | NodeError::UnknownOutcome) => {}

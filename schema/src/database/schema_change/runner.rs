@@ -5,11 +5,11 @@
 use super::access;
 use super::backfill::{Backfill, BackfillError, Task, deadline};
 use super::catalog_store::{self, Build, PendingChange};
-use super::document_migrator::Migration;
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
 use super::{Error, compatibility, transition};
 use crate::catalog::{Catalog, Conversion};
+use crate::migrate::Migration;
 use vivarium_consensus::{CommitOptions, Consistency, Node, RetryTicket};
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
 
@@ -188,7 +188,7 @@ async fn switch_catalog(
         }
         catalog_store::carry_sequences(&mut transaction, database, &switch.catalog).await?;
         let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };
-        catalog_store::put_catalog(&mut transaction, database, &catalog);
+        catalog_store::put_catalog(&mut transaction, database, &catalog).await?;
         if history_version > 0 {
             catalog_store::put_history(&mut transaction, database, &switch.catalog, node.runtime().now_micros());
         }

@@ -1,14 +1,14 @@
 //! Derives from two catalogs which collections need migrating, what is dropped, and which catalog is served during the
 //! change or after a rollback.
 
-use super::document_migrator::Migration;
 use crate::Catalog;
 use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, PendingCatalog, TypeId};
+use crate::migrate::Migration;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, IndexId};
 
 /// The collections whose existing documents may be invalid under the target, or need rewriting.
-pub(super) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
+pub(in crate::database) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
     let mut embedded = BTreeMap::new();
     let is_tighter = |collection: &&Collection| {
         previous.collection(collection.id).is_some_and(|known| {
@@ -109,16 +109,16 @@ pub(super) fn dropped_indexes(previous: &Catalog, target: &Catalog) -> Vec<Index
 
 /// The IDs of all indexes and links of a catalog.
 fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
-    let mut owners = BTreeSet::new();
-    for collection in &catalog.collections {
-        owners.extend(collection.indexes.iter().map(|index| index.id));
-        for field in &collection.fields {
-            if let FieldKind::ManyToMany { links, inverse_links, .. } = field.kind {
-                owners.extend([links, inverse_links]);
-            }
-        }
-    }
-    owners
+    catalog.collections.iter().flat_map(index_ids).collect()
+}
+
+/// The IDs of a collection's indexes, and of both directions of its links.
+pub(in crate::database) fn index_ids(collection: &Collection) -> impl Iterator<Item = IndexId> {
+    let links = collection.fields.iter().filter_map(|field| match field.kind {
+        FieldKind::ManyToMany { links, inverse_links, .. } => Some([links, inverse_links]),
+        _ => None,
+    });
+    collection.indexes.iter().map(|index| index.id).chain(links.flatten())
 }
 
 /// The catalog served during the backfill: the previous one, with the target attached.

@@ -1,12 +1,12 @@
 //! Validates existing documents against the target catalog, without writing.
 
 use super::backfill::{BackfillError, deadline, occupied_range, records};
-use super::document_migrator::{LostValues, Migration};
 use super::progress::{ProgressReport, Step};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
 use crate::catalog::Collection;
 use crate::database::size;
+use crate::migrate::{LostValues, Migration};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Consistency, Node, Transaction};

@@ -64,6 +64,9 @@ async fn changes_that_an_outdated_member_would_corrupt_are_refused_until_it_is_g
     let (_cluster, database, outdated) = mixed_cluster().await;
     let before = stored_catalog(&database).await;
     let cases = [
+        ("@collection", r#"@collection @history(retain: "P1D")"#, "@history"),
+        ("}", r#"} type Lease @collection @ttl(field: "until") { id: ID! until: DateTime }"#, "@ttl"),
+        ("}", r#"} extend schema @bucket(name: "flags", to: [READ], role: "public")"#, "upgrade"),
         ("number: Int!", "number: String!", "convert"),
         ("parent: Note", "parent: [Note!]!", "convert"),
         ("number: Int!", "number: Int! @autoIncrement", "@autoIncrement"),
@@ -78,6 +81,8 @@ async fn changes_that_an_outdated_member_would_corrupt_are_refused_until_it_is_g
         assert!(expected.iter().all(|part| refusal.contains(part)), "{to}: {refusal}");
         assert_eq!(stored_catalog(&database).await, before);
     }
+    let put = answer(&database, r#"mutation { putKv(bucket: "b", key: "k", value: 1) { existed } }"#, json!({})).await;
+    assert_eq!(put["errors"][0]["extensions"]["code"], "PRECONDITION_FAILED", "{put}");
     database.node().remove_member(outdated, soon()).await.unwrap();
     until("no member is outdated", || async { database.node().outdated_members().await.unwrap().is_empty() }).await;
     apply(&database, &NOTES.replace("number: Int!", "number: String! @unique")).await.unwrap();

@@ -43,7 +43,17 @@ pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String
             );
         }
     }
+    changes.extend(buckets("Closes", previous, next).chain(buckets("Opens", next, previous)));
     changes
+}
+
+/// The bucket rules of `catalog` that `other` lacks.
+fn buckets(verb: &str, catalog: &Catalog, other: &Catalog) -> impl Iterator<Item = (String, String)> {
+    catalog.buckets.iter().filter(|each| !other.buckets.contains(each)).flat_map(move |each| {
+        let keys = each.owner.as_ref().map(|owner| format!(" This concerns the keys of {owner}.")).unwrap_or_default();
+        let sentences = describe(verb, &Grant::of("", None, std::slice::from_ref(&each.rule)), &[]);
+        sentences.into_iter().map(move |sentence| (format!("bucket {}", each.bucket), sentence + &keys))
+    })
 }
 
 fn compare(field: Option<&str>, before: &[Rule], after: &[Rule]) -> impl Iterator<Item = String> + use<> {

@@ -5,8 +5,8 @@
 
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, TypeId};
-use crate::database::schema_change::document_migrator::LostValues;
 use crate::database::{Size, size};
+use crate::migrate::LostValues;
 use crate::view::relation_prefix;
 use crate::{Catalog, compute};
 use std::collections::BTreeMap;

@@ -5,6 +5,7 @@ mod effect;
 mod fields;
 mod relations;
 mod renames;
+mod retention;
 
 pub(super) use effect::describe;
 
@@ -124,6 +125,8 @@ impl Differ<'_> {
         self.fields(before, after);
         self.indexes(known, collection);
         self.checks(before, after);
+        self.history(known, collection);
+        self.ttl(known, collection);
     }
 
     fn operations(&mut self, known: &Collection, collection: &Collection) {

@@ -1,82 +1,63 @@
-//! Migrates one document to the target catalog: converts values, fills defaults, computes fields and validates the
-//! result.
+//! Migrates one document to the target catalog: converts values, fills defaults, and computes fields.
 
 use super::convert;
 use crate::catalog::{Catalog, Collection, Conversion, Default, EnumType, Field, FieldKind, Owner, Scalar, TypeId};
-use crate::filter::CompiledCheck;
 use crate::{GlobalId, Input, compute, scalar};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use vivarium_consensus::Transaction;
 use vivarium_storage::value::RecordRef;
-use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef, runtime};
+use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef, runtime};
 
 /// The source and target of a migration.
 #[derive(Clone, Copy)]
-pub(super) struct Migration<'a> {
-    pub(super) previous: &'a Catalog,
+pub(crate) struct Migration<'a> {
+    pub(crate) previous: &'a Catalog,
     /// With its conversions.
-    pub(super) target: &'a Catalog,
+    pub(crate) target: &'a Catalog,
     /// Values that do not fit become null.
-    pub(super) lossy: bool,
+    pub(crate) lossy: bool,
 }
 
 /// Migrates documents to one target catalog.
-pub(super) struct DocumentMigrator<'a> {
+pub(crate) struct DocumentMigrator<'a> {
     previous: &'a Catalog,
     catalog: &'a Catalog,
     lossy: bool,
+    /// A lossy conversion may also leave a required field null.
+    nulls_required: bool,
     /// For `@default(now: true)`.
     now_micros: i64,
-    collections: BTreeMap<CollectionId, Vec<CompiledCheck>>,
-    embedded: BTreeMap<TypeId, Vec<CompiledCheck>>,
     lost: Mutex<LostValues>,
 }
 
 /// The number of values that a forced change discarded, per field of the previous catalog.
-pub(super) type LostValues = BTreeMap<(Owner, FieldId), u64>;
+pub(crate) type LostValues = BTreeMap<(Owner, FieldId), u64>;
 
 /// When a document was last written: what a new `@updatedAt` starts with.
 type WrittenMicros = i64;
 
 impl<'a> DocumentMigrator<'a> {
-    /// Prepares only the `wanted` collections, because compiling checks is expensive.
-    pub(super) fn new(
-        migration: Migration<'a>,
-        now_micros: i64,
-        wanted: impl Fn(CollectionId) -> bool,
-    ) -> DocumentMigrator<'a> {
+    pub(crate) fn new(migration: Migration<'a>, now_micros: i64) -> DocumentMigrator<'a> {
         let catalog = migration.target;
-        let compiled = "checks were compiled when the schema was declared";
-        let collections = catalog.collections.iter().filter(|collection| wanted(collection.id)).map(|collection| {
-            let checks = collection
-                .checks
-                .iter()
-                .map(|check| CompiledCheck::compile(catalog, collection, check).expect(compiled));
-            (collection.id, checks.collect())
-        });
-        let embedded = catalog.embedded.iter().map(|embedded| {
-            let checks = embedded.checks.iter();
-            (
-                embedded.id,
-                checks
-                    .map(|check| CompiledCheck::compile_embedded(catalog, embedded, check).expect(compiled))
-                    .collect(),
-            )
-        });
         DocumentMigrator {
             previous: migration.previous,
             catalog,
             lossy: migration.lossy,
+            nulls_required: false,
             now_micros,
-            collections: collections.collect(),
-            embedded: embedded.collect(),
             lost: Mutex::default(),
         }
     }
 
+    /// A migrator for [`DocumentMigrator::old_document`].
+    pub(super) fn lenient(previous: &'a Catalog, target: &'a Catalog, now_micros: i64) -> DocumentMigrator<'a> {
+        let migration = Migration { previous, target, lossy: true };
+        DocumentMigrator { nulls_required: true, ..DocumentMigrator::new(migration, now_micros) }
+    }
+
     /// The values discarded so far.
-    pub(super) fn lost(self) -> LostValues {
+    pub(crate) fn lost(self) -> LostValues {
         self.lost.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -84,7 +65,7 @@ impl<'a> DocumentMigrator<'a> {
     ///
     /// # Errors
     /// A sentence that names the record and what is wrong with it.
-    pub(super) fn document(
+    pub(crate) fn document(
         &self,
         collection: &Collection,
         id: DocumentId,
@@ -121,10 +102,22 @@ impl<'a> DocumentMigrator<'a> {
         if let Some(bytes) = self.changed(filled, cell, computed).map_err(named)? {
             replaced = Some(bytes);
         }
-        let document = replaced.as_deref().map_or(stored, Document::trusted);
-        let seen = compute::read(collection, document);
-        self.checks(collection, seen.as_deref().map_or(document, Document::trusted)).map_err(named)?;
         Ok(replaced)
+    }
+
+    /// Migrates an old version of a document, which no schema change has validated: values that do not fit become null.
+    pub(super) fn old_document(&self, collection: &Collection, cell: &Cell) -> Result<Option<Vec<u8>>, String> {
+        let stored = Document::trusted(&cell.value);
+        let converted = self.changed(stored, cell, self.converted(collection, stored)?)?;
+        let document = converted.as_deref().map_or(stored, Document::trusted);
+        let replacement = |field: &Field| {
+            let value = self.field(field, document.field(field.id), runtime::micros(cell.version));
+            Some((field.id, value.unwrap_or(Some(Value::Null))?))
+        };
+        let filled =
+            self.changed(document, cell, collection.fields.iter().filter_map(replacement).collect())?.or(converted);
+        let document = filled.as_deref().map_or(stored, Document::trusted);
+        Ok(self.changed(document, cell, compute::stored(collection, document).unwrap_or_default())?.or(filled))
     }
 
     /// The error for a required relation that replaces a field whose values cannot become references.
@@ -211,7 +204,9 @@ impl<'a> DocumentMigrator<'a> {
                 Err(problem) => {
                     let forced =
                         self.lossy.then(|| convert::forced((self.previous, old), (self.catalog, new), held(*from)));
-                    let Some(forced) = forced.filter(|forced| !(new.required && forced.is_null())) else {
+                    let Some(forced) =
+                        forced.filter(|forced| self.nulls_required || !(new.required && forced.is_null()))
+                    else {
                         return Err(format!("holds a value in {} that does not fit: {problem}", old.name));
                     };
                     runtime::sometimes("a value that does not fit another type becomes null");
@@ -378,45 +373,6 @@ impl<'a> DocumentMigrator<'a> {
             _ => None,
         }
     }
-
-    fn checks(&self, collection: &Collection, document: Document<'_>) -> Result<(), String> {
-        let compiled = collection.checks.iter().zip(&self.collections[&collection.id]);
-        for (check, compiled) in compiled {
-            if !compiled.holds(document) {
-                return Err(broken(
-                    &collection.name,
-                    check.message.as_deref(),
-                    check.field.and_then(|id| collection.field(id)),
-                ));
-            }
-        }
-        collection.fields.iter().try_for_each(|field| match field.kind {
-            FieldKind::Embedded(id) => self.embedded_checks(id, document.field(field.id)),
-            _ => Ok(()),
-        })
-    }
-
-    fn embedded_checks(&self, id: TypeId, value: ValueRef<'_>) -> Result<(), String> {
-        let record = match value {
-            ValueRef::Record(record) => record,
-            ValueRef::List(items) => return items.iter().try_for_each(|item| self.embedded_checks(id, item)),
-            _ => return Ok(()),
-        };
-        let Some(embedded) = self.catalog.embedded(id) else { return Ok(()) };
-        for (check, compiled) in embedded.checks.iter().zip(&self.embedded[&id]) {
-            if !compiled.holds_in(record) {
-                return Err(broken(
-                    &embedded.name,
-                    check.message.as_deref(),
-                    check.field.and_then(|id| embedded.field(id)),
-                ));
-            }
-        }
-        embedded.fields.iter().try_for_each(|field| match field.kind {
-            FieldKind::Embedded(inner) => self.embedded_checks(inner, record.field(field.id)),
-            _ => Ok(()),
-        })
-    }
 }
 
 /// An embedded value with other values in some of its fields.
@@ -438,14 +394,6 @@ fn is_identical(held: ValueRef<'_>, value: &Value) -> bool {
 const MICROS_A_DAY: i64 = 24 * 60 * 60 * 1_000_000;
 
 /// `Customer AAAAA...`: a record's name in messages.
-pub(super) fn record_name(collection: &Collection, id: DocumentId) -> String {
+pub(crate) fn record_name(collection: &Collection, id: DocumentId) -> String {
     format!("{} {}", collection.name, GlobalId { collection: collection.id, document: id })
-}
-
-fn broken(owner: &str, message: Option<&str>, field: Option<&Field>) -> String {
-    let of = field.map_or_else(|| owner.to_owned(), |field| format!("{owner}.{}", field.name));
-    match message {
-        Some(message) => format!("breaks a @check of {of}: {message}"),
-        None => format!("breaks a @check of {of}."),
-    }
 }

@@ -1,0 +1,65 @@
+//! The catalogs that were served before today's, kept as long as any record of their time can be read.
+//!
+//! `[18][database][version]` holds the catalog that was served from that version up to the version of the cell itself. Older
+//! releases write no such cell, which leaves a gap that readers detect.
+
+use crate::Catalog;
+use crate::meta::{self, CATALOG_HISTORY};
+use std::ops::Range;
+use vivarium_consensus::{Result, Transaction};
+use vivarium_storage::engine::{Scan, catalog_key};
+use vivarium_storage::key::successor;
+use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, Space, Version};
+
+/// Obsolete catalogs that one schema change deletes. It adds one.
+const PRUNED_MAX: usize = 16;
+
+/// A catalog that was replaced.
+pub(in crate::database) struct Archived {
+    pub(in crate::database) served: Range<Version>,
+    cell: Cell,
+}
+
+impl Archived {
+    /// The catalog that was served at `version`, unless it is today's or was not kept.
+    pub(in crate::database) async fn at(
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        version: Version,
+    ) -> Result<Option<Archived>> {
+        let range = KeyRange { end: successor(&key(database, version)), ..all(database) };
+        let row = transaction.scan_rows(Space::Meta, &Scan { range, reverse: true, limit: 1 }).await?.pop();
+        Ok(row.and_then(|(key, cell)| {
+            let served = Version(u64::from_be_bytes(*key.last_chunk()?))..cell.version;
+            served.contains(&version).then_some(Archived { served, cell })
+        }))
+    }
+
+    pub(in crate::database) fn catalog(&self) -> Result<Catalog> {
+        meta::decode(&self.cell.value)
+    }
+}
+
+/// Keeps the catalog that the transaction is about to replace, and deletes obsolete ones.
+pub(super) async fn archive(transaction: &mut Transaction, database: DatabaseId) -> Result<()> {
+    let oldest = transaction.oldest_database_version(database);
+    let scan = Scan { range: all(database), reverse: false, limit: PRUNED_MAX };
+    for (key, cell) in transaction.scan_rows(Space::Meta, &scan).await? {
+        if cell.version <= oldest {
+            transaction.delete(Space::Meta, Key::from(&*key));
+        }
+    }
+    match transaction.get_stored(Space::Meta, &[catalog_key(database)]).await?.pop().flatten() {
+        Some(served) => transaction.put(Space::Meta, key(database, served.version), served.value.to_vec()),
+        None => meta::put(transaction, key(database, Version(0)), &Catalog::default()),
+    }
+    Ok(())
+}
+
+fn key(database: DatabaseId, from: Version) -> Key {
+    meta::key(CATALOG_HISTORY, database, &from.0.to_be_bytes())
+}
+
+fn all(database: DatabaseId) -> KeyRange {
+    KeyRange::prefix(&meta::key(CATALOG_HISTORY, database, &[]))
+}

@@ -1,0 +1,19 @@
+//! Guards data that the members of an older release would not understand.
+
+use crate::suggest::upgrade_advice;
+use crate::{Abort, Code, Failure};
+use vivarium_consensus::{FeatureLevel, Node, Transaction};
+
+/// Fails with `reason` while a member is below `level`. Once the transaction commits, no such node can join.
+pub(crate) async fn require(
+    node: &Node,
+    transaction: &mut Transaction,
+    level: FeatureLevel,
+    reason: &str,
+) -> Result<(), Abort> {
+    let outdated = node.members_below(level).await?;
+    if outdated.is_empty() {
+        return Ok(transaction.require_level(level)?);
+    }
+    Err(Failure::new(Code::PreconditionFailed, format!("{reason} {}", upgrade_advice(&outdated))).into())
+}
