@@ -1,0 +1,15 @@
+//! Key-value buckets: JSON values under text keys, read and written in the same transactions as records.
+//!
+//! A bucket exists while it has keys. Pairs have no history, so they can be read only at a snapshot's newest version.
+
+mod access;
+pub(crate) mod layout;
+mod operation;
+mod read;
+mod validate;
+mod write;
+
+pub use operation::{Change, Condition, Entry, List, Operation, Outcome, Page, Request, Response, Write, Written};
+pub(crate) use read::{get, list};
+pub use validate::{BUCKET_BYTES_MAX, KEY_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX, VALUE_BYTES_MAX, check_bucket, parse_ttl};
+pub(crate) use write::write;

@@ -1,0 +1,107 @@
+//! Reading pairs by key and by prefix, without those behind the expiry horizon.
+
+use super::{Entry, List, Page, access, layout, validate};
+use crate::catalog::AccessOperation;
+use crate::view::{Expiring, UNCOMMITTED, View};
+use crate::{Abort, Code, Failure};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::key::successor;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{Key, KeyRange};
+
+/// A page ends once its values have this size.
+const PAGE_BYTES_MAX: usize = 8 << 20;
+/// Pairs that are read at once: each may have a megabyte.
+const BATCH: usize = 32;
+
+/// The entry under a key.
+///
+/// # Errors
+/// `BAD_USER_INPUT`, `FORBIDDEN`; those of the transaction.
+pub(crate) async fn get(view: &mut View<'_>, bucket: &str, key: &str) -> Result<Option<Entry>, Abort> {
+    let pair = locate(view, bucket, key)?;
+    access::require(view, bucket, &pair, &[AccessOperation::Read])?;
+    match stored(view, &pair).await? {
+        Some(entry) if !is_expired(view, &entry).await? => Ok(Some(entry)),
+        _ => Ok(None),
+    }
+}
+
+/// A page of the entries that the caller may read.
+///
+/// # Errors
+/// As [`get`]; `PAGE_TOO_LARGE`.
+pub(crate) async fn list(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Page, Abort> {
+    let (mut page, mut bytes) = (Page::default(), 0);
+    for range in ranges(view, bucket, list)? {
+        let mut scan = Scan { range, reverse: false, limit: 0 };
+        while !scan.range.is_empty() {
+            scan.limit = BATCH.min(list.first + 1 - page.entries.len());
+            let rows = view.scan_kv(&scan).await?;
+            for (pair, cell) in &rows {
+                let entry = layout::entry(pair, cell)?;
+                if is_expired(view, &entry).await? {
+                    continue;
+                }
+                if page.entries.len() == list.first || bytes >= PAGE_BYTES_MAX {
+                    return Ok(Page { has_more: true, ..page });
+                }
+                bytes += entry.value.len();
+                page.entries.push(entry);
+            }
+            let Some((last, _)) = rows.last().filter(|_| rows.len() == scan.limit) else { break };
+            scan.range.start = successor(last);
+        }
+    }
+    Ok(page)
+}
+
+/// Validates a bucket and a key, and returns the key of their pair.
+pub(super) fn locate(view: &mut View<'_>, bucket: &str, key: &str) -> Result<Key, Failure> {
+    check_readable(view, bucket)?;
+    validate::check_key(key)?;
+    Ok(layout::pair_key(view.database(), bucket, key))
+}
+
+/// The entry of a pair, even if it has expired.
+pub(super) async fn stored(view: &mut View<'_>, pair: &Key) -> Result<Option<Entry>, Abort> {
+    let cell = view.get_kv(pair).await?;
+    Ok(cell.map(|cell| layout::entry(pair, &cell)).transpose()?)
+}
+
+pub(super) async fn is_expired(view: &mut View<'_>, entry: &Entry) -> Result<bool, Abort> {
+    let may_be = entry.expires_at.is_some() && entry.version != UNCOMMITTED;
+    Ok(may_be && view.horizons().await?.hides(Expiring::Buckets, entry.expires_at))
+}
+
+fn check_readable(view: &mut View<'_>, bucket: &str) -> Result<(), Failure> {
+    if view.is_historical() {
+        let message = "Buckets keep no history: read them without @asOf or a SNAPSHOT cursor.";
+        return Err(Failure::new(Code::BadUserInput, message));
+    }
+    validate::check_bucket(bucket)
+}
+
+/// The parts of the requested range that the caller may read, ascending.
+fn ranges(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Vec<KeyRange>, Failure> {
+    check_readable(view, bucket)?;
+    validate::check_length("prefix", &list.prefix)?;
+    validate::check_page(list.first)?;
+    let mut wanted = KeyRange::prefix(&layout::pair_key(view.database(), bucket, &list.prefix));
+    if list.prefix.is_empty() && mutant("kv-02") {
+        wanted.end = KeyRange::prefix(&view.database().0.to_be_bytes()).end;
+    }
+    if let Some(after) = &list.after {
+        validate::check_length("after", after)?;
+        wanted.start = wanted.start.max(successor(&layout::pair_key(view.database(), bucket, after)));
+    }
+    let clip = |range: KeyRange| KeyRange {
+        start: range.start.max(wanted.start.clone()),
+        end: range.end.min(wanted.end.clone()),
+    };
+    match access::ranges(view, bucket, AccessOperation::Read) {
+        None => Ok(vec![wanted]),
+        Some(permitted) if permitted.is_empty() => Err(access::forbidden(bucket, "any key", &[AccessOperation::Read])),
+        Some(permitted) => Ok(permitted.into_iter().map(clip).collect()),
+    }
+}
