@@ -13,12 +13,15 @@ pub mod database;
 mod enum_value;
 mod error;
 pub mod execute;
+mod feature_level;
 mod field_path;
 pub mod filter;
 mod global_id;
 mod input;
 mod input_path;
+pub mod kv;
 mod meta;
+mod migrate;
 pub mod plan;
 pub mod query;
 mod record_key;
@@ -32,7 +35,9 @@ pub mod write;
 
 pub use auth::Session;
 pub use catalog::Catalog;
-pub use database::{Database, Explain, Request, Response, Timing};
+pub use database::{
+    Database, EndReason, Explain, LiveMetrics, Message, Request, Response, Subscription, SubscriptionEnd, Timing,
+};
 pub use error::{Abort, Code, Failure, PathItem};
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};

@@ -8,9 +8,11 @@ use super::credential::{Credential, Verifier, user_principal};
 use super::session::admin_principal;
 use super::user::Directory;
 use super::{Claim, Digest, Identity, Jwt, Origin, Refusal, Session, Token, TokenKind, ViewAs};
-use crate::access::Principal;
+use crate::access::{ADMIN, MONITOR, PUBLIC, Principal, USER};
 use crate::cache::{BoundedCache, bounded_cache};
+use crate::catalog::{Catalog, FieldKind};
 use crate::meta::{CLUSTER, Marker};
+use crate::suggest::did_you_mean;
 use crate::{Abort, Code, Failure, GlobalId};
 use quick_cache::Weighter;
 use std::sync::Arc;
@@ -71,10 +73,10 @@ impl Authenticator {
         transaction: &mut Transaction,
     ) -> Result<Identity, Refusal> {
         let open = matches!(session.claim, Claim::Development(_)) || !Marker::Closed.is_set(transaction);
-        let mut verified_user = None;
+        let (mut verified_user, mut fresh_until) = (None, None);
         let mut verify = |bearer| {
             let credential = self.verify(bearer, directory, transaction)?;
-            verified_user = credential.user;
+            (verified_user, fresh_until) = (credential.user, Some(credential.fresh_until));
             Ok::<_, Refusal>((credential.principal.clone(), credential.owner == CLUSTER))
         };
         let (principal, cluster_wide) = match &session.claim {
@@ -97,7 +99,15 @@ impl Authenticator {
             (Some(id), _) => directory.by_id(transaction, id)?.map(|user| user.cell.version),
             (None, _) => None,
         };
-        Ok(Identity { principal, cluster_wide, open, accounts: directory.has_passwords(), user, user_version })
+        Ok(Identity {
+            principal,
+            cluster_wide,
+            open,
+            accounts: directory.has_passwords(),
+            user,
+            user_version,
+            fresh_until,
+        })
     }
 
     fn while_open(&self, origin: Origin, directory: Directory<'_>, transaction: &mut Transaction) -> Caller {
@@ -156,10 +166,26 @@ fn impersonate(
     let principal = match target {
         ViewAs::User(name) => user_principal(&directory.find(transaction, name)?),
         ViewAs::Roles(roles) => {
+            roles.iter().try_for_each(|role| check_role(directory.catalog, role))?;
             let name = format!("role={}", Vec::from_iter(roles.iter().map(String::as_str)).join(","));
             Principal { roles: roles.clone(), name, ..Principal::default() }
         }
     };
     let name = format!("{} as {}", super::audit::actor(&caller.name), principal.name);
     Ok(Principal { name, ..principal })
+}
+
+/// Refuses a role that the schema does not know, since a typo would silently show what `public` sees.
+fn check_role(catalog: &Catalog, role: &str) -> Result<(), Failure> {
+    let account_roles = || match catalog.users()?.field(catalog.account?.role?)?.kind {
+        FieldKind::Enum(id) => Some(&catalog.enum_type(id)?.values),
+        _ => None,
+    };
+    let stored = account_roles().into_iter().flatten().map(|value| &value.name);
+    let declared = catalog.rules().flat_map(|rule| &rule.roles).chain(stored).map(String::as_str);
+    let known: Vec<&str> = declared.chain([ADMIN, MONITOR, USER, PUBLIC]).collect();
+    if known.contains(&role) {
+        return Ok(());
+    }
+    Err(Failure::new(Code::BadUserInput, format!("The schema has no role {role:?}.{}", did_you_mean(role, known))))
 }

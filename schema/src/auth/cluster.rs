@@ -1,8 +1,7 @@
 //! What access control needs of the cluster: a release that enforces it on every member, and a shared key for cursors.
 
 use super::cells::CellKind;
-use crate::suggest::upgrade_advice;
-use crate::{Abort, Code, Failure, meta};
+use crate::{Abort, feature_level, meta};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::Runtime;
@@ -31,13 +30,6 @@ pub(crate) fn create_cursor_key(
 
 /// Fails while a member runs a release without access control. Once the transaction commits, no such node can join.
 pub(crate) async fn require_level(node: &Node, transaction: &mut Transaction) -> Result<(), Abort> {
-    let outdated = node.members_below(FeatureLevel::ACCESS_CONTROL).await?;
-    if outdated.is_empty() {
-        return Ok(transaction.require_level(FeatureLevel::ACCESS_CONTROL)?);
-    }
-    let message = format!(
-        "Older releases ignore keys, accounts, access rules and further databases. {}",
-        upgrade_advice(&outdated)
-    );
-    Err(Failure::new(Code::PreconditionFailed, message).into())
+    let reason = "Older releases ignore keys, accounts, access rules and further databases.";
+    feature_level::require(node, transaction, FeatureLevel::ACCESS_CONTROL, reason).await
 }

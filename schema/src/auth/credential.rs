@@ -30,7 +30,7 @@ pub(super) struct Credential {
     revocation: Version,
     schema: u32,
     /// When to verify again: at the expiry, or when another day's use has to be recorded.
-    fresh_until: u64,
+    pub fresh_until: u64,
 }
 
 /// One verification.

@@ -20,6 +20,8 @@ pub struct Identity {
     pub user: Option<GlobalId>,
     /// The commit that last wrote that record.
     pub(crate) user_version: Option<Version>,
+    /// When the credential has to be verified again, in microseconds: at its expiry, or earlier.
+    pub(crate) fresh_until: Option<u64>,
 }
 
 /// What an API key or an audit log belongs to.

@@ -6,6 +6,8 @@ use super::fingerprint::{Fingerprint, hash};
 use super::{Database, schema_change};
 use crate::access::{Arguments, Principal, Roles, all_roles};
 use crate::auth::Identity;
+use crate::migrate::Upgrades;
+use crate::plan::Limits;
 use crate::query::Signature;
 use crate::view::{Policy, Record, View};
 use crate::{Abort, Catalog, Failure, Session, auth};
@@ -16,18 +18,33 @@ use std::sync::{Arc, Weak};
 
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::Instant;
+use vivarium_storage::runtime::{Instant, mutant};
 
 /// Retries of one request after a catalog change or a reopened node.
 pub(super) const CHANGES_MAX: usize = 5;
 
 /// What a caller may name and do under one catalog.
+#[derive(Clone)]
 pub(super) struct Authorization {
     pub(super) schema: Arc<CompiledSchema>,
     pub(super) api: Arc<CompiledApi>,
     pub(super) principal: Arc<Principal>,
     /// `None` for an admin.
     restriction: Option<Arc<Restriction>>,
+    /// When the credential has to be verified again, in microseconds.
+    pub(super) fresh_until: Option<u64>,
+    /// For an operation that reads documents of earlier schemas.
+    pub(super) upgrades: Option<Arc<Upgrades>>,
+    /// `@asOf`.
+    pub(super) as_of: Option<Version>,
+}
+
+/// Callers with equal rights get equal answers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rights {
+    pub(super) schema: Version,
+    /// `None` for an admin.
+    pub(super) policy: Option<Fingerprint>,
 }
 
 /// The policy of a caller other than an admin, with what it was derived from.
@@ -39,6 +56,9 @@ pub(super) struct Restriction {
     policy: Policy,
     /// Of the caller's identity, roles and values.
     fingerprint: Fingerprint,
+    /// Of its roles and values alone.
+    policy_fingerprint: Fingerprint,
+    roles: Roles,
 }
 
 /// Signs the versions in one caller's cursors, so that it can read only snapshots that it has read before, with the same rights.
@@ -98,9 +118,14 @@ impl Database {
         session: &Session,
         transaction: &mut Transaction,
     ) -> Result<Authorization, Abort> {
-        let Identity { principal, user_version, .. } = self.authenticate(session, &schema.catalog, transaction)?;
+        let Identity { principal, user_version, fresh_until, .. } =
+            self.authenticate(session, &schema.catalog, transaction)?;
         if principal.is_admin() {
-            return Ok(Authorization { api: schema.admin_api.clone(), schema, principal, restriction: None });
+            return Ok(Authorization::new(schema.admin_api.clone(), schema, principal, None, fresh_until));
+        }
+        if schema.catalog.account.is_some_and(|account| schema.catalog.may_expire(account.collection)) {
+            // Refuses a user whose record has expired and is not deleted yet.
+            Box::pin(self.user_record(&schema.catalog, &principal, transaction)).await?;
         }
         let is_current = |cached: &Arc<Restriction>| {
             (Arc::ptr_eq(&cached.principal, &principal) || cached.principal == principal)
@@ -109,21 +134,21 @@ impl Database {
         };
         let cached = schema.callers.get(&principal.name).filter(is_current);
         if let Some(api) = cached.as_ref().and_then(|cached| cached.api.upgrade()) {
-            return Ok(Authorization { schema, api, principal, restriction: cached });
+            return Ok(Authorization::new(api, schema, principal, cached, fresh_until));
         }
         let user = Box::pin(self.user_record(&schema.catalog, &principal, transaction)).await?;
         let (api, mut restriction) = self.restrict(&schema, principal.clone(), user.as_ref());
         restriction.policy.diagnostics = session.diagnostics;
         let restriction = Arc::new(restriction);
         schema.callers.insert(principal.name.clone(), restriction.clone());
-        Ok(Authorization { schema, api, principal, restriction: Some(restriction) })
+        Ok(Authorization::new(api, schema, principal, Some(restriction), fresh_until))
     }
 
     /// Authorizes a user whose record is about to be created.
     pub(super) fn authorize_sign_up(&self, schema: Arc<CompiledSchema>, principal: Arc<Principal>) -> Authorization {
         let (api, mut restriction) = self.restrict(&schema, principal.clone(), None);
         restriction.policy.signs_up = true;
-        Authorization { schema, api, principal, restriction: Some(Arc::new(restriction)) }
+        Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
     fn restrict(
@@ -135,15 +160,19 @@ impl Database {
         let (catalog, document) = (&schema.catalog, user.map(Record::document));
         let roles = Roles::new(catalog, all_roles(catalog, &principal, document));
         let arguments = Arguments::of(catalog, &roles.parameters(catalog), &principal, document);
-        let rights =
-            postcard::to_stdvec(&(&principal.name, &roles, &arguments)).expect("plain inputs can be serialized");
+        let fingerprint_with = |name: &str| {
+            let rights = postcard::to_stdvec(&(name, &roles, &arguments)).expect("plain inputs can be serialized");
+            hash([rights.as_slice()].into_iter())
+        };
         let api = schema.role_api(&roles, &self.inner.limits);
         let restriction = Restriction {
+            fingerprint: fingerprint_with(&principal.name),
+            policy_fingerprint: fingerprint_with(""),
             principal,
             user_version: user.map(Record::version),
             api: Arc::downgrade(&api),
-            policy: Policy::new(catalog.clone(), roles, arguments),
-            fingerprint: hash([rights.as_slice()].into_iter()),
+            policy: Policy::new(catalog.clone(), roles.clone(), arguments),
+            roles,
         };
         (api, restriction)
     }
@@ -162,8 +191,41 @@ impl Database {
 }
 
 impl Authorization {
+    fn new(
+        api: Arc<CompiledApi>,
+        schema: Arc<CompiledSchema>,
+        principal: Arc<Principal>,
+        restriction: Option<Arc<Restriction>>,
+        fresh_until: Option<u64>,
+    ) -> Authorization {
+        Authorization { schema, api, principal, restriction, fresh_until, upgrades: None, as_of: None }
+    }
+
     pub(super) fn policy(&self) -> Option<&Policy> {
         self.restriction.as_ref().map(|restriction| &restriction.policy)
+    }
+
+    /// The policy under which the operation's records are read.
+    pub(super) fn planner_policy(&self) -> Option<&Policy> {
+        self.policy().map(|policy| if self.as_of.is_some() && !mutant("acc-30") { policy.past() } else { policy })
+    }
+
+    pub(super) fn rights(&self) -> Rights {
+        Rights { schema: self.schema.version, policy: self.restriction.as_ref().map(|each| each.policy_fingerprint) }
+    }
+
+    /// The commit that last wrote the caller's user record.
+    pub(super) fn user_version(&self) -> Option<Version> {
+        self.restriction.as_ref()?.user_version
+    }
+
+    /// Makes the operation read as of `version`, with the API of the schema that was chosen for it.
+    pub(super) fn move_to(&mut self, version: Version, limits: &Limits) {
+        self.as_of = Some(version);
+        self.api = match &self.restriction {
+            Some(restriction) => self.schema.role_api(&restriction.roles, limits),
+            None => self.schema.admin_api.clone(),
+        };
     }
 
     /// Whether the caller gets plans, warnings and timings.
@@ -179,7 +241,9 @@ impl Authorization {
 
     /// The database as this caller sees it.
     pub(super) fn view<'a>(&'a self, database: &'a Database, transaction: &'a mut Transaction) -> View<'a> {
-        View::new(database.node(), database.id(), &self.schema.catalog, transaction).restricted(self.policy())
+        View::new(database.node(), database.id(), &self.schema.catalog, transaction)
+            .restricted(self.policy())
+            .upgrading(self.upgrades.as_deref())
     }
 
     /// Migrates the caller's writes to a pending schema. The reason of a refusal may quote hidden records.

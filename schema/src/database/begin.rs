@@ -6,6 +6,7 @@
 use super::Database;
 use super::authorize::CHANGES_MAX;
 use super::freshness::Freshness;
+use super::past::begin_as_of;
 use super::prepared_operation::PreparedOperation;
 use super::request::{Request, Response};
 use super::response;
@@ -16,12 +17,12 @@ use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// How long after its revocation a credential can still make stale reads.
-const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
+pub(super) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 /// How long a node waits for a version that a client names, before it asks the leader whether that version exists.
 const VERSION_WAIT: Duration = Duration::from_millis(100);
 
 type Prepared = Result<PreparedOperation, Vec<Failure>>;
-type Begun = Result<(PreparedOperation, Transaction), Vec<Failure>>;
+pub(super) type Begun = Result<(PreparedOperation, Transaction), Vec<Failure>>;
 
 /// Prepares the operation for the catalog and the caller of the snapshot that it will read.
 pub(super) async fn begin(
@@ -31,8 +32,14 @@ pub(super) async fn begin(
     deadline: Instant,
 ) -> Result<(PreparedOperation, Transaction), Response> {
     let (start, mut changes) = (Start { database, request, session, deadline }, 0);
+    let as_of = request.as_of(database.inner.limits.tokens_max);
+    let as_of = as_of.map_err(|failure| response::refused(request, false, vec![failure]))?;
     loop {
-        match start.attempt().await {
+        let attempt = match as_of {
+            Some(version) => Box::pin(begin_as_of(database, (request, session), version, deadline)).await,
+            None => start.attempt().await,
+        };
+        match attempt {
             Ok(Ok(begun)) => return Ok(begun),
             Ok(Err(failures)) => return Err(response::refused(request, is_mutation(&request.query), failures)),
             Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
@@ -63,7 +70,9 @@ impl Start<'_> {
         };
         let consistency = match drafted {
             // A mutation can start on a stale snapshot, because the leader validates its reads at commit.
-            Ok(ready) if ready.plan.mutation && !self.may_skip_commit(&ready) => return Ok(Ok((ready, local))),
+            Ok(ready) if ready.plan.mutation && !ready.plan.reads_past && !self.may_skip_commit(&ready) => {
+                return Ok(Ok((ready, local)));
+            }
             Ok(ref ready) if !ready.plan.mutation => self.consistency(ready),
             _ => Consistency::Strong,
         };
@@ -78,6 +87,12 @@ impl Start<'_> {
             Ok(ready) if ready.plan.mutation => Box::pin(self.confirm(Some(ready), &mut transaction)).await?,
             drafted if transaction.version() == drafted_at => drafted,
             drafted => Box::pin(self.confirm(drafted.ok(), &mut transaction)).await?,
+        };
+        let prepared = match prepared {
+            Ok(ready) if ready.plan.reads_past => {
+                Ok(Box::pin(ready.with_history(self.database, self.request, &mut transaction)).await?)
+            }
+            prepared => prepared,
         };
         Ok(match prepared {
             Ok(ready) if ready.bound.keeps_version => Ok(Box::pin(self.pin_version(ready, transaction)).await?),

@@ -2,6 +2,7 @@
 
 use super::authorize::Restriction;
 use super::compiled_api::CompiledApi;
+use super::past::PastSchemas;
 use crate::Catalog;
 use crate::access::{Roles, role_catalog};
 use crate::cache::{BoundedCache, bounded_cache};
@@ -24,6 +25,7 @@ pub(super) struct CompiledSchema {
     role_apis: BoundedCache<Roles, Arc<CompiledApi>, UnitWeighter>,
     /// By the principal's name. An entry is checked against the principal and its record on every use.
     pub(super) callers: BoundedCache<String, Arc<Restriction>, UnitWeighter>,
+    pub(super) past: PastSchemas,
 }
 
 impl CompiledSchema {
@@ -35,6 +37,7 @@ impl CompiledSchema {
             catalog,
             role_apis: bounded_cache(ROLE_APIS_MAX, UnitWeighter),
             callers: bounded_cache(CALLERS_MAX, UnitWeighter),
+            past: PastSchemas::default(),
         }
     }
 

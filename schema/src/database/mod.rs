@@ -9,11 +9,15 @@ mod compiled_api;
 mod compiled_schema;
 mod control;
 mod databases;
+mod expiry;
 mod fingerprint;
 mod freshness;
 mod index_usage;
+mod kv;
+mod live;
 mod mutate;
 mod operation;
+mod past;
 mod prepared_operation;
 mod quota;
 mod registry;
@@ -22,6 +26,7 @@ mod response;
 mod schema_change;
 mod size;
 mod sweep;
+mod syntax;
 mod verify;
 
 use crate::auth::Authenticator;
@@ -45,7 +50,9 @@ use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
 pub use databases::Databases;
+pub use expiry::{ClockJump, ExpiryStatus};
 pub use index_usage::IndexUse;
+pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use request::{Explain, Request, Response, Timing};
 pub use schema_change::{
@@ -70,6 +77,9 @@ struct Inner {
     uses: IndexUsage,
     authenticator: Authenticator,
     registration: Registration,
+    /// Shared by all databases of the node.
+    hub: Arc<live::Hub>,
+    expiry: expiry::Expiry,
     /// The latest result of [`Database::measure`].
     measured_bytes: AtomicU64,
 }
@@ -125,7 +135,7 @@ impl Database {
     /// # Errors
     /// Those of the node.
     pub async fn open(node: Node, database: DatabaseId, limits: Limits) -> Result<Database, Error> {
-        let opened = Database::new(node, database, limits);
+        let opened = Database::new(node, database, limits, Arc::default());
         opened.load().await?;
         opened.spawn_tasks();
         Ok(opened)
@@ -178,7 +188,7 @@ impl Database {
     }
 
     /// A handle that has read nothing yet. The first request loads the catalog.
-    fn new(node: Node, id: DatabaseId, limits: Limits) -> Database {
+    fn new(node: Node, id: DatabaseId, limits: Limits, hub: Arc<live::Hub>) -> Database {
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
@@ -186,10 +196,12 @@ impl Database {
             uses: IndexUsage::default(),
             authenticator: Authenticator::new(node.runtime().clone()),
             registration: Registration::new(id),
+            expiry: expiry::Expiry::default(),
             measured_bytes: AtomicU64::new(0),
             node,
             id,
             limits,
+            hub,
         };
         Database { inner: Arc::new(inner) }
     }
@@ -197,11 +209,14 @@ impl Database {
     /// Adopts an older release's pending schema change, and loads the newest catalog.
     async fn load(&self) -> Result<(), Error> {
         schema_change::adopt(self.node(), self.id()).await?;
-        self.newest().await.map(drop)
+        self.newest().await?;
+        self.expire_overdue().await;
+        Ok(())
     }
 
     fn spawn_tasks(&self) {
         runtime::spawn("schema change", schema_change::resume_interrupted(Arc::downgrade(&self.inner))).detach();
+        runtime::spawn("expiry", expiry::run(Arc::downgrade(&self.inner))).detach();
         runtime::spawn("sweep", sweep::run(Arc::downgrade(&self.inner))).detach();
     }
 

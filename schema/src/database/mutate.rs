@@ -4,6 +4,7 @@ use super::Database;
 use super::authorize::Authorization;
 use super::fingerprint::{self, Fingerprint, hash};
 use super::operation::{new_json_writer, too_large};
+use super::past::name_collection;
 use super::prepared_operation::{PreparedOperation, binder};
 use super::request::{Request, Response};
 use super::response::{self, Extensions};
@@ -243,7 +244,7 @@ impl<'a> Mutation<'a> {
             if mutant("txn-09") {
                 let _ = transaction.commit(CommitOptions::default(), self.deadline).await;
             }
-            return Err(abort);
+            return Err(name_collection(&ready.caller.api.catalog, abort));
         }
         ready.caller.dual_write(database, &mut transaction).await?;
         database.check_write(&mut transaction)?;
@@ -321,7 +322,7 @@ fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Abort> {
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }
 
-fn unreadable(error: &postcard::Error) -> Abort {
+pub(super) fn unreadable(error: &postcard::Error) -> Abort {
     Failure::new(Code::InternalServerError, format!("a remembered answer cannot be used: {error}")).into()
 }
 
@@ -337,7 +338,7 @@ fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Res
     scoped(database, &ready.caller, text).map(Some)
 }
 
-fn scoped(database: &Database, caller: &Authorization, text: &str) -> Result<IdempotencyKey, Failure> {
+pub(super) fn scoped(database: &Database, caller: &Authorization, text: &str) -> Result<IdempotencyKey, Failure> {
     if text.is_empty() || text.chars().count() > KEY_CHARS_MAX {
         return Err(bad_input(&format!("An idempotency key has 1 to {KEY_CHARS_MAX} characters."), &[]));
     }

@@ -4,6 +4,7 @@ use super::Database;
 use super::authorize::CHANGES_MAX;
 use super::begin::{begin, is_mutation};
 use super::mutate::{self, MutationResult};
+use super::past::name_collection;
 use super::prepared_operation::PreparedOperation;
 use super::request::{Explain, Request, Response, Timing};
 use super::response::{self, DATA};
@@ -28,19 +29,15 @@ const INTROSPECTING: Duration = Duration::from_millis(10);
 
 /// The estimated CPU time of a request before its first read.
 pub(super) fn preparing(request: &Request) -> Duration {
-    let bytes = request.query.len() + request.variables.as_ref().map_or(0, String::len);
     let introspecting = if request.query.contains("__schema") { INTROSPECTING } else { Duration::ZERO };
-    introspecting + PREPARING_A_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX)
+    introspecting + PREPARING_A_BYTE * u32::try_from(request.text_bytes()).unwrap_or(u32::MAX)
 }
 
 /// Answers a request. A panic is caught and reported as an error.
 pub(super) async fn execute(database: &Database, request: &Request, session: &Session) -> Response {
     match catch_panic(pin!(run(database, request, session))).await {
         Ok(response) => response,
-        Err(reason) => {
-            let failure = Failure::new(Code::InternalServerError, format!("a panic: {reason}"));
-            response::refused(request, is_mutation(&request.query), vec![failure])
-        }
+        Err(failure) => response::refused(request, is_mutation(&request.query), vec![failure]),
     }
 }
 
@@ -56,7 +53,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
     let deadline = deadline(&database.inner.limits, request);
     let began = runtime::now();
     for _ in 0..=CHANGES_MAX {
-        let (ready, transaction) = match begin(database, request, session, deadline).await {
+        let (ready, mut transaction) = match begin(database, request, session, deadline).await {
             Ok(begun) => begun,
             Err(refused) if mutant("txn-13") => return refused,
             // A mutation that is invalid now may have committed under an earlier schema.
@@ -78,9 +75,18 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
             let (version, extensions) = (transaction.version(), ready.extensions(request));
             return response::planned(request, &extensions, version, ready.plan.mutation);
         }
+        if ready.prepared.operation.is_subscription() {
+            let message =
+                "A subscription needs a stream: use a WebSocket, or accept text/event-stream or application/x-ndjson.";
+            return response::refused(request, false, vec![Failure::new(Code::OperationNotAllowed, message)]);
+        }
         if !ready.plan.mutation {
-            match read(database, request, &ready, transaction, deadline).await {
-                Ok(response) => return timed(response),
+            transaction.read_only();
+            let version = ready.caller.as_of.unwrap_or(transaction.version());
+            match read(database, &ready, &mut transaction, deadline).await {
+                Ok(data) => {
+                    return timed(response::executed(request, data, &ready.extensions(request), version, false));
+                }
                 Err(Abort::Consensus(Error::Reopened)) => {
                     runtime::sometimes("a query is run again on a node that was opened again");
                     continue;
@@ -96,29 +102,42 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
     response::rolled_back(request, vec![response::failure(Error::Conflict.into())])
 }
 
-fn deadline(limits: &Limits, request: &Request) -> Instant {
+pub(super) fn deadline(limits: &Limits, request: &Request) -> Instant {
     let longest = Duration::from_millis(limits.timeout_ms);
     runtime::now() + request.timeout.map_or(longest, |timeout| timeout.min(longest))
 }
 
-async fn read(
+/// Reads the data of a query, or one result of a live query.
+pub(super) async fn read(
     database: &Database,
-    request: &Request,
     ready: &PreparedOperation,
-    mut transaction: Transaction,
+    transaction: &mut Transaction,
     deadline: Instant,
-) -> Result<Response, Abort> {
-    transaction.read_only();
+) -> Result<ResponseData, Abort> {
     let limits = &database.inner.limits;
     transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
     let introspection = ready.introspection()?;
-    let (plan, bound) = (&ready.plan, &ready.bound);
-    let view = ready.caller.view(database, &mut transaction);
+    let PreparedOperation { plan, bound, caller, .. } = ready;
+    let mut newest = caller.view(database, transaction);
+    let mut old = caller.as_of.map(|version| newest.fork(version).map(Box::new)).transpose()?;
+    let view = match &mut old {
+        Some(old) if mutant("acc-30") => newest.through(old),
+        Some(old) => newest.past(old),
+        None => newest.reborrow(),
+    };
+    let mut out = new_json_writer(bound, view.version(), &introspection, limits);
     let mut resolver = Resolver::new(Reader::new(view, deadline, limits.memory_bytes_max), bound);
-    let levels = read_roots(&mut resolver, &plan.roots).await?;
-    let version = transaction.version();
-    let mut out = new_json_writer(bound, version, &introspection, limits);
-    if out.whole_query(&plan.roots, &levels).await.is_err() {
+    let levels =
+        read_roots(&mut resolver, &plan.roots).await.map_err(|abort| name_collection(&caller.api.catalog, abort))?;
+    let is_live = ready.prepared.operation.is_subscription();
+    if is_live {
+        out.bytes_max = limits.live_answer_bytes_max;
+    }
+    let written = out.whole_query(&plan.roots, &levels).await;
+    if is_live && (out.too_large || out.answer.data.len() > out.bytes_max) {
+        return Err(larger_than(out.bytes_max, "limits.live_answer_bytes_max").into());
+    }
+    if written.is_err() {
         if out.too_large {
             return Err(too_large(limits).into());
         }
@@ -126,7 +145,7 @@ async fn read(
         out.answer.data.extend_from_slice(b"null");
     }
     database.note_use(&index_usage::indexes(plan, bound));
-    Ok(response::executed(request, out.answer, &ready.extensions(request), version, false))
+    Ok(out.answer)
 }
 
 /// An empty answer of the size that most have.
@@ -151,13 +170,16 @@ pub(super) fn new_json_writer<'a>(
 }
 
 pub(super) fn too_large(limits: &Limits) -> Failure {
-    let limit = limits.answer_bytes_max;
-    let message = format!("The answer is larger than {limit} bytes (limits.answer_bytes_max): ask for smaller pages.");
+    larger_than(limits.answer_bytes_max, "limits.answer_bytes_max")
+}
+
+fn larger_than(limit: usize, setting: &str) -> Failure {
+    let message = format!("The answer is larger than {limit} bytes ({setting}): ask for smaller pages.");
     Failure::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 
-/// Runs a future; a panic of it becomes its message.
-async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, String> {
+/// Runs a future; a panic of it becomes an internal error.
+pub(super) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, Failure> {
     std::future::poll_fn(move |context| {
         // After a panic the future is dropped, and with it everything that it held.
         match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {
@@ -166,7 +188,8 @@ async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result
             Err(payload) => {
                 let text = payload.downcast_ref::<String>().map(String::as_str);
                 let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
-                Poll::Ready(Err(text.unwrap_or("without a message").to_owned()))
+                let message = format!("a panic: {}", text.unwrap_or("without a message"));
+                Poll::Ready(Err(Failure::new(Code::InternalServerError, message)))
             }
         }
     })

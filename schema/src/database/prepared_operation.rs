@@ -46,7 +46,7 @@ impl PreparedOperation {
             .prepare(limits, &request.query, request.operation_name.as_deref())
             .map_err(|failures| with_hint(database, &caller, request, failures))?;
         let (schema, operation) = (&caller.api.schema, &prepared.operation);
-        if request.read_only && !operation.is_query() {
+        if request.read_only && operation.is_mutation() {
             let message = "Only queries can be sent with GET: send this with POST.";
             return Err(vec![Failure::new(Code::OperationNotAllowed, message)]);
         }
@@ -56,12 +56,17 @@ impl PreparedOperation {
         let variables = Variables::coerce(schema, operation, request.variables.as_deref())?;
         let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
         let mut bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
-        let cost_max = limits.cost_max.min(request.cost_max.unwrap_or(u64::MAX));
+        let (cost_max, setting) = if operation.is_subscription() && limits.subscription_cost_max < limits.cost_max {
+            (limits.subscription_cost_max, "limits.subscription_cost_max")
+        } else {
+            (limits.cost_max, "limits.cost_max")
+        };
+        let cost_max = cost_max.min(request.cost_max.unwrap_or(u64::MAX));
         if bound.cost > cost_max {
-            if let Ok(sizes) = Box::pin(size::of_plan(database, &plan, caller.policy())).await {
+            if let Ok(sizes) = Box::pin(size::of_plan(database, &plan, caller.planner_policy())).await {
                 bound.count(&plan, &sizes);
             }
-            bound.check_cost(cost_max).map_err(|failure| vec![failure])?;
+            bound.check_cost(cost_max, setting).map_err(|failure| vec![failure])?;
         }
         bound.analysis = (request.explain == Some(Explain::Analyze)).then(Analysis::default);
         let freshness = Freshness::of(&plan, &bound, &variables).map_err(|failure| vec![failure])?;
@@ -125,7 +130,7 @@ pub(super) fn binder<'a>(
         database: database.id(),
         statistics,
         gather_max: limits.gather_max,
-        policy: caller.policy(),
+        policy: caller.planner_policy(),
     };
     Binder { catalog: &caller.api.catalog, planner, limits, variables }
 }

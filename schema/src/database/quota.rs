@@ -17,8 +17,8 @@ impl Database {
         self.inner.registration.quotas(self.node())
     }
 
-    /// Counts the bytes of all records and index entries on this node, before compression. The byte quota is compared
-    /// with the latest result.
+    /// Counts the bytes of all records, index entries and key-value pairs on this node, before compression. The byte quota
+    /// is compared with the latest result.
     ///
     /// # Errors
     /// Those of the node.

@@ -29,6 +29,15 @@ pub struct Request {
     pub want_version: bool,
     /// `x-explain`: puts the plan into `extensions.plan`.
     pub explain: Option<Explain>,
+    /// `Last-Event-ID`: replaces the `after` argument of a change stream.
+    pub resume_after: Option<Version>,
+}
+
+impl Request {
+    /// The size of its document and its variables.
+    pub(super) fn text_bytes(&self) -> usize {
+        self.query.len() + self.variables.as_ref().map_or(0, String::len)
+    }
 }
 
 /// The EXPLAIN mode.

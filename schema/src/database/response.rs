@@ -241,6 +241,13 @@ pub(super) fn failure(abort: Abort) -> Failure {
             Code::InvalidCursor,
             format!("The snapshot {version} is gone, the oldest that is kept is {oldest}: start from the first page."),
         ),
+        Error::NotRetained { version, oldest, .. } => {
+            super::past::not_retained("A collection that this operation reads", version, oldest)
+        }
+        Error::VersionLost { version, kept } => Failure::new(
+            Code::InvalidCursor,
+            format!("A recovery or a restore discarded the commits after {kept}, including {version}: read the data again."),
+        ),
         Error::Storage(StorageError::KeyTooLong { bytes, limit }) => Failure::new(
             Code::BadUserInput,
             format!("A value that is indexed takes {bytes} bytes, more than {limit}: shorten it."),

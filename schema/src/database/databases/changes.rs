@@ -36,13 +36,19 @@ impl Databases {
         self.change(session, "database.create", create).await
     }
 
-    /// Replaces a database's quotas.
+    /// Replaces a database's quotas with what `update` makes of the current ones, atomically.
     ///
     /// # Errors
     /// As [`Databases::list`]; `NOT_FOUND`; `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade.
-    pub async fn set_quotas(&self, session: &Session, name: &str, quotas: Quotas) -> Result<DatabaseInfo, Abort> {
+    pub async fn set_quotas(
+        &self,
+        session: &Session,
+        name: &str,
+        update: impl Fn(Quotas) -> Quotas + Send + Sync,
+    ) -> Result<DatabaseInfo, Abort> {
         self.change(session, "database.quotas", |_, all| {
-            Ok(DatabaseInfo { quotas: checked(quotas)?, ..live(all, name)? })
+            let info = live(all, name)?;
+            Ok(DatabaseInfo { quotas: checked(update(info.quotas))?, ..info })
         })
         .await
     }

@@ -50,7 +50,7 @@ struct Slot {
 impl Databases {
     /// The databases of a node. Reads nothing, and needs no leader.
     pub fn new(node: Node, limits: Limits) -> Databases {
-        let hosted = Hosted { main: Database::new(node, MAIN, limits), others: ArcSwap::default() };
+        let hosted = Hosted { main: Database::new(node, MAIN, limits, Arc::default()), others: ArcSwap::default() };
         Databases { hosted: Arc::new(hosted), maintenance: Arc::default() }
     }
 
@@ -172,7 +172,8 @@ impl Hosted {
 
     fn open(&self, slot: &Slot) -> Database {
         let open = || {
-            let database = Database::new(self.main.node().clone(), slot.id, self.main.inner.limits.clone());
+            let main = &self.main.inner;
+            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), main.hub.clone());
             database.spawn_tasks();
             database
         };

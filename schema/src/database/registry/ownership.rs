@@ -1,15 +1,16 @@
 //! Which cells belong to a database: what a purge deletes, a quota counts and a backup keeps.
 
 use crate::auth::cells::CellKind;
-use crate::meta::{self, AUDIT, CREDENTIALS, Marker};
+use crate::meta::{self, AUDIT, CATALOG_HISTORY, CREDENTIALS, EXPIRY, Marker};
 use vivarium_consensus::{tombstone_marker, tombstones};
-use vivarium_storage::engine::catalog_key;
+use vivarium_storage::engine::{RETENTION_PREFIX, catalog_key};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
 /// The prefixes in the meta space that a database's id follows (docs/format.md): pending schema change, its resume
-/// point, catalog, sequences, schema history, import sources, unfinished imports, credentials and audit log. The
-/// pending change comes first, so that a purge stops it before deleting what it writes.
-const META_PREFIXES: [u8; 9] = [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, CREDENTIALS, AUDIT];
+/// point, catalog, sequences, schema history, import sources, unfinished imports, credentials, audit log, retention,
+/// expiry and catalog history. They come before the records, so that a purge first stops what would write or retain those.
+const META_PREFIXES: [u8; 12] =
+    [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, CREDENTIALS, AUDIT, RETENTION_PREFIX, EXPIRY, CATALOG_HISTORY];
 
 /// The cells that a backup keeps: those of the cluster, or of one database. Sessions and mailed tokens are left out, so
 /// that a restore cannot revive one that was ended since.
@@ -33,7 +34,7 @@ pub(crate) fn ranges(database: DatabaseId) -> Vec<(Space, KeyRange)> {
     metadata.chain([(Space::Index, tombstones(database))]).chain(data_ranges(database)).collect()
 }
 
-/// A database's records and index entries.
-pub(crate) fn data_ranges(database: DatabaseId) -> [(Space, KeyRange); 2] {
-    [Space::Document, Space::Index].map(|space| (space, KeyRange::prefix(&database.0.to_be_bytes())))
+/// A database's records, index entries and key-value pairs.
+pub(crate) fn data_ranges(database: DatabaseId) -> [(Space, KeyRange); 3] {
+    [Space::Document, Space::Index, Space::KeyValue].map(|space| (space, KeyRange::prefix(&database.0.to_be_bytes())))
 }

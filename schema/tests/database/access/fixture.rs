@@ -162,7 +162,7 @@ fn mutation(field: &str) -> String {
     format!("mutation {{ {field} {{ commit {{ version }} }} }}")
 }
 
-fn leaves(value: &Json) -> Vec<String> {
+pub fn leaves(value: &Json) -> Vec<String> {
     match value {
         Json::Object(fields) => fields.values().flat_map(leaves).collect(),
         Json::Array(items) => items.iter().flat_map(leaves).collect(),

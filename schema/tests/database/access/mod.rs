@@ -2,7 +2,7 @@
 
 mod callers;
 mod fields;
-mod fixture;
+pub mod fixture;
 mod indexes;
 mod planted_bugs;
 mod reads;

@@ -2,19 +2,10 @@
 //!
 //! To see one fail: `PLANTED_BUG=acc-01 cargo test -p vivarium-schema --test database access::reads`.
 
-use vivarium_storage::runtime::mutation_testing::assert_killed;
-
-macro_rules! killed_by {
-    ($($bug:ident: $test:literal,)*) => {$(
-        #[test]
-        #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
-        fn $bug() {
-            assert_killed(&stringify!($bug).replace('_', "-"), concat!("access::", $test));
-        }
-    )*};
-}
+use crate::fixtures::planted_bugs::killed_by;
 
 killed_by! {
+    in "access::";
     acc_01: "reads::lookups_do_not_find_hidden_records",
     acc_02: "reads::relations_to_hidden_records_are_null",
     acc_03: "reads::lists_omit_hidden_records",

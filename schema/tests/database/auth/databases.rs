@@ -52,7 +52,7 @@ fn bad_changes_of_the_registry_are_refused() {
         assert_eq!(code(host.databases.drop_database(&admin, "main").await), Code::BadUserInput);
         assert_eq!(code(host.databases.purge(&admin, "main").await), Code::NotFound);
         let zero = Quotas { cost: Some(0), ..Quotas::default() };
-        assert_eq!(code(host.databases.set_quotas(&admin, "main", zero).await), Code::BadUserInput);
+        assert_eq!(code(host.databases.set_quotas(&admin, "main", |_| zero).await), Code::BadUserInput);
     });
 }
 
@@ -116,7 +116,7 @@ fn a_full_database_refuses_growth_and_allows_deletes() {
         let host = Host::open(&format!("{NOTES} {USERS}")).await;
         mutate(&host.main, &format!(r#"createNote(data: {{ text: "{}" }})"#, "x".repeat(2_000))).await;
         let quotas = Quotas { bytes: Some(1_000), ..Quotas::default() };
-        host.databases.set_quotas(&Session::admin(), "main", quotas).await.unwrap();
+        host.databases.set_quotas(&Session::admin(), "main", |_| quotas).await.unwrap();
         assert_eq!(host.main.quotas(), quotas);
         assert!((2_000..2_100).contains(&host.main.measure().await.unwrap()));
         let create = async || ask(&host.main, "mutation { createNote(data: {}) { __typename } }").await;

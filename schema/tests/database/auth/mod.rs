@@ -5,7 +5,7 @@ mod backups;
 mod cluster;
 mod cost;
 mod databases;
-mod fixture;
+pub mod fixture;
 mod jwt;
 mod keys;
 mod mail;

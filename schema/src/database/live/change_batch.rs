@@ -1,0 +1,158 @@
+//! One message of a change stream: the changes of whole commits after a version, as the subscriber may see them.
+
+use super::message::{Interruption, Message};
+use super::subscriber::Subscriber;
+use crate::catalog::{AccessOperation, Collection};
+use crate::database::authorize::Authorization;
+use crate::database::operation::{new_json_writer, too_large};
+use crate::database::past::{describe, name_collection, too_old};
+use crate::database::prepared_operation::PreparedOperation;
+use crate::database::response;
+use crate::execute::{Resolver, ResponseData, write_changes};
+use crate::query::Reader;
+use crate::{Abort, Code, Database, Failure};
+use std::time::Duration;
+use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{self, mutant, sometimes};
+
+/// A message takes no further commit once it has reached one of these.
+const CHANGES_MAX: usize = 1_000;
+const BYTES_MAX: usize = 256 << 10;
+const TIME_MAX: Duration = Duration::from_millis(100);
+
+pub(super) struct Batch {
+    pub(super) message: Message,
+    pub(super) is_empty: bool,
+    /// The collection, the catalog and the credential; `None` if the snapshot has more changes.
+    pub(super) reads: Option<ReadSet>,
+    pub(super) recheck_after: Option<Duration>,
+    pub(super) took: Duration,
+}
+
+/// The data of a message.
+struct Rendered {
+    data: ResponseData,
+    changes: usize,
+    through: Version,
+}
+
+impl Batch {
+    /// Reads the changes after a version, in the transaction in which `caller` was authorized.
+    pub(super) async fn read(
+        subscriber: &Subscriber,
+        (caller, mut transaction): (Authorization, Transaction),
+        after: Version,
+    ) -> Result<Batch, Interruption> {
+        let (Subscriber { database, request, .. }, began) = (subscriber, runtime::now());
+        check_reach(&caller, after, transaction.watermark())?;
+        let caller = database.reach_back(caller, (request, &[]), after, &mut transaction).await?;
+        let ready = PreparedOperation::new(database, caller, request).await?;
+        let Some((collection, _)) = ready.bound.change_stream() else { return Err(changed_kind().into()) };
+        let limit = if runtime::buggify("one commit for each message") { 1 } else { CHANGES_MAX };
+        let mut page = transaction.changes(database.id(), collection, after, limit).await.map_err(expired_token)?;
+        if page.commits.len() > 1 && mutant("feed-01") {
+            page.commits.remove(0);
+        }
+        // What the selection reads is not watched.
+        transaction.read_only();
+        let rendered = render(database, &ready, &mut transaction, &page).await;
+        let Rendered { data, changes, mut through } =
+            rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
+        if changes == 0 && mutant("feed-06") {
+            runtime::sleep(Duration::from_millis(20)).await;
+            through = database.node().store()?.position().version;
+        }
+        let body = response::executed(request, data, &ready.extensions(request), through, false).body;
+        Ok(Batch {
+            message: Message { body: body.into(), version: through },
+            is_empty: changes == 0,
+            reads: (through == transaction.version()).then(|| transaction.into_reads()),
+            recheck_after: subscriber.recheck_after(&ready.caller),
+            took: runtime::now() - began,
+        })
+    }
+}
+
+/// The error for a root field that a new schema turned from a change stream into a live query, or the reverse.
+pub(super) fn changed_kind() -> Failure {
+    Failure::new(Code::GraphqlValidationFailed, "The new schema gives this subscription's root field another meaning.")
+}
+
+async fn render(
+    database: &Database,
+    ready: &PreparedOperation,
+    transaction: &mut Transaction,
+    page: &ChangePage,
+) -> Result<Rendered, Abort> {
+    let (limits, began, deadline) = (&database.inner.limits, runtime::now(), database.default_deadline());
+    transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
+    let root = &ready.plan.roots[0];
+    let mut out = new_json_writer(&ready.bound, transaction.version(), &[], limits);
+    out.answer.data.extend_from_slice(format!("{{\"{}\":[", root.key).as_bytes());
+    let (mut changes, mut through) = (0, page.through);
+    for commit in &page.commits {
+        let complete = (changes, out.answer.data.len(), out.answer.failures.len());
+        let reader = Reader::new(ready.caller.view(database, transaction), deadline, limits.memory_bytes_max);
+        let written =
+            write_changes(&mut Resolver::new(reader, &ready.bound), root, commit, &mut out, &mut changes).await;
+        let written = if out.too_large { Err(too_large(limits).into()) } else { written };
+        match written {
+            Ok(()) => {}
+            Err(abort) if commit.version == page.commits[0].version => return Err(naming(commit.version, abort)),
+            // Delivers the earlier commits. The next message starts with this one, and with fresh limits.
+            Err(_) => {
+                (changes, through) = (complete.0, Version(commit.version.0 - 1));
+                out.answer.data.truncate(complete.1);
+                out.answer.failures.truncate(complete.2);
+                break;
+            }
+        }
+        if out.answer.data.len() >= BYTES_MAX || runtime::now() - began >= TIME_MAX {
+            sometimes("a message of a change stream is full");
+            through = commit.version;
+            break;
+        }
+    }
+    out.answer.data.extend_from_slice(b"]}");
+    Ok(Rendered { data: out.answer, changes, through })
+}
+
+/// Names the commit that exceeds a limit, so that the client can resume after it.
+fn naming(commit: Version, abort: Abort) -> Abort {
+    match abort {
+        Abort::Failed(_) | Abort::Consensus(Error::ReadsTooMuch { .. } | Error::DeadlineExceeded) => {
+            abort.into_failure().with("version", commit.to_string()).into()
+        }
+        other => other,
+    }
+}
+
+/// A token below the watermark reads `@history`. A condition on `HISTORY` would drop changes silently, and filters and
+/// selections can reach any readable collection, so the caller needs that right on all of them, without a condition.
+fn check_reach(caller: &Authorization, after: Version, watermark: Version) -> Result<(), Failure> {
+    let Some(policy) = caller.policy().filter(|_| after < watermark) else { return Ok(()) };
+    let is_open = |collection: &Collection| {
+        let mut rules = policy.of(collection.id).rules.iter();
+        rules.any(|rule| rule.operations.contains(&AccessOperation::History) && rule.filter.is_none())
+    };
+    let mut retained = caller.schema.catalog.collections.iter().filter(|each| each.history.is_some());
+    if retained.all(|collection| policy.hides_all(collection.id) || is_open(collection)) {
+        return Ok(());
+    }
+    let message = format!(
+        "The token is older than {}, which needs HISTORY without a condition: query the data again, and stream from \
+         that query's version.",
+        describe(watermark)
+    );
+    Err(too_old(message, watermark))
+}
+
+fn expired_token(error: Error) -> Abort {
+    let Error::VersionGone { oldest, .. } = error else { return error.into() };
+    let message = format!(
+        "The token is too old: this node has the changes after {}. Query the data again, and stream from that query's version.",
+        describe(oldest)
+    );
+    too_old(message, oldest).into()
+}

@@ -1,0 +1,183 @@
+//! What the subscriptions of all databases of a node share: limits, counters, turns to evaluate, and sources.
+
+use super::message::Interruption;
+use super::monitor::Monitor;
+use super::source::Sources;
+use crate::database::operation::catch_panic;
+use crate::plan::Limits;
+use crate::{Code, Failure};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::{Semaphore, oneshot};
+use vivarium_consensus::{Error, Node};
+use vivarium_storage::runtime;
+
+/// Concurrent evaluations, each of which holds a snapshot and what it has read.
+const SHORT_EVALUATIONS_MAX: usize = 32;
+const LONG_EVALUATIONS_MAX: usize = 8;
+/// An evaluation that took this long last time queues apart, where it delays no short one.
+const LONG_EVALUATION: Duration = Duration::from_millis(20);
+/// The retry hint of a node that is at a limit.
+const RETRY_AFTER_MS: u64 = 1_000;
+
+/// The subscriptions of a node, in numbers.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LiveMetrics {
+    /// Current subscriptions to live queries.
+    pub live_queries: u64,
+    /// Current change streams.
+    pub change_streams: u64,
+    /// Current distinct live queries.
+    pub sources: u64,
+    /// What the requests and the latest results of subscriptions occupy.
+    pub memory_bytes: u64,
+    /// Evaluations of live queries so far.
+    pub evaluations: u64,
+    /// Messages so far.
+    pub messages: u64,
+    /// Subscriptions that a limit of the node has refused or ended.
+    pub refused: u64,
+    /// How often the node has ended its subscriptions because it was cut off.
+    pub cut_offs: u64,
+}
+
+pub(in crate::database) struct Hub {
+    pub(super) sources: Sources,
+    pub(super) evaluations: Counter,
+    pub(super) messages: Counter,
+    subscriptions: Counter,
+    change_streams: Counter,
+    source_count: Counter,
+    memory_bytes: Counter,
+    refused: Counter,
+    cut_offs: Counter,
+    monitor: Mutex<Weak<Monitor>>,
+    short_turns: Arc<Semaphore>,
+    long_turns: Arc<Semaphore>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Counter(Arc<AtomicU64>);
+
+/// An amount that counts until it is dropped.
+pub(super) struct Reservation {
+    counter: Counter,
+    amount: u64,
+}
+
+impl Default for Hub {
+    fn default() -> Hub {
+        Hub {
+            sources: Sources::default(),
+            evaluations: Counter::default(),
+            messages: Counter::default(),
+            subscriptions: Counter::default(),
+            change_streams: Counter::default(),
+            source_count: Counter::default(),
+            memory_bytes: Counter::default(),
+            refused: Counter::default(),
+            cut_offs: Counter::default(),
+            monitor: Mutex::default(),
+            short_turns: Arc::new(Semaphore::new(SHORT_EVALUATIONS_MAX)),
+            long_turns: Arc::new(Semaphore::new(LONG_EVALUATIONS_MAX)),
+        }
+    }
+}
+
+impl Hub {
+    pub(super) fn metrics(&self) -> LiveMetrics {
+        LiveMetrics {
+            live_queries: self.subscriptions.get().saturating_sub(self.change_streams.get()),
+            change_streams: self.change_streams.get(),
+            sources: self.source_count.get(),
+            memory_bytes: self.memory_bytes.get(),
+            evaluations: self.evaluations.get(),
+            messages: self.messages.get(),
+            refused: self.refused.get(),
+            cut_offs: self.cut_offs.get(),
+        }
+    }
+
+    pub(super) fn admit_subscription(&self, limits: &Limits) -> Result<Reservation, Failure> {
+        self.within(self.subscriptions.reserve(1), limits.subscriptions_max, "subscriptions (limits.subscriptions_max)")
+    }
+
+    pub(super) fn admit_source(&self, limits: &Limits) -> Result<Reservation, Failure> {
+        let what = "distinct live queries (limits.live_queries_max)";
+        self.within(self.source_count.reserve(1), limits.live_queries_max, what)
+    }
+
+    pub(super) fn reserve_memory(&self, limits: &Limits, bytes: usize) -> Result<Reservation, Failure> {
+        let what = "bytes for subscriptions (limits.subscription_memory_bytes_max)";
+        self.within(self.memory_bytes.reserve(bytes as u64), limits.subscription_memory_bytes_max, what)
+    }
+
+    pub(super) fn count_change_stream(&self) -> Reservation {
+        self.change_streams.reserve(1)
+    }
+
+    /// The node's monitor, which is started if none runs.
+    pub(super) fn monitor(&self, node: &Node) -> Arc<Monitor> {
+        let mut current = self.monitor.lock().unwrap_or_else(PoisonError::into_inner);
+        current.upgrade().filter(|monitor| !monitor.has_failed()).unwrap_or_else(|| {
+            let monitor = Arc::new(Monitor::start(node.clone(), self.cut_offs.clone()));
+            *current = Arc::downgrade(&monitor);
+            monitor
+        })
+    }
+
+    /// Runs an evaluation when it has its turn. It gets a task of its own, so that a subscriber that is no longer polled
+    /// holds neither a turn nor a snapshot.
+    pub(super) fn evaluate<T: Send + 'static>(
+        &self,
+        expected: Duration,
+        work: impl Future<Output = Result<T, Interruption>> + Send + 'static,
+    ) -> impl Future<Output = Result<T, Interruption>> {
+        let turns = if expected < LONG_EVALUATION { &self.short_turns } else { &self.long_turns }.clone();
+        let (send, outcome) = oneshot::channel();
+        // Boxed here, or every idle subscription would reserve room for it.
+        let mut work = Box::pin(work);
+        let task = runtime::spawn("subscription", async move {
+            let _turn = turns.acquire().await;
+            let caught = runtime::offload(expected, async move { catch_panic(work.as_mut()).await }).await;
+            // The subscriber may have left.
+            let _ = send.send(caught.unwrap_or_else(|panic| Err(panic.into())));
+        });
+        async move {
+            let _task = task;
+            outcome.await.unwrap_or_else(|_| Err(Error::Stopped("its tasks have ended".to_owned()).into()))
+        }
+    }
+
+    fn within(&self, reservation: Reservation, limit: usize, what: &str) -> Result<Reservation, Failure> {
+        if reservation.counter.get() <= limit as u64 {
+            return Ok(reservation);
+        }
+        self.refused.increment();
+        let message =
+            format!("This node has reached its limit of {limit} {what}: try again later, or at another node.");
+        Err(Failure::new(Code::RateLimited, message).with("limit", limit).with("retryAfterMs", RETRY_AFTER_MS))
+    }
+}
+
+impl Counter {
+    pub(super) fn increment(&self) {
+        self.0.fetch_add(1, Relaxed);
+    }
+
+    fn get(&self) -> u64 {
+        self.0.load(Relaxed)
+    }
+
+    fn reserve(&self, amount: u64) -> Reservation {
+        self.0.fetch_add(amount, Relaxed);
+        Reservation { counter: self.clone(), amount }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.counter.0.fetch_sub(self.amount, Relaxed);
+    }
+}

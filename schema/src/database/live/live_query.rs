@@ -1,0 +1,108 @@
+//! One subscriber's side of a live query: takes the results of a shared source for as long as it has that source's rights.
+//!
+//! Invariant: a result is delivered only after the subscriber was authorized in a snapshot that includes it.
+
+use super::change_batch::changed_kind;
+use super::message::{Interruption, Message};
+use super::race::race;
+use super::source::{Source, State, pause_after};
+use super::subscriber::{Subscriber, retrying};
+use crate::database::authorize::Rights;
+use crate::database::fingerprint::Fingerprint;
+use crate::database::prepared_operation::PreparedOperation;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_consensus::Transaction;
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{self, mutant, sometimes};
+
+pub(super) struct LiveQuery {
+    /// `None` while it moves to another one.
+    source: Option<Arc<Source>>,
+    rights: Rights,
+    /// The digest of the last message, and the newest version at which that was the result.
+    digest: Fingerprint,
+    version: Version,
+    took: Duration,
+}
+
+/// What a subscriber has waited for.
+enum Event {
+    Changed(Message),
+    /// Its source no longer serves it at this version.
+    Detached(Version),
+}
+
+impl LiveQuery {
+    /// Joins the operation's source. The first message includes `at_least`.
+    pub(super) async fn start(
+        subscriber: &Subscriber,
+        ready: PreparedOperation,
+        at_least: Version,
+        transaction: Transaction,
+    ) -> Result<(LiveQuery, Message), Interruption> {
+        let rights = ready.caller.rights();
+        let (source, answer) =
+            Source::join(&subscriber.database, (&subscriber.request, ready), at_least, transaction).await?;
+        let (digest, version, took) = (answer.digest, answer.message.version, answer.took);
+        Ok((LiveQuery { source: Some(source), rights, digest, version, took }, answer.message))
+    }
+
+    /// Waits for a result that differs from the last one.
+    pub(super) async fn next(&mut self, subscriber: &Arc<Subscriber>) -> Result<Message, Interruption> {
+        loop {
+            let at_least = match self.wait(subscriber).await? {
+                Event::Changed(message) => return Ok(message),
+                Event::Detached(version) => version,
+            };
+            sometimes("a live query starts over under a new schema or new rights");
+            // Frees its place on a full node.
+            self.source = None;
+            runtime::sleep(pause_after(self.took)).await;
+            let hub = &subscriber.database.inner.hub;
+            let (restarted, message) =
+                retrying(|| hub.evaluate(self.took, restart(subscriber.clone(), at_least))).await?;
+            if std::mem::replace(self, restarted).digest != self.digest {
+                return Ok(message);
+            }
+        }
+    }
+
+    async fn wait(&mut self, subscriber: &Subscriber) -> Result<Event, Interruption> {
+        let Some(source) = &self.source else { return Ok(Event::Detached(self.version)) };
+        let mut states = source.state.subscribe();
+        loop {
+            let state = states.borrow_and_update().clone();
+            let offered = if let State::Running { answer, .. } = &state { answer.message.version } else { Version(0) };
+            let (checked, rights_changed) = subscriber.watch_rights(offered.max(self.version)).await?;
+            let may_have_differed = offered > self.version && checked.user_version > Some(offered);
+            if (checked.rights != self.rights || may_have_differed) && !mutant("acc-29") {
+                return Ok(Event::Detached(checked.version));
+            }
+            match state {
+                State::Outdated => return Ok(Event::Detached(checked.version)),
+                State::Failed(interruption) => return Err(interruption),
+                State::Running { answer, .. } if offered > self.version => {
+                    (self.version, self.took) = (offered, answer.took);
+                    if std::mem::replace(&mut self.digest, answer.digest) != answer.digest {
+                        return Ok(Event::Changed(answer.message));
+                    }
+                }
+                State::Running { answer, .. } => drop(answer),
+            }
+            let published = async { states.changed().await.expect("the source holds the sender") };
+            race(pin!(published), pin!(rights_changed)).await;
+        }
+    }
+}
+
+async fn restart(subscriber: Arc<Subscriber>, at_least: Version) -> Result<(LiveQuery, Message), Interruption> {
+    let (caller, transaction) = subscriber.authorize(at_least).await?;
+    let at_least = caller.user_version().map_or(at_least, |written| written.max(at_least));
+    let ready = PreparedOperation::new(&subscriber.database, caller, &subscriber.request).await?;
+    if ready.bound.change_stream().is_some() {
+        return Err(changed_kind().into());
+    }
+    LiveQuery::start(&subscriber, ready, at_least, transaction).await
+}

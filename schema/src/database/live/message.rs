@@ -1,0 +1,93 @@
+//! What a subscription yields: messages, and the reason for its end.
+
+use crate::database::{Request, Response, response};
+use crate::{Abort, Code, Failure};
+use std::sync::Arc;
+use vivarium_consensus::Error;
+use vivarium_storage::Version;
+
+/// One result of a subscription.
+#[derive(Clone, Debug)]
+pub struct Message {
+    /// A GraphQL response as one line of JSON. The subscribers of one live query share it.
+    pub body: Arc<[u8]>,
+    /// The snapshot of a live query's result, or the resume token of a change stream.
+    pub version: Version,
+}
+
+/// The end of a subscription.
+#[derive(Clone, Debug)]
+pub struct SubscriptionEnd {
+    /// Decides how a transport reports it.
+    pub reason: EndReason,
+    /// The errors for the client.
+    pub response: Response,
+}
+
+/// Why a subscription ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EndReason {
+    /// The operation failed, and would fail again.
+    Failed,
+    /// The credential was revoked or has expired.
+    Unauthenticated,
+    /// The node is cut off from the leader, or overloaded. Another one may serve the subscription.
+    Unavailable,
+    /// The node is stopping.
+    Stopped,
+    /// A bug, or damaged data.
+    Internal,
+}
+
+/// An end that is not yet addressed to a subscriber.
+#[derive(Clone, Debug)]
+pub(super) struct Interruption {
+    reason: EndReason,
+    pub(super) failures: Vec<Failure>,
+}
+
+impl Interruption {
+    /// Whether another attempt on this node may succeed soon.
+    pub(super) fn is_transient(&self) -> bool {
+        self.reason == EndReason::Unavailable && self.failures.iter().all(|failure| failure.code != Code::RateLimited)
+    }
+
+    pub(super) fn into_end(self, request: &Request) -> SubscriptionEnd {
+        SubscriptionEnd { reason: self.reason, response: response::refused(request, false, self.failures) }
+    }
+}
+
+impl From<Vec<Failure>> for Interruption {
+    fn from(failures: Vec<Failure>) -> Interruption {
+        let reason = match failures.first().map(|failure| failure.code) {
+            Some(Code::Unauthenticated) => EndReason::Unauthenticated,
+            Some(Code::Unavailable | Code::TransactionConflict | Code::RateLimited) => EndReason::Unavailable,
+            Some(Code::InternalServerError) | None => EndReason::Internal,
+            Some(_) => EndReason::Failed,
+        };
+        Interruption { reason, failures }
+    }
+}
+
+impl From<Failure> for Interruption {
+    fn from(failure: Failure) -> Interruption {
+        failure.all().into()
+    }
+}
+
+impl From<Abort> for Interruption {
+    fn from(abort: Abort) -> Interruption {
+        match abort {
+            Abort::Consensus(Error::Stopped(_)) => {
+                Interruption { reason: EndReason::Stopped, failures: vec![abort.into_failure()] }
+            }
+            abort => abort.into_failure().into(),
+        }
+    }
+}
+
+impl From<Error> for Interruption {
+    fn from(error: Error) -> Interruption {
+        Abort::from(error).into()
+    }
+}

@@ -1,0 +1,154 @@
+//! Subscriptions: live queries and change streams. This folder implements part of [`Database`].
+//!
+//! Subscribers pull: nothing is queued for a slow one, and a waiting one holds no snapshot.
+
+mod change_batch;
+mod change_stream;
+mod hub;
+mod live_query;
+mod message;
+mod monitor;
+mod race;
+mod source;
+mod subscriber;
+
+pub(super) use hub::Hub;
+pub use hub::LiveMetrics;
+pub use message::{EndReason, Message, SubscriptionEnd};
+
+use super::operation::{self, catch_panic};
+use super::prepared_operation::PreparedOperation;
+use super::{Database, Request, Response, response};
+use crate::{Code, Failure, Session};
+use change_stream::ChangeStream;
+use hub::Reservation;
+use live_query::LiveQuery;
+use message::Interruption;
+use monitor::Monitor;
+use race::race;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use subscriber::Subscriber;
+use tracing::Instrument;
+use vivarium_storage::{Version, runtime};
+
+/// A running subscription. Dropping it unsubscribes.
+pub struct Subscription {
+    /// The work on the next message, which outlives a cancelled call of [`Subscription::next`].
+    next: Result<Step, SubscriptionEnd>,
+    is_change_stream: bool,
+}
+
+type Step = Pin<Box<dyn Future<Output = Result<(Box<Active>, Message), SubscriptionEnd>> + Send>>;
+
+struct Active {
+    subscriber: Arc<Subscriber>,
+    producer: Producer,
+    monitor: Arc<Monitor>,
+    _reserved: Vec<Reservation>,
+}
+
+enum Producer {
+    LiveQuery(LiveQuery),
+    ChangeStream(ChangeStream),
+}
+
+impl Database {
+    /// Starts a subscription at the newest version, and makes its first message.
+    ///
+    /// # Errors
+    /// The refusal, as [`Database::execute`] gives it; `RATE_LIMITED` if the node is at a limit of subscriptions.
+    pub async fn subscribe(&self, request: Request, session: &Session) -> Result<Subscription, Response> {
+        let preparing = operation::preparing(&request);
+        let subscriber = Arc::new(Subscriber::new(self, request, session));
+        let starting = async move {
+            let started = catch_panic(pin!(start(&subscriber))).await.unwrap_or_else(|panic| Err(panic.into()));
+            started.map_err(|interruption| response::refused(&subscriber.request, false, interruption.failures))
+        };
+        runtime::offload(preparing, starting.instrument(tracing::Span::current())).await
+    }
+
+    /// Resolves when the session's credential is revoked or expires, the database is dropped, or the node stops.
+    pub async fn session_ended(&self, session: &Session) -> SubscriptionEnd {
+        let subscriber = Subscriber::new(self, Request::default(), session);
+        loop {
+            match subscriber.watch_rights(Version(0)).await {
+                Ok((_, changed)) => changed.await,
+                Err(interruption) => return interruption.into_end(&subscriber.request),
+            }
+        }
+    }
+
+    /// The counters of the subscriptions of all databases of this node.
+    pub fn live_metrics(&self) -> LiveMetrics {
+        self.inner.hub.metrics()
+    }
+}
+
+impl Subscription {
+    /// Waits for the next message; the first one is ready at once. Cancelling the call loses nothing.
+    ///
+    /// # Errors
+    /// Why the subscription has ended. Later calls return the same.
+    pub async fn next(&mut self) -> Result<Message, SubscriptionEnd> {
+        match self.next.as_mut().map_err(|end| end.clone())?.await {
+            Ok((active, message)) => {
+                active.subscriber.database.inner.hub.messages.increment();
+                self.next = Ok(Box::pin(active.step()));
+                Ok(message)
+            }
+            Err(end) => {
+                self.next = Err(end.clone());
+                Err(end)
+            }
+        }
+    }
+
+    /// Whether it is a change stream, which can be resumed after the version of any message.
+    pub fn is_change_stream(&self) -> bool {
+        self.is_change_stream
+    }
+}
+
+impl Active {
+    async fn step(mut self: Box<Active>) -> Result<(Box<Active>, Message), SubscriptionEnd> {
+        let Active { subscriber, producer, monitor, .. } = &mut *self;
+        let produce = async {
+            match producer {
+                Producer::LiveQuery(query) => query.next(subscriber).await,
+                Producer::ChangeStream(stream) => stream.next(subscriber).await,
+            }
+        };
+        let outcome = race(pin!(async { Err(monitor.failed().await) }), pin!(produce)).await;
+        match outcome {
+            Ok(message) => Ok((self, message)),
+            Err(interruption) => Err(interruption.into_end(&self.subscriber.request)),
+        }
+    }
+}
+
+async fn start(subscriber: &Arc<Subscriber>) -> Result<Subscription, Interruption> {
+    let Subscriber { database, request, session } = &**subscriber;
+    let (hub, limits) = (&database.inner.hub, &database.inner.limits);
+    let mut reserved = vec![hub.admit_subscription(limits)?, hub.reserve_memory(limits, request.text_bytes())?];
+    let (caller, transaction) = database.authorize_newest(session, operation::deadline(limits, request)).await?;
+    let ready = PreparedOperation::new(database, caller, request).await?;
+    if !ready.prepared.operation.is_subscription() {
+        let message = "This operation is not a subscription: send it as an ordinary request.";
+        return Err(Failure::new(Code::OperationNotAllowed, message).into());
+    }
+    let is_change_stream = ready.bound.change_stream().is_some();
+    let (producer, first) = if let Some((_, after)) = ready.bound.change_stream() {
+        reserved.push(hub.count_change_stream());
+        let newest = transaction.version();
+        drop(transaction);
+        let (stream, first) = ChangeStream::start(subscriber, request.resume_after.or(after), newest).await?;
+        (Producer::ChangeStream(stream), first)
+    } else {
+        let (query, first) = LiveQuery::start(subscriber, ready, transaction.version(), transaction).await?;
+        (Producer::LiveQuery(query), first)
+    };
+    let monitor = hub.monitor(database.node());
+    let active = Box::new(Active { subscriber: subscriber.clone(), producer, monitor, _reserved: reserved });
+    Ok(Subscription { next: Ok(Box::pin(std::future::ready(Ok((active, first))))), is_change_stream })
+}

@@ -1,0 +1,239 @@
+//! A source evaluates one live query for all subscribers with equal rights, whenever a commit writes into what it read.
+//!
+//! It knows no credential: each subscriber checks its own before it takes a result.
+
+use super::hub::{Hub, Reservation};
+use super::message::{Interruption, Message};
+use super::subscriber::{begin_recent, retrying};
+use crate::database::authorize::{Authorization, Rights};
+use crate::database::fingerprint::{self, Fingerprint, hash};
+use crate::database::prepared_operation::PreparedOperation;
+use crate::database::{operation, response};
+use crate::{Database, Failure, Request};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::watch;
+use vivarium_consensus::{ReadSet, Transaction};
+use vivarium_storage::runtime::{self, Task, mutant, sometimes};
+use vivarium_storage::{DatabaseId, Version};
+
+/// A query pauses this many times as long as it ran, which bounds it to a tenth of a core.
+const PAUSE_FACTOR: u32 = 10;
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+/// An evaluation also takes long when the whole process stalls.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The sources of a node. Each lives as long as it has subscribers.
+#[derive(Default)]
+pub(super) struct Sources(Mutex<BTreeMap<SourceKey, Weak<Source>>>);
+
+/// Everything that a result depends on besides the data.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SourceKey {
+    request: Fingerprint,
+    database: DatabaseId,
+    rights: Rights,
+    diagnostics: bool,
+    cost_max: Option<u64>,
+}
+
+pub(super) struct Source {
+    pub(super) state: Arc<watch::Sender<State>>,
+    key: SourceKey,
+    hub: Arc<Hub>,
+    _task: Task,
+    _reserved: [Reservation; 2],
+}
+
+#[derive(Clone)]
+pub(super) enum State {
+    Running {
+        answer: Answer,
+        /// The newest version at which a subscriber has evaluated the query by itself. That result may differ from
+        /// `answer`, so the subscriber has to be woken even if the next one does not.
+        joined_at: Version,
+    },
+    /// The schema has changed: subscribers move to another source.
+    Outdated,
+    Failed(Interruption),
+}
+
+#[derive(Clone)]
+pub(super) struct Answer {
+    pub(super) message: Message,
+    /// Of the data alone.
+    pub(super) digest: Fingerprint,
+    /// How long the evaluation took.
+    pub(super) took: Duration,
+}
+
+/// A live query with the rights under which it is evaluated.
+struct Query {
+    database: Database,
+    caller: Authorization,
+    request: Request,
+}
+
+impl Source {
+    /// The source of an operation, and a result that includes `at_least`. Unless the source has such a result, the
+    /// operation is evaluated in `transaction`.
+    pub(super) async fn join(
+        database: &Database,
+        (request, ready): (&Request, PreparedOperation),
+        at_least: Version,
+        transaction: Transaction,
+    ) -> Result<(Arc<Source>, Answer), Interruption> {
+        let (key, sources) = (SourceKey::new(database, request, &ready.caller), &database.inner.hub.sources);
+        let known = sources.lock().get(&key).and_then(Weak::upgrade);
+        // The caller is not authorized beyond the transaction's snapshot.
+        let usable = at_least..=transaction.version();
+        let current = known.and_then(|source| Some((source.answer()?, source)));
+        if let Some((answer, source)) = current.filter(|(answer, _)| usable.contains(&answer.message.version)) {
+            sometimes("a subscriber takes the current result of a live query");
+            return Ok((source, answer));
+        }
+        // Field errors name a request, which must not be another subscriber's.
+        let request_id = key.request[..8].iter().fold("live-".to_owned(), |id, byte| format!("{id}{byte:02x}"));
+        let request = Request { request_id, ..request.clone() };
+        let query = Query { database: database.clone(), caller: ready.caller.clone(), request };
+        let (answer, reads) = query.evaluate(ready, transaction).await?;
+        Ok((sources.get_or_start(key, query, answer.clone(), reads)?, answer))
+    }
+
+    fn start(key: SourceKey, query: Query, answer: Answer, reads: ReadSet) -> Result<Source, Failure> {
+        let (hub, limits) = (query.database.inner.hub.clone(), &query.database.inner.limits);
+        let reserved = [hub.admit_source(limits)?, hub.reserve_memory(limits, query.request.text_bytes())?];
+        let memory = query.reserve_memory(&answer, &reads)?;
+        let state = Arc::new(watch::channel(State::Running { answer: answer.clone(), joined_at: Version(0) }).0);
+        let (query, published) = (Arc::new(query), state.clone());
+        let task = runtime::spawn("live query", async move {
+            let end = query.follow(&published, (answer, reads), memory).await;
+            published.send_replace(end.map_or_else(State::Failed, |()| State::Outdated));
+        });
+        Ok(Source { state, key, hub, _task: task, _reserved: reserved })
+    }
+
+    fn answer(&self) -> Option<Answer> {
+        if let State::Running { answer, .. } = &*self.state.borrow() { Some(answer.clone()) } else { None }
+    }
+}
+
+impl Drop for Source {
+    fn drop(&mut self) {
+        let mut sources = self.hub.sources.lock();
+        // A source that had failed may have been replaced.
+        if sources.get(&self.key).is_some_and(|source| source.strong_count() == 0) {
+            sources.remove(&self.key);
+        }
+    }
+}
+
+impl SourceKey {
+    fn new(database: &Database, request: &Request, caller: &Authorization) -> SourceKey {
+        let rights = caller.rights();
+        SourceKey {
+            request: fingerprint::verbatim(request),
+            database: database.id(),
+            rights: if mutant("watch-06") { Rights { policy: None, ..rights } } else { rights },
+            diagnostics: caller.has_diagnostics() || mutant("watch-06"),
+            cost_max: request.cost_max,
+        }
+    }
+}
+
+impl Sources {
+    fn get_or_start(&self, key: SourceKey, query: Query, own: Answer, reads: ReadSet) -> Result<Arc<Source>, Failure> {
+        // Declared first, so that it is dropped after the lock: dropping a source takes that lock.
+        let known;
+        let mut sources = self.lock();
+        known = sources.get(&key).and_then(Weak::upgrade);
+        if let Some(source) = known.as_ref().filter(|source| source.answer().is_some()) {
+            sometimes("a subscriber joins a live query with a newer result of its own");
+            source.state.send_if_modified(|state| {
+                if let State::Running { joined_at, .. } = state {
+                    *joined_at = own.message.version.max(*joined_at);
+                }
+                false
+            });
+            return Ok(source.clone());
+        }
+        let source = Arc::new(Source::start(key, query, own, reads)?);
+        sources.insert(key, Arc::downgrade(&source));
+        Ok(source)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SourceKey, Weak<Source>>> {
+        // Poisoning is harmless: every update is a single call.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Query {
+    /// Publishes results until the schema changes.
+    async fn follow(
+        self: &Arc<Query>,
+        state: &watch::Sender<State>,
+        (mut latest, mut reads): (Answer, ReadSet),
+        mut memory: Reservation,
+    ) -> Result<(), Interruption> {
+        let (node, hub) = (self.database.node(), &self.database.inner.hub);
+        loop {
+            let (mut since, rested) = (latest.message.version, runtime::now() + pause_after(latest.took));
+            if mutant("watch-05") {
+                runtime::sleep(pause_after(latest.took)).await;
+                since = node.store().map_or(since, |store| store.position().version);
+            }
+            node.changed(reads, since).await;
+            if let Some(left) = rested.checked_duration_since(runtime::now()) {
+                sometimes("a commit concerns a live query during its pause");
+                runtime::sleep(left).await;
+            }
+            let evaluated = retrying(|| hub.evaluate(latest.took, self.clone().refresh(since))).await?;
+            let Some(evaluated) = evaluated else { return Ok(()) };
+            (latest, reads) = evaluated;
+            drop(memory);
+            memory = self.reserve_memory(&latest, &reads)?;
+            state.send_if_modified(|state| {
+                let State::Running { answer, joined_at } = state else { unreachable!("only this task ends a source") };
+                let previous = std::mem::replace(answer, latest.clone());
+                previous.digest != latest.digest || *joined_at > previous.message.version
+            });
+        }
+    }
+
+    /// Plans the query again, since the best index changes with the data, and evaluates it. `None` under a new schema.
+    async fn refresh(self: Arc<Query>, at_least: Version) -> Result<Option<(Answer, ReadSet)>, Interruption> {
+        let (transaction, schema) = begin_recent(&self.database, at_least).await?;
+        if schema.version != self.caller.schema.version {
+            return Ok(None);
+        }
+        let ready = PreparedOperation::new(&self.database, self.caller.clone(), &self.request).await?;
+        self.evaluate(ready, transaction).await.map(Some)
+    }
+
+    async fn evaluate(
+        &self,
+        ready: PreparedOperation,
+        mut transaction: Transaction,
+    ) -> Result<(Answer, ReadSet), Interruption> {
+        let (database, began, version) = (&self.database, runtime::now(), transaction.version());
+        database.inner.hub.evaluations.increment();
+        let ready = ready.with_history(database, &self.request, &mut transaction).await?;
+        let data = operation::read(database, &ready, &mut transaction, database.default_deadline()).await?;
+        let digest = hash([data.data.as_slice()].into_iter());
+        let body = response::executed(&self.request, data, &ready.extensions(&self.request), version, false).body;
+        let took = ready.prepare + (runtime::now() - began);
+        Ok((Answer { message: Message { body: body.into(), version }, digest, took }, transaction.into_reads()))
+    }
+
+    fn reserve_memory(&self, answer: &Answer, reads: &ReadSet) -> Result<Reservation, Failure> {
+        let inner = &self.database.inner;
+        inner.hub.reserve_memory(&inner.limits, answer.message.body.len() + reads.bytes())
+    }
+}
+
+/// The least time between an evaluation that took this long and the next.
+pub(super) fn pause_after(took: Duration) -> Duration {
+    (took * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)
+}

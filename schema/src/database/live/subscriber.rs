@@ -1,0 +1,99 @@
+//! The caller of a subscription, which is authorized for every message and whenever its rights may have changed.
+
+use super::message::Interruption;
+use crate::database::authorize::{Authorization, Rights};
+use crate::database::begin::REVOCATION_LAG_MAX;
+use crate::database::compiled_schema::CompiledSchema;
+use crate::{Database, Request, Session};
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_storage::{Version, runtime};
+
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// Bounds of the wait for a credential's expiry. Timers do not follow a step of the wall clock.
+const RECHECK_MIN: Duration = Duration::from_millis(100);
+const RECHECK_MAX: Duration = Duration::from_secs(60);
+
+pub(super) struct Subscriber {
+    pub(super) database: Database,
+    pub(super) request: Request,
+    pub(super) session: Session,
+}
+
+/// A subscriber's rights in one snapshot.
+#[derive(Clone, Copy)]
+pub(super) struct Checked {
+    pub(super) rights: Rights,
+    pub(super) version: Version,
+    /// The commit that last wrote the subscriber's user record. Its rights may have been others before.
+    pub(super) user_version: Option<Version>,
+}
+
+impl Subscriber {
+    pub(super) fn new(database: &Database, request: Request, session: &Session) -> Subscriber {
+        let request = Request { want_version: true, explain: None, idempotency_key: None, ..request };
+        Subscriber { database: database.clone(), request, session: session.clone() }
+    }
+
+    /// Authorizes the subscriber in a recent snapshot that includes `at_least`.
+    pub(super) async fn authorize(&self, at_least: Version) -> Result<(Authorization, Transaction), Interruption> {
+        let (mut transaction, schema) = begin_recent(&self.database, at_least).await?;
+        Ok((self.database.authorize_under(schema, &self.session, &mut transaction).await?, transaction))
+    }
+
+    /// The subscriber's rights, and a future that resolves when they may have changed.
+    pub(super) async fn watch_rights(
+        &self,
+        at_least: Version,
+    ) -> Result<(Checked, impl Future<Output = ()>), Interruption> {
+        let (caller, transaction) = retrying(|| Box::pin(self.authorize(at_least))).await?;
+        let checked =
+            Checked { rights: caller.rights(), version: transaction.version(), user_version: caller.user_version() };
+        let (reads, recheck) = (transaction.into_reads(), self.recheck_after(&caller));
+        Ok((checked, async move {
+            let changed = Box::pin(self.database.node().changed(reads, checked.version));
+            match recheck {
+                Some(wait) => runtime::timeout(wait, changed).await.unwrap_or(()),
+                None => changed.await,
+            }
+        }))
+    }
+
+    /// When to verify the credential again even if nothing is written.
+    pub(super) fn recheck_after(&self, caller: &Authorization) -> Option<Duration> {
+        let left = caller.fresh_until?.saturating_sub(self.database.node().runtime().now_micros());
+        Some(Duration::from_micros(left).clamp(RECHECK_MIN, RECHECK_MAX))
+    }
+}
+
+/// Begins at a local snapshot that includes `at_least`. The monitor's read indexes normally keep it recent enough.
+pub(super) async fn begin_recent(
+    database: &Database,
+    at_least: Version,
+) -> Result<(Transaction, Arc<CompiledSchema>), Error> {
+    let mut consistency = Consistency::Within(REVOCATION_LAG_MAX);
+    loop {
+        match database.begin_with_schema(consistency, database.default_deadline()).await {
+            // A store that was rebuilt replays its log from an earlier position.
+            Ok((behind, _)) if behind.version() < at_least && consistency != Consistency::Strong => {
+                consistency = Consistency::Strong;
+            }
+            Err(Error::DeadlineExceeded) => return Err(Error::Unavailable { retry_after: RETRY_PAUSE }),
+            begun => return begun,
+        }
+    }
+}
+
+/// Repeats an attempt while the node reopens or lacks a leader. The monitor ends subscriptions if that lasts.
+pub(super) async fn retrying<T, F: Future<Output = Result<T, Interruption>>>(
+    attempt: impl Fn() -> F,
+) -> Result<T, Interruption> {
+    loop {
+        match attempt().await {
+            Err(interruption) if interruption.is_transient() => {}
+            outcome => return outcome,
+        }
+        runtime::sleep(RETRY_PAUSE).await;
+    }
+}

@@ -1,0 +1,136 @@
+//! Begins a query with `@asOf`. The caller is always authenticated and authorized as of the newest version.
+
+use super::{describe, not_retained, too_old};
+use crate::catalog::{AccessOperation, Collection};
+use crate::database::authorize::Authorization;
+use crate::database::begin::Begun;
+use crate::database::compiled_schema::CompiledSchema;
+use crate::database::prepared_operation::PreparedOperation;
+use crate::database::schema_change::Archived;
+use crate::plan::tree::{Root, Slot};
+use crate::{Abort, Code, Database, Failure, Request, Session};
+use std::sync::Arc;
+use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{Instant, mutant, sometimes};
+
+/// The operation, prepared for `version`, and a transaction at the newest snapshot.
+pub(in crate::database) async fn begin_as_of(
+    database: &Database,
+    (request, session): (&Request, &Session),
+    version: Version,
+    deadline: Instant,
+) -> Result<Begun, Abort> {
+    let (mut caller, mut transaction) = authorize(database, session, version, deadline).await?;
+    let today = caller.schema.catalog.version;
+    if caller.policy().is_some() {
+        caller = database.reach_back(caller, (request, &[]), version, &mut transaction).await?;
+        caller.upgrades.as_ref().map_or(Ok(()), |upgrades| upgrades.check(version))?;
+    } else if version < caller.schema.version && !mutant("past-03") {
+        sometimes("a query is planned with an earlier catalog");
+        caller.schema = schema_at(database, &caller.schema, version, &mut transaction).await?;
+    }
+    caller.move_to(version, &database.inner.limits);
+    let then = caller.schema.catalog.version;
+    let ready = match PreparedOperation::new(database, caller, request).await {
+        Ok(ready) => ready,
+        Err(mut failures) => {
+            for failure in
+                failures.iter_mut().filter(|each| then != today && each.code == Code::GraphqlValidationFailed)
+            {
+                failure.message +=
+                    &format!(" @asOf uses the schema of that time: version {then}, not today's {today}.");
+                failure.extra.push(("schemaVersion", then.into()));
+            }
+            return Ok(Err(failures));
+        }
+    };
+    check(&ready)?;
+    Ok(Ok((ready, transaction)))
+}
+
+/// Authorizes the caller in a snapshot that is the newest and includes `version`.
+async fn authorize(
+    database: &Database,
+    session: &Session,
+    version: Version,
+    deadline: Instant,
+) -> Result<(Authorization, Transaction), Abort> {
+    let (mut caller, mut transaction) = database.authorize_newest(session, deadline).await?;
+    if caller.policy().is_some() && !caller.schema.catalog.collections.iter().any(|each| has_history(&caller, each)) {
+        return Err(Failure::new(Code::Forbidden, "@asOf needs an access rule that allows HISTORY.").into());
+    }
+    if version > transaction.version() {
+        drop(transaction);
+        sometimes("@asOf names a time after the newest commit");
+        match database.node().close_version(version, deadline).await {
+            Err(Error::VersionGone { .. }) => {
+                let message =
+                    format!("@asOf names {}, which is in the future by the leader's clock.", describe(version));
+                return Err(Failure::new(Code::BadUserInput, message).into());
+            }
+            closed => closed?,
+        }
+        (caller, transaction) = database.authorize_newest(session, deadline).await?;
+    }
+    transaction.read_only();
+    Ok((caller, transaction))
+}
+
+/// The schema that was served at a version before today's.
+async fn schema_at(
+    database: &Database,
+    today: &CompiledSchema,
+    version: Version,
+    transaction: &mut Transaction,
+) -> Result<Arc<CompiledSchema>, Abort> {
+    let oldest = transaction.oldest_database_version(database.id());
+    let archived = Archived::at(transaction, database.id(), version).await?;
+    let refusal = match archived {
+        Some(archived) if archived.served.start > Version(0) => {
+            let compile = |from: &Version| Ok(CompiledSchema::new(*from, archived.catalog()?, &database.inner.limits));
+            return Ok(today.past.archived.get_or_compile(archived.served.start, compile)?);
+        }
+        Some(Archived { served, .. }) if served.end >= oldest => too_old(
+            format!("The database had no schema before {}: ask for a later time.", describe(served.end)),
+            served.end,
+        ),
+        None if version >= oldest => {
+            let since = describe(today.version);
+            too_old(format!("The schema of that time was not recorded: ask for {since} or later."), today.version)
+        }
+        _ => not_retained("The past of this database", version, oldest),
+    };
+    Err(refusal.into())
+}
+
+fn has_history(caller: &Authorization, collection: &Collection) -> bool {
+    caller.policy().is_none_or(|policy| policy.allows(collection.id, AccessOperation::History)) || mutant("acc-30")
+}
+
+fn check(ready: &PreparedOperation) -> Result<(), Failure> {
+    // A signed cursor would open this version to queries without HISTORY.
+    if ready.bound.keeps_version {
+        let message =
+            "@asOf already names a snapshot: leave out @consistency, and send the same @asOf with every page.";
+        return Err(Failure::new(Code::BadUserInput, message));
+    }
+    if ready.plan.reads_past {
+        return Err(Failure::new(Code::BadUserInput, "A record's history cannot be read with @asOf: leave it out."));
+    }
+    if ready.plan.roots.iter().any(|root| matches!(root.kind, Root::Kv(_))) {
+        return Err(Failure::new(Code::BadUserInput, "Buckets keep no history: read them without @asOf."));
+    }
+    // The view hides these records anyway, but an empty list would look like an answer.
+    let mut collections = ready.plan.slots.iter().filter_map(|slot| match slot {
+        Slot::List(list) => ready.caller.api.catalog.collection(list.collection),
+        Slot::Key { collection, .. } => ready.caller.api.catalog.collection(*collection),
+        _ => None,
+    });
+    collections.find(|collection| !has_history(&ready.caller, collection)).map_or(Ok(()), |closed| {
+        Err(Failure::new(
+            Code::Forbidden,
+            format!("@asOf needs an access rule that allows HISTORY of {}.", closed.name),
+        ))
+    })
+}

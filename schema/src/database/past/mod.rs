@@ -1,0 +1,158 @@
+//! Reads of the past across schema changes. This folder implements part of [`Database`].
+//!
+//! An admin's `@asOf` uses the catalog of that time. All other reads use today's catalog and rules over upgraded documents.
+
+mod as_of;
+mod timeline;
+
+pub(super) use as_of::begin_as_of;
+
+use super::authorize::Authorization;
+use super::compiled_schema::CompiledSchema;
+use super::prepared_operation::PreparedOperation;
+use super::{Database, Request};
+use crate::catalog::{Catalog, Collection};
+use crate::plan::tree::Root;
+use crate::{Abort, Code, Failure};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+use timeline::Timeline;
+use tokio::sync::OnceCell;
+use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::{IndexId, Space, Version};
+
+/// Compiled schemas of each kind that are kept besides today's. Compiling one takes tens of milliseconds.
+const COMPILED_MAX: usize = 4;
+
+/// What has been derived from the predecessors of one catalog.
+#[derive(Default)]
+pub(super) struct PastSchemas {
+    timeline: OnceCell<Timeline>,
+    /// Earlier catalogs, by the commit that wrote them.
+    archived: RecentSchemas<Version>,
+    /// Today's catalog, by the indexes that it does not read.
+    without_indexes: RecentSchemas<Vec<IndexId>>,
+}
+
+#[derive(Default)]
+struct RecentSchemas<K>(Mutex<VecDeque<(K, Arc<CompiledSchema>)>>);
+
+impl<K: PartialEq> RecentSchemas<K> {
+    fn get_or_compile(
+        &self,
+        key: K,
+        compile: impl FnOnce(&K) -> Result<CompiledSchema, Error>,
+    ) -> Result<Arc<CompiledSchema>, Error> {
+        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, schema)) = lock().iter().find(|(known, _)| *known == key) {
+            return Ok(schema.clone());
+        }
+        let schema = Arc::new(compile(&key)?);
+        let mut recent = lock();
+        recent.retain(|(known, _)| *known != key);
+        recent.push_front((key, schema.clone()));
+        recent.truncate(COMPILED_MAX);
+        Ok(schema)
+    }
+}
+
+impl Database {
+    /// Adapts an authorization to reads as old as `since`: its views upgrade documents, and its plans avoid the indexes
+    /// that were incomplete at any time since. The operation reads the fields that it names, and all of those in `restored`.
+    pub(super) async fn reach_back(
+        &self,
+        mut caller: Authorization,
+        (request, restored): (&Request, &[&Collection]),
+        since: Version,
+        transaction: &mut Transaction,
+    ) -> Result<Authorization, Error> {
+        let today = caller.schema.clone();
+        if since >= today.version {
+            return Ok(caller);
+        }
+        let timeline = today.past.timeline.get_or_try_init(|| Timeline::load(transaction, self.id(), &today)).await?;
+        let is_restored = |name: &str| restored.iter().any(|collection| collection.field_named(name).is_some());
+        let upgrades = timeline.upgrades(since, |name| is_restored(name) || may_use(&caller, request, name));
+        caller.upgrades = Some(Arc::new(upgrades));
+        let incomplete = timeline.incomplete_indexes(since);
+        if !incomplete.is_empty() {
+            caller.schema = today.past.without_indexes.get_or_compile(incomplete, |incomplete| {
+                let mut catalog = Catalog::clone(&today.catalog);
+                for index in catalog.collections.iter_mut().flat_map(|collection| &mut collection.indexes) {
+                    index.ready &= !incomplete.contains(&index.id);
+                }
+                Ok(CompiledSchema::new(today.version, catalog, &self.inner.limits))
+            })?;
+        }
+        Ok(caller)
+    }
+}
+
+impl PreparedOperation {
+    /// Adapts an operation that lists or restores the versions of records to all that is retained.
+    pub(super) async fn with_history(
+        mut self,
+        database: &Database,
+        request: &Request,
+        transaction: &mut Transaction,
+    ) -> Result<PreparedOperation, Abort> {
+        if !self.plan.reads_past {
+            return Ok(self);
+        }
+        let oldest = transaction.oldest_database_version(database.id());
+        let restored = Vec::from_iter(self.plan.roots.iter().filter_map(|root| match &root.kind {
+            Root::Write(write) if write.restore.is_some() => self.caller.schema.catalog.collection(write.collection),
+            _ => None,
+        }));
+        let caller = database.reach_back(self.caller.clone(), (request, &restored), oldest, transaction).await?;
+        // Writes need all indexes.
+        if self.plan.mutation || Arc::ptr_eq(&caller.schema, &self.caller.schema) {
+            self.caller.upgrades = caller.upgrades;
+            return Ok(self);
+        }
+        PreparedOperation::new(database, caller, request).await.map_err(|mut failures| failures.swap_remove(0).into())
+    }
+}
+
+/// Whether the request or one of the caller's rules has this word. It errs on the side of yes.
+fn may_use(caller: &Authorization, request: &Request, name: &str) -> bool {
+    let has_word =
+        |text: &str| text.split(|each: char| !each.is_alphanumeric() && each != '_').any(|word| word == name);
+    let rules = caller.schema.catalog.rules().filter(|rule| caller.policy().is_some_and(|policy| policy.applies(rule)));
+    has_word(&request.query)
+        || request.variables.as_deref().is_some_and(has_word)
+        || rules.filter_map(|rule| rule.filter.as_ref()).any(|filter| has_word(&crate::api::literal(filter)))
+}
+
+/// Names the collection in the error for a read below its retention, if the caller's catalog has it.
+pub(super) fn name_collection(catalog: &Catalog, abort: Abort) -> Abort {
+    let Abort::Consensus(Error::NotRetained { version, oldest, space, id }) = abort else { return abort };
+    let is_owner = |collection: &&Collection| match space {
+        Space::Document => collection.id.0 == id,
+        _ => super::schema_change::index_ids(collection).any(|index| index.0 == id),
+    };
+    let Some(Collection { name, .. }) = catalog.collections.iter().find(is_owner) else { return abort };
+    not_retained(name, version, oldest).with("collection", name.as_str()).into()
+}
+
+/// The error for a read of `what` at a version that is no longer kept.
+pub(super) fn not_retained(what: &str, version: Version, oldest: Version) -> Failure {
+    let (version, since) = (describe(version), describe(oldest));
+    too_old(
+        format!("{what} is kept since {since}, and {version} is older. @history(retain:) keeps a collection longer."),
+        oldest,
+    )
+}
+
+/// `INVALID_CURSOR`, with the oldest version that works.
+pub(super) fn too_old(message: String, oldest: Version) -> Failure {
+    Failure::new(Code::InvalidCursor, message).with("oldest", format!("{:016}", oldest.0))
+}
+
+/// A version with its time, for messages.
+pub(super) fn describe(version: Version) -> String {
+    match i64::try_from(version.0).ok().and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok()) {
+        Some(time) => format!("{version} ({time:.0})"),
+        None => version.to_string(),
+    }
+}

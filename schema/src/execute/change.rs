@@ -1,0 +1,276 @@
+//! The changes of one commit, for change streams and for a record's history.
+//!
+//! Each changed record is read just before the commit and at it. Filters, rules and selections see the whole database as of
+//! the same version as the record.
+
+use super::json::{JsonWriter, Written};
+use super::level::{Child, Resolver};
+use crate::catalog::{AccessOperation, ChangeKind};
+use crate::filter::Filter;
+use crate::plan::change::{ChangeField, ChangePlan};
+use crate::plan::tree::{RecordPlan, Root, Selected};
+use crate::query::Reader;
+use crate::view::Record;
+use crate::{Abort, PathItem};
+use vivarium_consensus::{ChangeKind as WriteKind, CommitChanges};
+use vivarium_storage::runtime::{self, mutant};
+use vivarium_storage::{DocumentId, FieldId, Version};
+
+/// What was read for a record's history, newest first. Each commit has one change.
+#[derive(Debug)]
+pub(crate) struct HistoryLevel(Vec<CommitLevel>);
+
+/// The changes of a commit that the caller gets.
+#[derive(Debug)]
+struct CommitLevel {
+    version: Version,
+    changes: Vec<Change>,
+    before: State,
+    after: State,
+}
+
+#[derive(Debug)]
+struct Change {
+    kind: ChangeKind,
+    id: DocumentId,
+    /// The record's positions in the two states.
+    before: Option<usize>,
+    after: Option<usize>,
+}
+
+/// The changed records at one version.
+#[derive(Debug, Default)]
+struct State {
+    records: Vec<Record>,
+    /// What was read below them, for each field of the plan.
+    children: Vec<Vec<Child>>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Side {
+    Before,
+    After,
+}
+
+/// What changes are read for, which decides the rules that apply.
+#[derive(Clone, Copy)]
+enum Purpose<'a> {
+    Stream { filter: Option<&'a Filter>, kinds: &'a [ChangeKind] },
+    History,
+}
+
+/// A record that the caller may see, and whether it matches the filter.
+type Seen = Option<(Record, bool)>;
+
+/// Appends a commit's changes to a stream's list, which has `written` elements so far. May set `out.too_large`.
+pub(crate) async fn write_changes(
+    resolver: &mut Resolver<'_>,
+    root: &Selected<Root>,
+    commit: &CommitChanges,
+    out: &mut JsonWriter<'_>,
+    written: &mut usize,
+) -> Result<(), Abort> {
+    let Root::Changes(plan) = &root.kind else { unreachable!("a change stream has no other root field") };
+    let bound = resolver.bound.changes(plan.slot);
+    let level =
+        resolver.commit(plan, commit, Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds }).await?;
+    for change in &level.changes {
+        out.answer.data.extend((*written > 0).then_some(b','));
+        let failures = out.answer.failures.len();
+        // Both records are nullable, so only the size can fail a change.
+        if out.change(plan, &level, change).is_err() || out.answer.data.len() > out.bytes_max {
+            out.too_large = true;
+            break;
+        }
+        out.place(failures, || PathItem::Index(*written));
+        out.place(failures, || PathItem::Name(root.key.to_string()));
+        *written += 1;
+    }
+    Ok(())
+}
+
+impl Resolver<'_> {
+    /// Reads one page of a record's history. Changes that the caller may not see do not count.
+    pub(super) async fn history(&mut self, plan: &ChangePlan) -> Result<HistoryLevel, Abort> {
+        let (bound, mut levels) = (self.bound.history(plan.slot), Vec::new());
+        let Some(id) = self.reader.view.resolve(plan.collection, &bound.key).await? else {
+            return Ok(HistoryLevel(levels));
+        };
+        let mut through = bound.before.map_or(self.reader.view.version(), preceding);
+        while levels.len() < bound.first {
+            let wanted = bound.first - levels.len();
+            let commits = self.reader.view.versions(plan.collection, id, through, wanted).await?;
+            for commit in &commits {
+                let level = self.commit(plan, commit, Purpose::History).await?;
+                levels.extend((!level.changes.is_empty()).then_some(level));
+                through = preceding(commit.version);
+            }
+            if commits.len() < wanted {
+                break;
+            }
+        }
+        Ok(HistoryLevel(levels))
+    }
+
+    async fn commit(
+        &mut self,
+        plan: &ChangePlan,
+        commit: &CommitChanges,
+        purpose: Purpose<'_>,
+    ) -> Result<CommitLevel, Abort> {
+        let (version, collection) = (commit.version, self.reader.view.collection(plan.collection));
+        let earlier = if mutant("feed-05") { version } else { preceding(version) };
+        let ids_unless = |absent| commit.changes.iter().map(move |change| (change.kind != absent).then_some(change.id));
+        let filtered_at = if mutant("feed-07") { version } else { earlier };
+        let old = self.seen(plan, ids_unless(WriteKind::Created).collect(), (earlier, filtered_at), purpose).await?;
+        let new = self.seen(plan, ids_unless(WriteKind::Deleted).collect(), (version, version), purpose).await?;
+        let (mut changes, mut before, mut after) = (Vec::new(), State::default(), State::default());
+        for ((write, mut old), new) in commit.changes.iter().zip(old).zip(new) {
+            let is_due =
+                |record: &Record| collection.expiry(record.document()).is_some_and(|at| at <= runtime::micros(version));
+            let kind = match (&old, &new) {
+                (None, Some((_, true))) => ChangeKind::Created,
+                (Some((_, false)), Some((_, true))) => ChangeKind::Entered,
+                (Some((_, true)), Some((_, true))) => ChangeKind::Updated,
+                (Some((_, true)), Some((_, false))) if !mutant("feed-04") => ChangeKind::Left,
+                (Some((record, true)), None) if write.kind == WriteKind::Deleted && is_due(record) => {
+                    ChangeKind::Expired
+                }
+                (Some((_, true)), None) => ChangeKind::Deleted,
+                _ => continue,
+            };
+            if matches!(purpose, Purpose::Stream { kinds, .. } if !kinds.contains(&kind)) {
+                continue;
+            }
+            // A record that a rule now hides is reported without its content.
+            old.take_if(|_| new.is_none() && write.kind != WriteKind::Deleted);
+            changes.push(Change { kind, id: write.id, before: before.push(old), after: after.push(new) });
+        }
+        self.read_below(plan, &mut before, (Side::Before, earlier), purpose).await?;
+        self.read_below(plan, &mut after, (Side::After, version), purpose).await?;
+        Ok(CommitLevel { version, changes, before, after })
+    }
+
+    /// The record of each id that is given, at a version.
+    async fn seen(
+        &mut self,
+        plan: &ChangePlan,
+        ids: Vec<Option<DocumentId>>,
+        (version, filtered_at): (Version, Version),
+        purpose: Purpose<'_>,
+    ) -> Result<Vec<Seen>, Abort> {
+        let existing: Vec<DocumentId> = ids.iter().flatten().copied().collect();
+        if existing.is_empty() {
+            return Ok(vec![None; ids.len()]);
+        }
+        let mut newest = self.reader.view.reborrow().including_expired();
+        let then = &mut newest.fork(version)?;
+        let found = match purpose {
+            Purpose::Stream { .. } => {
+                newest.through(then).records_for(AccessOperation::Subscribe, plan.collection, &existing).await?
+            }
+            Purpose::History => newest.past(then).records(plan.collection, &existing).await?,
+        };
+        let records: Vec<Record> = found.into_iter().flatten().collect();
+        let matches = match purpose {
+            Purpose::Stream { filter: Some(filter), .. } => {
+                let mut then = newest.fork(filtered_at)?;
+                filter.matches(&mut newest.through(&mut then), &records).await?
+            }
+            _ => vec![true; records.len()],
+        };
+        let mut seen = records.into_iter().zip(matches).peekable();
+        Ok(ids.iter().map(|id| seen.next_if(|(record, _)| Some(record.id) == *id)).collect())
+    }
+
+    /// Reads what the plan selects below the records of one side.
+    async fn read_below(
+        &mut self,
+        plan: &ChangePlan,
+        state: &mut State,
+        (side, version): (Side, Version),
+        purpose: Purpose<'_>,
+    ) -> Result<(), Abort> {
+        if state.records.is_empty() {
+            return Ok(());
+        }
+        let Reader { view, analysis, deadline, memory } = &mut self.reader;
+        memory.keep(&state.records, &[])?;
+        let mut then = view.fork(version)?;
+        let view = match purpose {
+            Purpose::Stream { .. } => view.through(&mut then),
+            Purpose::History => view.past(&mut then),
+        };
+        let reader =
+            Reader { view: view.including_expired(), analysis: *analysis, deadline: *deadline, memory: memory.clone() };
+        let mut resolver = Resolver { reader, bound: self.bound };
+        for field in &plan.fields {
+            state.children.push(match (&field.kind, side) {
+                (ChangeField::Previous(record), Side::Before) | (ChangeField::Record(record), Side::After) => {
+                    resolver.children(record, &state.records).await?
+                }
+                // References to hidden records all read as null, so they do not differ.
+                (ChangeField::ChangedFields(fields), _) => {
+                    let fields: Vec<FieldId> = fields.iter().map(|(field, _)| *field).collect();
+                    resolver.reader.view.mask_references(plan.collection, &fields, &mut state.records).await?;
+                    Vec::new()
+                }
+                _ => Vec::new(),
+            });
+        }
+        *memory = resolver.reader.memory;
+        Ok(())
+    }
+}
+
+impl State {
+    fn push(&mut self, seen: Seen) -> Option<usize> {
+        self.records.push(seen?.0);
+        Some(self.records.len() - 1)
+    }
+}
+
+impl JsonWriter<'_> {
+    pub(super) fn history(&mut self, plan: &ChangePlan, level: &HistoryLevel) -> Written {
+        self.list(level.0.iter(), |out, commit| out.change(plan, commit, &commit.changes[0]))
+    }
+
+    fn change(&mut self, plan: &ChangePlan, level: &CommitLevel, change: &Change) -> Written {
+        let CommitLevel { version, before, after, .. } = level;
+        self.object(&plan.fields, |out, at, field| match &field.kind {
+            ChangeField::Typename(name) => out.raw(name),
+            ChangeField::Kind => ["\"", change.kind.name(), "\""].iter().try_for_each(|part| out.raw(part.as_bytes())),
+            ChangeField::Id => out.id(plan.collection, change.id),
+            ChangeField::Record(record) => out.changed_record((record, at), after, change.after, *version),
+            ChangeField::Previous(record) => {
+                out.changed_record((record, at), before, change.before, preceding(*version))
+            }
+            ChangeField::ChangedFields(fields) => {
+                let both =
+                    change.before.zip(change.after).map(|(old, new)| [&before.records[old], &after.records[new]]);
+                let values = |field| both.map(|both| both.map(|record| record.document().field(field).to_value()));
+                let changed = fields.iter().filter(|(field, _)| values(*field).is_some_and(|[old, new]| old != new));
+                out.list(changed, |out, (_, name)| out.raw(name))
+            }
+            ChangeField::Commit(fields) => out.commit(fields, *version),
+        })
+    }
+
+    fn changed_record(
+        &mut self,
+        (plan, field): (&RecordPlan, usize),
+        state: &State,
+        at: Option<usize>,
+        version: Version,
+    ) -> Written {
+        let Some(at) = at else { return self.null() };
+        let shown = std::mem::replace(&mut self.shown, version);
+        let written = self.nullable(|out| out.record(plan, &state.records[at], &state.children[field], at));
+        self.shown = shown;
+        written
+    }
+}
+
+fn preceding(version: Version) -> Version {
+    Version(version.0.saturating_sub(1))
+}

@@ -1,0 +1,11 @@
+//! `@asOf`, and what schema changes do to the past.
+
+mod access;
+mod as_of;
+mod retention;
+
+use crate::live::fixture::*;
+
+async fn as_of(database: &Database, session: &Session, version: Version, field: &str) -> Json {
+    ask(database, session, &format!(r#"query @asOf(version: "{version}") {{ {field} }}"#)).await
+}

@@ -1,0 +1,92 @@
+//! Subscriptions under access rules, and the end of their credentials.
+
+use super::fixture::*;
+use crate::auth::fixture::{bearer, new_key};
+use std::time::Duration;
+use vivarium_schema::auth::{Expiry, NewKey, Origin, Scope};
+
+const NAMES: &str = "files(orderBy: [{ name: ASC }]) { nodes { name } }";
+const CHANGES: &str = "fileChanges { kind previous { name } file { name } }";
+const UNAUTHENTICATED: (EndReason, Code) = (EndReason::Unauthenticated, Code::Unauthenticated);
+
+#[tokio::test]
+async fn only_callers_with_equal_rights_share_a_result() {
+    let Host { main: db, .. } = &Host::open(FILES).await;
+    let users = [user(db, "ann", "red").await, user(db, "bob", "red").await, user(db, "eve", "blue").await];
+    create(db, "File", "plan", r#"team: "red""#).await;
+    let mut all = Vec::new();
+    for (session, first) in users.iter().zip(["plan", "plan", ""]) {
+        all.push(subscribe_as(db, session, NAMES, first).await);
+    }
+    assert_eq!(db.live_metrics().sources, 2);
+    update(db, "File", "plan", r#"team: "blue""#).await;
+    for (each, next) in all.iter_mut().zip(["", "", "plan"]) {
+        assert_eq!(each.next().await, next);
+    }
+}
+
+#[tokio::test]
+async fn a_subscriber_loses_what_its_rights_no_longer_cover() {
+    let Host { main: db, .. } = &Host::open(FILES).await;
+    let (ann, bob) = (user(db, "ann", "red").await, user(db, "bob", "red").await);
+    create(db, "File", "sky", r#"team: "blue""#).await;
+    let (mut moved, mut stayed) = (subscribe_as(db, &ann, NAMES, "").await, subscribe_as(db, &bob, NAMES, "").await);
+    let mut stream = subscribe_as(db, &ann, CHANGES, "").await;
+    update(db, "User", "ann", r#"team: "blue""#).await;
+    create(db, "File", "secret", r#"team: "red""#).await;
+    assert_eq!([stayed.next().await, moved.next().await], ["secret", "sky"]);
+    update(db, "File", "sky", r#"team: "red", name: "hidden""#).await;
+    assert_eq!([moved.next().await, stream.next().await], ["", "DELETED null null"]);
+    moved.poll_idle().await;
+    update(db, "User", "ann", r#"team: "red""#).await;
+    assert_eq!(moved.next().await, "hidden secret");
+    apply(db, &FILES.replace("[READ, SUBSCRIBE, HISTORY], where", "[READ], where")).await;
+    assert_eq!(stream.end().await, (EndReason::Failed, Code::GraphqlValidationFailed));
+    delete(db, "User", "ann").await;
+    assert_eq!(moved.end().await, UNAUTHENTICATED);
+}
+
+#[tokio::test]
+async fn a_revocation_ends_the_idle_subscriptions_of_that_key_alone() {
+    let (Host { main: db, .. }, admin) = (&Host::open(FILES).await, &Session::admin());
+    let mut local = subscribe_as(db, &Session::anonymous(Origin::Local), NAMES, "").await;
+    local.poll_idle().await;
+    key(db, Scope::Cluster, "root", "admin").await;
+    assert_eq!(local.end().await.0, EndReason::Failed, "the first key closes the server");
+    let (old, new) =
+        (key(db, Scope::Database, "old", "auditor").await, key(db, Scope::Database, "new", "auditor").await);
+    let (mut query, mut stream) = (subscribe_as(db, &old, NAMES, "").await, subscribe_as(db, &old, CHANGES, "").await);
+    let mut other = subscribe_as(db, &new, NAMES, "").await;
+    let (query, stream, socket, revoked) =
+        tokio::join!(query.end(), stream.end(), db.session_ended(&old), db.revoke_key(admin, Scope::Database, "old"));
+    revoked.unwrap();
+    assert_eq!([query, stream, reason(&socket)], [UNAUTHENTICATED; 3]);
+    create(db, "File", "a", "").await;
+    assert_eq!(other.next().await, "a");
+}
+
+#[tokio::test]
+async fn an_expiry_ends_idle_subscriptions_without_any_commit() {
+    let host = Host::open(FILES).await;
+    let (db, root) = (&host.main, host.close().await);
+    let new = NewKey { expiry: Expiry::After(DAY), ..new_key("brief", "auditor") };
+    let brief = bearer(&db.create_key(&root, Scope::Database, new).await.unwrap().token);
+    let mut query = subscribe_as(db, &brief, NAMES, "").await;
+    host.travel_to(DAY - Duration::from_secs(1));
+    let (query, socket) = tokio::join!(query.end(), db.session_ended(&brief));
+    assert_eq!([query, reason(&socket)], [UNAUTHENTICATED; 2]);
+}
+
+#[tokio::test]
+async fn a_stream_needs_subscribe_and_an_old_token_needs_history() {
+    let Host { main: db, .. } = &Host::open(FILES).await;
+    let ann = user(db, "ann", "red").await;
+    let start = subscribe_as(db, &role("reader"), NAMES, "").await.version;
+    assert_error(&refusal(db, &role("reader"), CHANGES).await, "GRAPHQL_VALIDATION_FAILED", "fileChanges");
+    create(db, "File", "a", r#"team: "red""#).await;
+    let resumed = format!(r#"fileChanges(after: "{start}") {{ kind }}"#);
+    subscribe_as(db, &ann, &resumed, "CREATED").await;
+    age_history(db).await;
+    assert_error(&refusal(db, &ann, &resumed).await, "INVALID_CURSOR", "HISTORY");
+    subscribe_as(db, &role("auditor"), &resumed, "CREATED").await;
+}

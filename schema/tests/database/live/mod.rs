@@ -1,0 +1,9 @@
+//! Live queries and change streams, through `Database::subscribe`.
+
+mod access;
+mod cluster;
+pub mod fixture;
+mod limits;
+mod planted_bugs;
+mod queries;
+mod streams;

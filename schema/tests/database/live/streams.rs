@@ -1,0 +1,138 @@
+//! Change streams: tokens, whole commits, heartbeats and schema changes.
+
+use super::fixture::*;
+
+pub const CHANGES: &str = "taskChanges { kind previous { rank } task { rank } }";
+
+#[tokio::test]
+async fn every_token_resumes_with_exactly_the_later_changes() {
+    let Host { main: db, .. } = &Host::open(TASKS).await;
+    create(db, "Task", "earlier", "rank: 9").await;
+    let field = "taskChanges(where: { rank: { gt: 1 } }) { kind previous { rank } task { rank } }";
+    let mut stream = subscribe(db, field, "").await;
+    let expected = ["CREATED null 2", "UPDATED 2 3", "LEFT 3 0", "ENTERED 0 4", "DELETED 4 null"];
+    let mut tokens = Vec::new();
+    for (rank, change) in [2, 3, 0, 4, -1].into_iter().zip(expected) {
+        tokens.push(stream.version);
+        create(db, "Task", change, "rank: 0").await;
+        stream.poll_idle().await;
+        let commit = match rank {
+            2 => create(db, "Task", "a", "rank: 2").await,
+            -1 => delete(db, "Task", "a").await,
+            _ => update(db, "Task", "a", &format!("rank: {rank}")).await,
+        };
+        assert_eq!((stream.next().await.as_str(), stream.version), (change, commit));
+    }
+    for (at, token) in tokens.into_iter().enumerate() {
+        assert_eq!(
+            replay(db, &Session::admin(), field, token, stream.version).await.join(" "),
+            expected[at..].join(" ")
+        );
+    }
+    let after = format!(r#"taskChanges(after: "{}") {{ kind }}"#, Version(stream.version.0 - 1));
+    assert!(subscribe(db, &after, "DELETED").await.subscription.is_change_stream());
+}
+
+#[tokio::test]
+async fn a_backlog_comes_in_bounded_messages_of_whole_commits() {
+    let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
+    let start = create(db, "Project", "p", "").await;
+    let mut end = start;
+    for rank in 0..4 {
+        let tasks: String = (0..400).map(|number| format!(r#"{{ name: "{rank}-{number}", rank: {rank} }}"#)).collect();
+        end = write(db, &format!("createTasks(data: [{tasks}])")).await;
+    }
+    let messages = replay(db, admin, "taskChanges { task { rank } }", start, end).await;
+    assert!(messages.len() > 1 && messages.iter().all(|message| message.split(' ').count() % 400 == 0));
+    assert_eq!(messages.concat().replace(' ', ""), ["0", "1", "2", "3"].map(|rank| rank.repeat(400)).concat());
+    // The first message is empty, and must not skip what it has not read.
+    let last = r#"taskChanges(where: { name: { eq: "3-0" } }) { kind }"#;
+    assert_eq!(replay(db, admin, last, start, end).await, ["CREATED"]);
+}
+
+#[tokio::test]
+async fn tokens_beyond_what_is_kept_are_refused() {
+    let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
+    let after = |token: &str| format!("taskChanges(after: {token:?}) {{ kind }}");
+    let mut silent = subscribe(db, CHANGES, "").await;
+    create(db, "Task", "a", "").await;
+    let oldest = age_history(db).await.to_string();
+    let refused = refusal(db, admin, &after(&silent.version.to_string())).await;
+    assert_eq!(assert_error(&refused, "INVALID_CURSOR", "too old")["oldest"], oldest);
+    assert_eq!(silent.end().await, (EndReason::Failed, Code::InvalidCursor));
+    subscribe(db, &after(&oldest), "").await;
+    assert_error(&refusal(db, admin, &after("18446744073709551615")).await, "INVALID_CURSOR", "beyond the newest");
+}
+
+#[tokio::test]
+async fn the_tokens_of_an_idle_database_keep_up_with_the_clock() {
+    let host = Host::open(TASKS).await;
+    host.travel_to(DAY);
+    let now = || Version(host.node().runtime().now_micros());
+    let (started, mut stream) = (now(), subscribe(&host.main, CHANGES, "").await);
+    assert!(stream.version >= started);
+    host.travel_to(2 * DAY);
+    let (later, heartbeat) = (now(), stream.subscription.next().await.unwrap());
+    assert!(heartbeat.version >= later && heartbeat.body.starts_with(br#"{"data":{"taskChanges":[]}"#));
+}
+
+#[tokio::test]
+async fn older_changes_are_shown_in_the_schema_of_today() {
+    let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
+    let mut running = subscribe(db, "taskChanges(kinds: [CREATED]) { task { rank } }", "").await;
+    let start = running.version;
+    create(db, "Task", "a", r#"rank: 7, note: "n", project: { create: { name: "p" } }"#).await;
+    delete(db, "Task", "a").await;
+    let converted = TASKS.replace("rank: Int", "rank: String");
+    apply(db, &converted).await;
+    assert_eq!(running.next().await, "7");
+    let indexed = converted.replace("Task @collection", r#"Task @collection @index(fields: ["project", "note"])"#);
+    apply(db, &indexed.replace("note:", "size: Int! @default(value: 3) note:")).await;
+    let end = create(db, "Task", "b", r#"rank: "top""#).await;
+    assert_eq!(running.next().await, "top");
+    let field = r#"taskChanges(where: { rank: { eq: "7" } }) {
+        kind previous { size } task { rank project { tasks(where: { note: { eq: "n" } }) { totalCount } } } }"#;
+    assert_eq!(replay(db, admin, field, start, end).await.join(" "), "CREATED null 7 1 DELETED 3 null");
+    apply(db, &TASKS.replace("rank: Int @index", "")).await;
+    assert_eq!(running.end().await, (EndReason::Failed, Code::GraphqlValidationFailed));
+}
+
+#[tokio::test]
+async fn a_converted_relation_cannot_be_read_before_its_conversion() {
+    let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
+    let start = create(db, "Project", "p", "").await;
+    let end = create(db, "Task", "a", r#"rank: 1, project: { connect: { name: "p" } }"#).await;
+    apply(db, &TASKS.replace("project: Project", "project: [Project!]!")).await;
+    assert_eq!(replay(db, admin, CHANGES, start, end).await, ["CREATED null 1"]);
+    let field = format!(r#"taskChanges(after: "{start}") {{ task {{ project {{ totalCount }} }} }}"#);
+    assert_error(&refusal(db, admin, &field).await, "INVALID_CURSOR", "converted a relation");
+}
+
+#[tokio::test]
+async fn relations_are_read_at_the_version_of_each_state() {
+    let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
+    let start = create(db, "Task", "a", r#"project: { create: { name: "p", open: true } }"#).await;
+    let both = r#"updateProject(by: { name: "p" }, data: { open: false }) { __typename }
+        updateTask(by: { name: "a" }, data: { name: "a", rank: 1, note: "n" })"#;
+    let end = write(db, both).await;
+    update(db, "Project", "p", "open: null").await;
+    let field = "taskChanges(where: { project: { open: { eq: true } } }) {
+        kind changedFields previous { project { open } } task { project { open } } commit { version } }";
+    assert_eq!(replay(db, admin, field, start, end).await, [format!("LEFT rank note true false {end}")]);
+}
+
+#[tokio::test]
+async fn a_record_that_its_ttl_deletes_is_expired() {
+    let schema = r#"type Lease @collection @ttl(field: "at", after: "PT1H") { id: ID! name: String! @unique at: DateTime! @default(now: true) }"#;
+    let host = Host::open(schema).await;
+    let db = &host.main;
+    let mut stream = subscribe(db, "leaseChanges(kinds: [DELETED, EXPIRED]) { kind previous { name } }", "").await;
+    create(db, "Lease", "a", "").await;
+    create(db, "Lease", "b", "").await;
+    delete(db, "Lease", "a").await;
+    assert_eq!(stream.next().await, "DELETED a");
+    let mut count = subscribe(db, "leases { totalCount }", "1").await;
+    host.travel_to(DAY / 12);
+    db.expire().await.unwrap();
+    assert_eq!([stream.next().await, count.next().await], ["EXPIRED b", "0"]);
+}

@@ -1,0 +1,39 @@
+//! A restore needs the rights to read the old version and to write it.
+
+use super::{id, restore};
+use crate::live::fixture::*;
+
+const SCHEMA: &str = r#"
+    type User @collection @account(login: "name") { id: ID! name: String! @unique team: String }
+    type File @collection @history(retain: "P1D")
+      @access(to: [READ, CREATE, UPDATE, HISTORY], where: { team: { eq: "$user.team" } })
+      @access(to: [READ, CREATE, UPDATE], role: "writer")
+      @access(to: [READ, CREATE, HISTORY], role: "archivist") {
+      id: ID! name: String! @unique team: String text: String approved: Boolean @access(to: [READ])
+    }"#;
+
+#[tokio::test]
+async fn a_restore_obeys_the_rules_of_records_and_fields() {
+    let Host { main: db, .. } = &Host::open(SCHEMA).await;
+    let (ann, eve) = (&user(db, "ann", "red").await, &user(db, "eve", "blue").await);
+    let blue = create(db, "File", "a", r#"team: "blue""#).await;
+    let approved = update(db, "File", "a", r#"team: "red", approved: true"#).await;
+    let plain = update(db, "File", "a", "approved: null").await;
+    update(db, "File", "a", r#"text: "newer""#).await;
+    let (file, archivist) = (&id(db, "file", "a").await, &role("archivist"));
+    let cases = [
+        (ann, blue, "NOT_FOUND"),
+        (eve, blue, "NOT_FOUND"),
+        (ann, approved, "FORBIDDEN"),
+        (archivist, plain, "FORBIDDEN"),
+        (&role("writer"), plain, "GRAPHQL_VALIDATION_FAILED"),
+    ];
+    for (session, version, code) in cases {
+        assert_error(&restore(db, session, "Files", &[file], version).await, code, "");
+    }
+    assert_eq!(values(&restore(db, ann, "Files", &[file], plain).await), "1");
+    delete(db, "File", "a").await;
+    assert_error(&restore(db, ann, "Files", &[file], plain).await, "NOT_FOUND", "");
+    assert_error(&restore(db, archivist, "Files", &[file], approved).await, "FORBIDDEN", "");
+    assert_eq!(values(&restore(db, archivist, "Files", &[file], plain).await), "1");
+}
