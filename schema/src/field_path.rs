@@ -1,6 +1,6 @@
 //! The values at a path of fields in a document, through embedded values and lists.
 
-use vivarium_storage::{Document, FieldId, ValueRef};
+use vivarium_storage::{Document, DocumentId, FieldId, ValueRef};
 
 /// The value at the end of a path through embedded values; null where one of them is.
 pub(crate) fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
@@ -16,6 +16,13 @@ pub(crate) fn collect<'a>(document: Document<'a>, path: &[FieldId], out: &mut Ve
     if let Some((first, rest)) = path.split_first() {
         collect_below(document.field(*first), rest, Within::Value, out);
     }
+}
+
+/// The ids in the references at a path.
+pub(crate) fn referenced_ids(document: Document<'_>, path: &[FieldId]) -> Vec<DocumentId> {
+    let mut values = Vec::new();
+    collect(document, path, &mut values);
+    values.into_iter().filter_map(|value| if let ValueRef::Uuid(id) = value { Some(id) } else { None }).collect()
 }
 
 #[derive(Clone, Copy, PartialEq)]

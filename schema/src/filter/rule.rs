@@ -18,7 +18,7 @@ impl Filter {
     /// Compiles a condition whose parameters are replaced with a caller's values.
     pub(crate) fn of_rule(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<Filter, Failure> {
         let mut filter = compile(catalog, collection, condition, Source::Rule)?;
-        filter.inline_references();
+        filter.inline_references(catalog);
         Ok(filter)
     }
 
@@ -32,14 +32,14 @@ impl Filter {
         self.root.truth(&Scope::document(record), &Unresolved) == Truth::True
     }
 
-    /// Makes `{ owner: { id: { eq } } }` compare the stored reference, without reading the owner.
-    fn inline_references(&mut self) {
+    /// Makes `{ owner: { id: { eq } } }` compare the stored reference, without reading the owner, unless that may have expired.
+    fn inline_references(&mut self, catalog: &Catalog) {
         for relation in &mut self.relations {
             if let Condition::Matches(inner) | Condition::Quantified(_, inner) = &mut relation.condition {
-                inner.inline_references();
+                inner.inline_references(catalog);
             }
         }
-        inline(&mut self.root, &self.relations);
+        inline(catalog, &mut self.root, &self.relations);
         if !self.root.follows_relations() {
             self.relations.clear();
         }
@@ -52,10 +52,12 @@ fn compile(catalog: &Catalog, collection: &Collection, condition: &Input, source
 }
 
 /// A null reference makes the comparison unknown and the relation false, so nothing under a negation is rewritten.
-fn inline(predicate: &mut Predicate, relations: &[Relation]) {
+fn inline(catalog: &Catalog, predicate: &mut Predicate, relations: &[Relation]) {
     match predicate {
-        Predicate::All(parts) | Predicate::Any(parts) => parts.iter_mut().for_each(|part| inline(part, relations)),
-        Predicate::Related(number) => {
+        Predicate::All(parts) | Predicate::Any(parts) => {
+            parts.iter_mut().for_each(|part| inline(catalog, part, relations))
+        }
+        Predicate::Related(number) if !catalog.may_expire(relations[*number].target) => {
             if let Relation {
                 kind: RelationKind::Reference { field, .. }, condition: Condition::Matches(inner), ..
             } = &relations[*number]

@@ -3,19 +3,20 @@
 //! Rules are filters, and filters follow relations through a view, so this folder and `filter/` import each other. Rules are
 //! evaluated on an unrestricted view, which ends the recursion.
 
+use super::policy::CollectionPolicy;
 use super::{Policy, Record, View};
+use crate::Abort;
 use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::filter::Filter;
-use crate::{Abort, compute};
 use std::future::Future;
 use std::pin::Pin;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, CollectionId, DocumentId, FieldId, ValueRef};
 
 /// Documents that are held in memory at once to evaluate a rule.
-const BATCH: usize = 1_000;
+pub(super) const BATCH: usize = 1_000;
 
-type Evaluation<'f, T> = Pin<Box<dyn Future<Output = Result<T, Abort>> + Send + 'f>>;
+pub(super) type Evaluation<'f, T> = Pin<Box<dyn Future<Output = Result<T, Abort>> + Send + 'f>>;
 
 impl<'a> View<'a> {
     /// The same view for a caller with this policy.
@@ -23,9 +24,19 @@ impl<'a> View<'a> {
         View { policy, ..self }
     }
 
-    /// The same view without rules: for rules themselves, and for constraints, which hold of hidden records too.
+    /// The same view without rules: for rules themselves.
     pub(crate) fn unrestricted(&mut self) -> View<'_> {
-        self.reborrow().restricted(None)
+        View { policy: None, shows_expired: false, ..self.reborrow() }
+    }
+
+    /// All that is stored: for constraints, which hold of hidden and expired records too.
+    pub(crate) fn unfiltered(&mut self) -> View<'_> {
+        self.unrestricted().including_expired()
+    }
+
+    /// Changes the policy, and returns the previous one.
+    pub(crate) fn replace_policy(&mut self, policy: Option<&'a Policy>) -> Option<&'a Policy> {
+        std::mem::replace(&mut self.policy, policy)
     }
 
     /// The view, which is unrestricted if the planted bug is active.
@@ -39,7 +50,28 @@ impl<'a> View<'a> {
 
     /// Whether some records of the collection may be hidden.
     pub(crate) fn hides(&self, collection: CollectionId) -> bool {
+        self.rules_hide(collection) || self.may_hide_expired(collection)
+    }
+
+    /// Whether the caller's rules may hide some records of the collection.
+    pub(crate) fn rules_hide(&self, collection: CollectionId) -> bool {
         self.policy.is_some_and(|policy| policy.hides(collection))
+    }
+
+    /// As [`View::records`], of those on which the caller may also do `operation`.
+    pub(crate) async fn records_for(
+        &mut self,
+        operation: AccessOperation,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<Option<Record>>, Abort> {
+        let mut records = self.records(collection, ids).await?;
+        let permitted =
+            self.permitted(collection, operation, records.iter().flatten().map(|record| record.id).collect()).await?;
+        for record in &mut records {
+            record.take_if(|record| permitted.binary_search(&record.id).is_err());
+        }
+        Ok(records)
     }
 
     /// Turns stored documents into the records that the caller sees, in the same order.
@@ -48,10 +80,11 @@ impl<'a> View<'a> {
         collection: &Collection,
         stored: Vec<(DocumentId, Cell)>,
     ) -> Result<Vec<Record>, Abort> {
-        let computes = collection.fields.iter().any(compute::is_virtual);
-        let record =
-            |(id, cell)| Record { id, cell: if computes { compute::with_computed(collection, cell) } else { cell } };
-        let mut records: Vec<Record> = stored.into_iter().map(record).collect();
+        let mut stored = self.upgraded(collection.id, stored)?;
+        if self.may_hide_expired(collection.id) {
+            Box::pin(self.drop_expired(collection.id, &mut stored)).await?;
+        }
+        let mut records = Record::all(collection, stored);
         let Some(policy) = self.policy.map(|policy| policy.of(collection.id)) else { return Ok(records) };
         match &policy.read {
             None => {}
@@ -61,21 +94,28 @@ impl<'a> View<'a> {
                 records.retain(|_| visible.next() == Some(true));
             }
         }
-        if policy.masks.is_empty() || mutant("acc-11") {
-            return Ok(records);
+        if !policy.masks.is_empty() && !mutant("acc-11") {
+            self.mask_fields(policy, &mut records).await?;
         }
-        // One field's rule may read another masked field, so all are evaluated first.
-        let mut shown = Vec::with_capacity(policy.masks.len());
-        for (field, rule) in &policy.masks {
-            shown.push((*field, self.evaluate(rule, &records).await?));
-        }
-        for (at, record) in records.iter_mut().enumerate() {
-            record.clear_fields(shown.iter().filter(|(_, shown)| !shown[at]).map(|(field, _)| *field))?;
+        if self.newest.is_some() {
+            Box::pin(self.restrict_by_newest(collection, &mut records)).await?;
         }
         Ok(records)
     }
 
-    /// Those of these existing records that the caller may read, update or delete: ascending and distinct.
+    async fn mask_fields(&mut self, policy: &CollectionPolicy, records: &mut [Record]) -> Result<(), Abort> {
+        // One field's rule may read another masked field, so all are evaluated first.
+        let mut shown = Vec::with_capacity(policy.masks.len());
+        for (field, rule) in &policy.masks {
+            shown.push((*field, self.evaluate(rule, records).await?));
+        }
+        for (at, record) in records.iter_mut().enumerate() {
+            record.clear_fields(shown.iter().filter(|(_, shown)| !shown[at]).map(|(field, _)| *field))?;
+        }
+        Ok(())
+    }
+
+    /// Those of these existing records on which the caller may do `operation`: ascending and distinct.
     pub(crate) async fn permitted(
         &mut self,
         collection: CollectionId,
@@ -84,6 +124,7 @@ impl<'a> View<'a> {
     ) -> Result<Vec<DocumentId>, Abort> {
         ids.sort_unstable();
         ids.dedup();
+        let ids = self.screened(collection, ids).await?;
         match self.policy.and_then(|policy| policy.filter(collection, operation)) {
             Some(rule) => self.satisfying(rule, &ids).await,
             None => Ok(ids),
@@ -95,7 +136,7 @@ impl<'a> View<'a> {
         Box::pin(async move {
             let mut found = Vec::new();
             for ids in ids.chunks(BATCH) {
-                let records = self.unrestricted().visible(rule.collection, ids).await?;
+                let records = self.unfiltered().visible(rule.collection, ids).await?;
                 let matches = self.evaluate(rule, &records).await?;
                 found.extend(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id));
             }

@@ -65,7 +65,14 @@ impl View<'_> {
         debug_assert!(index.is_declared(self.catalog), "{index:?} is in the catalog");
         assert!(keys.iter().all(|key| key::index_id(key).is_ok_and(|id| id == index.id)), "keys lie in their index");
         let cells = self.transaction.get_many(Space::Index, keys).await?;
-        cells.into_iter().map(|cell| Ok(cell.map(|cell| key::document_id(&cell.value)).transpose()?)).collect()
+        let holders = cells.into_iter().map(|cell| cell.map(|cell| key::document_id(&cell.value)).transpose());
+        let mut found = holders.collect::<Result<Vec<_>, _>>()?;
+        if self.screens(index.target).await? {
+            let ids: Vec<DocumentId> = found.iter().flatten().copied().collect();
+            let passing = self.passing(index.target, &ids).await?;
+            found.iter_mut().for_each(|id| *id = id.filter(|id| passing.contains(id)));
+        }
+        Ok(found)
     }
 
     /// The visible record that refers to each parent in a one-to-one relation.
@@ -77,7 +84,7 @@ impl View<'_> {
         let key = |parent: &DocumentId| relation_prefix(self.database, index.id, *parent).into_boxed_slice();
         let keys: Vec<Key> = parents.iter().map(key).collect();
         let mut found = self.unique(index, &keys).await?;
-        if self.hides(index.target) {
+        if self.rules_hide(index.target) {
             let ids = found.iter().flatten().copied().collect();
             let visible = self.permitted(index.target, AccessOperation::Read, ids).await?;
             found.iter_mut().for_each(|id| *id = id.filter(|id| visible.binary_search(id).is_ok()));
@@ -93,7 +100,7 @@ impl View<'_> {
         limit: usize,
     ) -> Result<Vec<Vec<DocumentId>>, Abort> {
         let ranges = parents.iter().map(|parent| self.relation_range(index, *parent)).collect();
-        if !self.hides(index.target) {
+        if !self.rules_hide(index.target) {
             return self.ids_in_ranges(index, ranges, limit).await;
         }
         let mut found = self.ids_in_ranges(index, ranges, usize::MAX).await?;
@@ -149,7 +156,7 @@ impl View<'_> {
     /// The entries of several ranges of one index.
     pub(crate) async fn entries(&mut self, index: IndexRef, scans: &[Scan]) -> Result<Vec<Vec<IndexEntry>>, Abort> {
         self.assert_within(ScanSource::Index(index), scans.iter().map(|scan| &scan.range));
-        let found = self.transaction.scan_many(Space::Index, scans).await?;
+        let found = self.rows(ScanSource::Index(index), scans).await?;
         Ok(found.into_iter().map(|rows| rows.into_iter().map(IndexEntry).collect()).collect())
     }
 

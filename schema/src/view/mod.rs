@@ -4,23 +4,31 @@
 //! One call is one batch, however many keys it has. Records and relatives obey the caller's policy. Index entries and counts do not: the
 //! planner uses those alone only where the index proves the rule.
 
+mod expiry;
 mod gate;
+mod horizon;
 mod index;
+mod pairs;
+mod past;
 mod policy;
 mod record;
 mod scan;
+mod screen;
 mod statistics;
 mod write;
 
 use crate::catalog::{Catalog, Collection, Index};
 use crate::input_path::InputPath;
+use crate::migrate::Upgrades;
 use crate::record_key::RecordKey;
 use crate::{Abort, Input, PathItem};
 
 use vivarium_consensus::{Node, Transaction};
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
 
+pub(crate) use horizon::{CLOCK, Expiring, Horizons};
 pub(crate) use index::{IndexRef, relation_prefix};
+pub(crate) use past::Fork;
 pub use policy::Policy;
 pub(crate) use policy::{BoundCondition, BoundRule};
 pub use record::Record;
@@ -42,6 +50,10 @@ pub struct View<'a> {
     transaction: &'a mut Transaction,
     /// `None` if no rules apply.
     policy: Option<&'a Policy>,
+    /// In a view of the past, the state whose records must be visible too.
+    newest: Option<&'a mut Transaction>,
+    upgrades: Option<&'a Upgrades>,
+    shows_expired: bool,
 }
 
 impl<'a> View<'a> {
@@ -52,12 +64,12 @@ impl<'a> View<'a> {
         catalog: &'a Catalog,
         transaction: &'a mut Transaction,
     ) -> View<'a> {
-        View { node, database, catalog, transaction, policy: None }
+        View { node, database, catalog, transaction, policy: None, newest: None, upgrades: None, shows_expired: false }
     }
 
     /// The same view, lent to a reader or a writer.
     pub fn reborrow(&mut self) -> View<'_> {
-        View { transaction: self.transaction, ..*self }
+        View { transaction: self.transaction, newest: self.newest.as_deref_mut(), ..*self }
     }
 
     /// The catalog of the snapshot.
@@ -118,11 +130,17 @@ impl<'a> View<'a> {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
+        let stored = self.cells(collection, ids).await?;
+        self.admit(self.collection(collection), stored).await
+    }
+
+    /// The stored documents in the order of `ids`.
+    async fn cells(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<(DocumentId, Cell)>, Abort> {
         let keys: Vec<Key> = ids.iter().map(|id| key::document(self.database, collection, *id)).collect();
         let cells = self.transaction.get_many(Space::Document, &keys).await?;
         let mut stored = Vec::with_capacity(cells.len());
         stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
-        self.admit(self.collection(collection), stored).await
+        Ok(stored)
     }
 
     /// The id that a key stands for. Its record may be hidden, or, if the key is an id, absent.
@@ -160,9 +178,12 @@ impl<'a> View<'a> {
         }
     }
 
-    /// How many records a collection has, hidden ones included.
+    /// How many records a collection has, including those that rules hide.
     pub(crate) async fn count(&mut self, collection: CollectionId) -> Result<u64, Abort> {
-        if let Some(known) = self.transaction.known_count(self.database, collection) {
+        if self.screens(collection).await? {
+            return self.full_scan(ScanSource::Collection(collection)).count(self).await;
+        }
+        if let Some(known) = self.transaction.read_count(self.database, collection) {
             return Ok(known);
         }
         // Index entries are quicker to count than documents. During a mutation, though, two records may share one.

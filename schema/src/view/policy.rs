@@ -15,13 +15,16 @@ use vivarium_storage::{CollectionId, FieldId};
 pub struct Policy {
     catalog: Arc<Catalog>,
     roles: Roles,
-    arguments: Arguments,
+    arguments: Arc<Arguments>,
     /// Refusals name the rule that failed.
     pub(crate) diagnostics: bool,
     /// The caller is signing up, and may give its login whatever that field's rules say.
     pub(crate) signs_up: bool,
     /// In the order of the catalog's collections, each compiled on first use.
     collections: Vec<OnceLock<Box<CollectionPolicy>>>,
+    /// Reading needs `HISTORY` as well as `READ`.
+    is_past: bool,
+    past: OnceLock<Box<Policy>>,
 }
 
 /// The compiled rules of one collection.
@@ -34,6 +37,7 @@ pub(crate) struct CollectionPolicy {
     pub(super) read: Option<Filter>,
     update: Option<Filter>,
     delete: Option<Filter>,
+    subscribe: Option<Filter>,
     /// Fields that are null except on the records that match.
     pub(super) masks: Vec<(FieldId, Filter)>,
 }
@@ -57,9 +61,34 @@ pub(crate) struct BoundCondition {
 }
 
 impl Policy {
-    pub(crate) fn new(catalog: Arc<Catalog>, roles: Roles, arguments: Arguments) -> Policy {
+    pub(crate) fn new(catalog: Arc<Catalog>, roles: Roles, arguments: impl Into<Arc<Arguments>>) -> Policy {
         let collections = catalog.collections.iter().map(|_| OnceLock::new()).collect();
-        Policy { catalog, roles, arguments, diagnostics: false, signs_up: false, collections }
+        Policy {
+            catalog,
+            roles,
+            arguments: arguments.into(),
+            diagnostics: false,
+            signs_up: false,
+            collections,
+            is_past: false,
+            past: OnceLock::new(),
+        }
+    }
+
+    /// The same caller's policy for older versions.
+    pub(crate) fn past(&self) -> &Policy {
+        if self.is_past {
+            return self;
+        }
+        self.past.get_or_init(|| {
+            let policy = Policy::new(self.catalog.clone(), self.roles.clone(), self.arguments.clone());
+            Box::new(Policy { diagnostics: self.diagnostics, is_past: true, ..policy })
+        })
+    }
+
+    /// Whether the caller has a role that the rule is for.
+    pub(crate) fn applies(&self, rule: &Rule) -> bool {
+        self.roles.applies(rule)
     }
 
     pub(crate) fn arguments(&self) -> &Arguments {
@@ -73,13 +102,14 @@ impl Policy {
         self.collections[at].get_or_init(|| Box::new(self.compile(&declared[at])))
     }
 
-    /// The records that may be read, updated or deleted; `None` for all.
+    /// The records that may be read, updated, deleted or streamed; `None` for all.
     pub(crate) fn filter(&self, collection: CollectionId, operation: AccessOperation) -> Option<&Filter> {
         let compiled = self.of(collection);
         match operation {
             AccessOperation::Read => compiled.read.as_ref(),
             AccessOperation::Update => compiled.update.as_ref(),
             AccessOperation::Delete => compiled.delete.as_ref(),
+            AccessOperation::Subscribe => compiled.subscribe.as_ref(),
             other => unreachable!("{other:?} selects no existing records"),
         }
     }
@@ -91,7 +121,12 @@ impl Policy {
 
     /// Whether no rule at all lets the caller read the collection.
     pub(crate) fn hides_all(&self, collection: CollectionId) -> bool {
-        !self.of(collection).rules.iter().any(|rule| rule.operations.contains(&AccessOperation::Read))
+        !self.allows(collection, AccessOperation::Read)
+    }
+
+    /// Whether a rule allows the operation, on some records at least.
+    pub(crate) fn allows(&self, collection: CollectionId, operation: AccessOperation) -> bool {
+        self.of(collection).rules.iter().any(|rule| rule.operations.contains(&operation))
     }
 
     /// Whether the field is readable on every visible record.
@@ -123,9 +158,13 @@ impl Policy {
             }
             fields.push((field.id, rules));
         }
-        let [read, update, delete] = [AccessOperation::Read, AccessOperation::Update, AccessOperation::Delete]
-            .map(|operation| union(collection, &rules, operation));
-        CollectionPolicy { rules, fields, read, update, delete, masks }
+        let [mut read, update, delete, subscribe] =
+            [AccessOperation::Read, AccessOperation::Update, AccessOperation::Delete, AccessOperation::Subscribe]
+                .map(|operation| union(collection, &rules, operation));
+        if self.is_past {
+            read = read.into_iter().chain(union(collection, &rules, AccessOperation::History)).reduce(Filter::and);
+        }
+        CollectionPolicy { rules, fields, read, update, delete, subscribe, masks }
     }
 
     fn bind(&self, collection: &Collection, rules: &[Rule]) -> Vec<BoundRule> {
@@ -142,6 +181,13 @@ impl Policy {
             Some(BoundRule { number, operations: rule.operations.clone(), filter, check })
         };
         (1..).zip(rules).filter(|(_, rule)| self.roles.applies(rule)).filter_map(bind).collect()
+    }
+}
+
+impl CollectionPolicy {
+    /// Whether the past of deleted records is open: there is no newest version that a `where` could hold of.
+    pub(super) fn shows_deleted(&self) -> bool {
+        self.rules.iter().any(|rule| rule.operations.contains(&AccessOperation::History) && rule.filter.is_none())
     }
 }
 

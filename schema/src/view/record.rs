@@ -1,5 +1,7 @@
 //! A record: a stored document with its virtual fields. Only the view can make one.
 
+use crate::catalog::Collection;
+use crate::compute;
 use vivarium_storage::engine::Bytes;
 use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value, Version};
 
@@ -12,6 +14,14 @@ pub struct Record {
 }
 
 impl Record {
+    /// Fills in the virtual fields of stored documents.
+    pub(super) fn all(collection: &Collection, stored: Vec<(DocumentId, Cell)>) -> Vec<Record> {
+        let computes = collection.fields.iter().any(compute::is_virtual);
+        let record =
+            |(id, cell)| Record { id, cell: if computes { compute::with_computed(collection, cell) } else { cell } };
+        stored.into_iter().map(record).collect()
+    }
+
     /// The record's fields. The bytes were validated when they were read.
     pub fn document(&self) -> Document<'_> {
         Document::trusted(&self.cell.value)

@@ -63,7 +63,22 @@ impl View<'_> {
 }
 
 impl ScanSource {
-    fn space(self) -> Space {
+    pub(super) fn collection(self) -> CollectionId {
+        match self {
+            ScanSource::Collection(collection) => collection,
+            ScanSource::Index(index) => index.target,
+        }
+    }
+
+    /// The id of a row's record.
+    pub(super) fn id(self, key: &[u8], cell: &Cell) -> Result<DocumentId, Abort> {
+        match self {
+            ScanSource::Collection(_) => Ok(key::document_id(key)?),
+            ScanSource::Index(_) => entry_id(key, cell),
+        }
+    }
+
+    pub(super) fn space(self) -> Space {
         match self {
             ScanSource::Collection(_) => Space::Document,
             ScanSource::Index(_) => Space::Index,
@@ -85,7 +100,7 @@ impl RangeScan {
         if self.ended || limit == 0 {
             return Ok(RowBatch { source, rows: Vec::new() });
         }
-        let rows = view.transaction.scan_many(source.space(), &[self.batch(limit)]).await?.pop().unwrap_or_default();
+        let rows = view.rows(source, &[self.batch(limit)]).await?.pop().unwrap_or_default();
         self.ended = rows.len() < limit;
         if let Some((last, _)) = rows.last() {
             self.advance_past(last);
@@ -100,6 +115,10 @@ impl RangeScan {
         limit: usize,
         visit: &mut (impl FnMut(&[u8]) + Send),
     ) -> Result<(), Abort> {
+        if view.screens(self.source.collection()).await? {
+            Box::pin(self.next(view, limit)).await?.rows.iter().for_each(|(key, _)| visit(key));
+            return Ok(());
+        }
         match view.transaction.visit_keys(self.source.space(), &self.batch(limit), visit).await? {
             Some(last) => self.advance_past(&last),
             None => self.ended = true,
@@ -153,10 +172,7 @@ impl RowBatch {
 
     /// The id of each row's record.
     pub(crate) fn ids(&self) -> impl Iterator<Item = Result<DocumentId, Abort>> {
-        self.rows.iter().map(|(key, cell)| match self.source {
-            ScanSource::Collection(_) => Ok(key::document_id(key)?),
-            ScanSource::Index(_) => entry_id(key, cell),
-        })
+        self.rows.iter().map(|(key, cell)| self.source.id(key, cell))
     }
 
     /// The rows' records. Those of index entries are fetched in one batch.

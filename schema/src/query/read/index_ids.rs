@@ -94,7 +94,7 @@ impl Reader<'_> {
     ) -> Result<Option<CandidateIds>, Abort> {
         let mut complete = true;
         let mut ids = match &access_path.access {
-            Access::Ids(ids) => ids.clone(),
+            Access::Ids(ids) => self.view.screened(access_path.collection, ids.clone()).await?,
             Access::Index { index, unique, elements, rest, .. } => {
                 let elements = self.resolve_subqueries(elements).await?;
                 let ranges = key_ranges(key::index(self.view.database(), *index), &elements, None);
@@ -113,7 +113,8 @@ impl Reader<'_> {
             Access::SemiJoin { relation, from } => {
                 let mut reader = self.subquery_reader(from);
                 let selected = Box::pin(reader.matching_ids(from)).await?;
-                reader.semi_join(*relation, from.collection, &selected, access_path.collection).await?
+                let ids = reader.semi_join(*relation, from.collection, &selected, access_path.collection).await?;
+                self.view.screened(access_path.collection, ids).await?
             }
             Access::Intersection(parts) => {
                 let Some(candidates) = Box::pin(self.intersect(parts, most)).await? else { return Ok(None) };

@@ -24,7 +24,12 @@ impl MemoryBudget {
     /// `QUERY_TOO_COMPLEX` when they do not fit.
     pub(crate) fn keep(&mut self, records: &[Record], keys: &[Vec<u8>]) -> Result<(), Failure> {
         let keys: usize = keys.iter().map(|key| size_of_val(key) + key.len()).sum();
-        self.kept += bytes_of(records) + keys;
+        self.keep_bytes(bytes_of(records) + keys)
+    }
+
+    /// As [`MemoryBudget::keep`], for other results.
+    pub(crate) fn keep_bytes(&mut self, bytes: usize) -> Result<(), Failure> {
+        self.kept += bytes;
         self.check(0)
     }
 

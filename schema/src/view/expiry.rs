@@ -1,0 +1,149 @@
+//! Hides the records behind an expiry horizon, and those that their deletion will cascade to.
+//!
+//! Invariant: the same records are visible before and after the sweeper deletes a hidden one.
+
+use super::{Expiring, Horizons, UNCOMMITTED, View};
+use crate::Abort;
+use crate::catalog::{Collection, OnDelete, foreign_keys};
+use crate::field_path::referenced_ids;
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{Cell, CollectionId, Document, DocumentId, Space, key};
+
+type RecordId = (CollectionId, DocumentId);
+
+impl<'a> View<'a> {
+    /// The same view, in which a record shows until its deletion commits. Rules still ignore expired records.
+    pub(crate) fn including_expired(self) -> View<'a> {
+        View { shows_expired: true, ..self }
+    }
+
+    /// The horizons of the snapshot.
+    pub(crate) async fn horizons(&mut self) -> Result<Horizons, Abort> {
+        let mut horizons = Horizons::read(self.transaction, self.database).await?;
+        if mutant("ttl-01") {
+            let collections = self.catalog.collections.iter().map(|each| Expiring::Collection(each.id));
+            let now = i64::try_from(self.node.runtime().now_micros()).ok();
+            collections.chain([Expiring::Buckets]).for_each(|data| horizons.set(data, now));
+        }
+        Ok(horizons)
+    }
+
+    /// Whether records of the collection can be hidden by a horizon. Reads nothing.
+    pub(crate) fn may_hide_expired(&self, collection: CollectionId) -> bool {
+        !self.shows_expired && self.catalog.may_expire(collection)
+    }
+
+    /// The horizons, if one of them hides records of the collection from this view.
+    pub(crate) async fn backlog(&mut self, collection: CollectionId) -> Result<Option<Horizons>, Abort> {
+        if !self.may_hide_expired(collection) {
+            return Ok(None);
+        }
+        let horizons = self.horizons().await?;
+        Ok(self.is_affected(&horizons, collection).then_some(horizons))
+    }
+
+    /// Those of the records that are still stored, but hidden by a horizon.
+    pub(crate) async fn expired(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<BTreeSet<DocumentId>, Abort> {
+        match self.backlog(collection).await? {
+            Some(horizons) => Box::pin(self.expired_under(&horizons, collection, ids)).await,
+            None => Ok(BTreeSet::new()),
+        }
+    }
+
+    /// As [`View::expired`], under other horizons.
+    pub(crate) async fn expired_under(
+        &mut self,
+        horizons: &Horizons,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<BTreeSet<DocumentId>, Abort> {
+        let stored = self.cells(collection, ids).await?;
+        self.expired_among(horizons, collection, self.upgraded(collection, stored)?).await
+    }
+
+    /// Drops the expired documents.
+    pub(super) async fn drop_expired(
+        &mut self,
+        collection: CollectionId,
+        stored: &mut Vec<(DocumentId, Cell)>,
+    ) -> Result<(), Abort> {
+        if let Some(horizons) = self.backlog(collection).await? {
+            let expired = self.expired_among(&horizons, collection, stored.clone()).await?;
+            if !expired.is_empty() {
+                sometimes("a horizon hides an expired record");
+            }
+            stored.retain(|(id, _)| !expired.contains(id));
+        }
+        Ok(())
+    }
+
+    fn is_affected(&self, horizons: &Horizons, collection: CollectionId) -> bool {
+        horizons.backlogs().any(|data| {
+            matches!(data, Expiring::Collection(source) if self.catalog.cascades_from(collection, |each| each.id == source))
+        })
+    }
+
+    /// Follows cascading references upwards in batches, visiting each record once, then passes expiry back down.
+    async fn expired_among(
+        &mut self,
+        horizons: &Horizons,
+        collection: CollectionId,
+        stored: Vec<(DocumentId, Cell)>,
+    ) -> Result<BTreeSet<DocumentId>, Abort> {
+        let mut references = foreign_keys(self.catalog);
+        references.retain(|key| key.on_delete == OnDelete::Cascade && self.is_affected(horizons, key.target));
+        let asked: BTreeSet<DocumentId> = stored.iter().map(|(id, _)| *id).collect();
+        let mut dependents: BTreeMap<RecordId, Vec<RecordId>> =
+            asked.iter().map(|id| ((collection, *id), Vec::new())).collect();
+        let (mut batches, mut expired) = (vec![(collection, stored)], Vec::new());
+        while let Some((holder, stored)) = batches.pop() {
+            for (id, cell) in &stored {
+                if self.is_behind(horizons, self.collection(holder), *id, cell).await? {
+                    expired.push((holder, *id));
+                }
+            }
+            for reference in references.iter().filter(|key| key.collection.id == holder) {
+                let mut unread = Vec::new();
+                for (id, cell) in &stored {
+                    for target in referenced_ids(Document::trusted(&cell.value), &reference.path) {
+                        unread.extend((!dependents.contains_key(&(reference.target, target))).then_some(target));
+                        dependents.entry((reference.target, target)).or_default().push((holder, *id));
+                    }
+                }
+                if !unread.is_empty() {
+                    let targets = self.cells(reference.target, &unread).await?;
+                    batches.push((reference.target, self.upgraded(reference.target, targets)?));
+                }
+            }
+        }
+        while let Some(record) = expired.pop() {
+            expired.extend(dependents.remove(&record).unwrap_or_default());
+        }
+        Ok(asked.into_iter().filter(|id| !dependents.contains_key(&(collection, *id))).collect())
+    }
+
+    /// Whether a record's own expiry is behind the horizon. A transaction that sets such an expiry still sees the record, so
+    /// that its payload can show it.
+    async fn is_behind(
+        &mut self,
+        horizons: &Horizons,
+        collection: &Collection,
+        id: DocumentId,
+        cell: &Cell,
+    ) -> Result<bool, Abort> {
+        let is_behind = |cell: &Cell| {
+            horizons.hides(Expiring::Collection(collection.id), collection.expiry(Document::trusted(&cell.value)))
+        };
+        if cell.version != UNCOMMITTED || !is_behind(cell) {
+            return Ok(is_behind(cell));
+        }
+        let is_update = Document::trusted(&cell.value).created().is_some();
+        let keys = [key::document(self.database, collection.id, id)];
+        Ok(is_update && self.transaction.get_stored(Space::Document, &keys).await?.iter().flatten().any(is_behind))
+    }
+}

@@ -1,0 +1,95 @@
+//! Expiry horizons: committed times up to which data counts as deleted, while the sweeper has not deleted it yet.
+//!
+//! Invariant: a horizon exists only during such a backlog, so the cell that readers depend on is rarely written.
+
+use crate::meta::{self, EXPIRY};
+use serde::{Deserialize, Serialize};
+use vivarium_consensus::{Result, Transaction};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::{CollectionId, DatabaseId, Key, KeyRange, Space, Version};
+
+/// The first byte after the database's id in the keys of [`EXPIRY`].
+const CURRENT: u8 = 0;
+const REPLACED: u8 = 1;
+pub(crate) const CLOCK: u8 = 2;
+/// Replaced horizons that one commit prunes.
+const PRUNED_MAX: usize = 100;
+
+/// Data that expires in one order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Expiring {
+    Collection(CollectionId),
+    Buckets,
+}
+
+/// The horizons of one database, in microseconds since 1970.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Horizons(Vec<(Expiring, i64)>);
+
+impl Horizons {
+    /// The horizons at the transaction's version. They join its read set.
+    pub(crate) async fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Horizons> {
+        let (key, version) = (meta::key(EXPIRY, database, &[CURRENT]), transaction.version());
+        transaction.depend_on(Space::Meta, &key);
+        let cell = match transaction.peek(Space::Meta, &key)? {
+            // The meta space has no history. A replaced value has its first version in its key, and ends at that of its cell.
+            Some(cell) if cell.version > version => {
+                let scan = Scan { range: replaced_until(database, version), reverse: true, limit: 1 };
+                let last = Box::pin(transaction.scan_rows(Space::Meta, &scan)).await?.pop();
+                last.map(|(_, cell)| cell).filter(|cell| cell.version > version)
+            }
+            current => current,
+        };
+        cell.map_or_else(|| Ok(Horizons::default()), |cell| meta::decode(&cell.value))
+    }
+
+    /// Replaces the horizons that the transaction has read, and prunes those that no read from `oldest` on needs.
+    pub(crate) async fn write(
+        &self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        oldest: Version,
+    ) -> Result<()> {
+        let scan = Scan { range: replaced_until(database, oldest), reverse: false, limit: PRUNED_MAX };
+        for (key, cell) in transaction.scan_rows(Space::Meta, &scan).await? {
+            if cell.version <= oldest {
+                transaction.delete(Space::Meta, Key::from(&*key));
+            }
+        }
+        let key = meta::key(EXPIRY, database, &[CURRENT]);
+        if let Some(cell) = transaction.peek(Space::Meta, &key)? {
+            transaction.put(Space::Meta, replaced_key(database, cell.version), cell.value.to_vec());
+        }
+        meta::put(transaction, key, self);
+        Ok(())
+    }
+
+    pub(crate) fn get(&self, data: Expiring) -> Option<i64> {
+        self.0.iter().find(|(each, _)| *each == data).map(|(_, horizon)| *horizon)
+    }
+
+    pub(crate) fn set(&mut self, data: Expiring, horizon: Option<i64>) {
+        self.0.retain(|(each, _)| *each != data);
+        self.0.extend(horizon.map(|horizon| (data, horizon)));
+    }
+
+    /// The data that has a horizon.
+    pub(crate) fn backlogs(&self) -> impl Iterator<Item = Expiring> {
+        self.0.iter().map(|(data, _)| *data)
+    }
+
+    /// Whether an item with this expiry counts as deleted.
+    pub(crate) fn hides(&self, data: Expiring, expiry: Option<i64>) -> bool {
+        self.get(data).zip(expiry).is_some_and(|(horizon, expiry)| expiry <= horizon)
+    }
+}
+
+fn replaced_key(database: DatabaseId, since: Version) -> Key {
+    meta::key(EXPIRY, database, &[&[REPLACED][..], &since.0.to_be_bytes()].concat())
+}
+
+/// The replaced horizons that began at or before a version.
+fn replaced_until(database: DatabaseId, version: Version) -> KeyRange {
+    let end = replaced_key(database, Version(version.0.saturating_add(1)));
+    KeyRange { start: replaced_key(database, Version(0)), end }
+}

@@ -1,0 +1,114 @@
+//! Views of older versions, in today's schema and under today's rules.
+
+use super::{Policy, Record, View};
+use crate::Abort;
+use crate::catalog::Collection;
+use crate::migrate::Upgrades;
+use std::collections::BTreeSet;
+use vivarium_consensus::{CommitChanges, Transaction};
+use vivarium_storage::{Cell, CollectionId, DocumentId, Version};
+
+/// An older version of a view's snapshot. Only a view can read it.
+pub(crate) struct Fork(Transaction);
+
+impl Fork {
+    pub(crate) fn version(&self) -> Version {
+        self.0.version()
+    }
+}
+
+impl<'a> View<'a> {
+    /// The same view, which converts documents of older schemas.
+    pub(crate) fn upgrading(self, upgrades: Option<&'a Upgrades>) -> View<'a> {
+        View { upgrades, ..self }
+    }
+
+    /// An older version of the same snapshot, without the transaction's writes.
+    pub(crate) fn fork(&self, version: Version) -> Result<Fork, Abort> {
+        Ok(Fork(self.transaction.at(version)?))
+    }
+
+    /// Whether it reads an older version than its snapshot's newest.
+    pub(crate) fn is_historical(&self) -> bool {
+        self.transaction.is_historical()
+    }
+
+    /// The commits up to `through` that changed a record, newest first. The record may be hidden.
+    pub(crate) async fn versions(
+        &mut self,
+        collection: CollectionId,
+        id: DocumentId,
+        through: Version,
+        limit: usize,
+    ) -> Result<Vec<CommitChanges>, Abort> {
+        Ok(self.transaction.versions(self.database, collection, id, through, limit).await?)
+    }
+
+    /// The same catalog, policy and upgrades at an older version.
+    pub(crate) fn through<'b>(&self, Fork(transaction): &'b mut Fork) -> View<'b>
+    where
+        'a: 'b,
+    {
+        View { transaction, newest: None, ..*self }
+    }
+
+    /// As [`View::through`], but a record shows only if `READ` and `HISTORY` allow both its old version and its newest. Plans for
+    /// this view must be made with [`Policy::past`].
+    pub(crate) fn past<'b>(&'b mut self, Fork(old): &'b mut Fork) -> View<'b> {
+        let view = self.reborrow();
+        let newest = Some(view.newest.unwrap_or(view.transaction));
+        View { transaction: old, newest, policy: view.policy.map(Policy::past), ..view }
+    }
+
+    /// Whether the newest versions of the collection's records may hide their old ones.
+    pub(super) fn newest_may_hide(&self, collection: CollectionId) -> bool {
+        self.newest.is_some() && self.rules_hide(collection)
+    }
+
+    /// Stored documents in today's schema.
+    pub(super) fn upgraded(
+        &self,
+        collection: CollectionId,
+        stored: Vec<(DocumentId, Cell)>,
+    ) -> Result<Vec<(DocumentId, Cell)>, Abort> {
+        let Some(upgrades) = self.upgrades else { return Ok(stored) };
+        stored.into_iter().map(|(id, cell)| Ok((id, upgrades.apply(collection, cell, self.version())?))).collect()
+    }
+
+    /// Drops the old records whose newest version is hidden, and masks the fields that are masked there.
+    pub(super) async fn restrict_by_newest(
+        &mut self,
+        collection: &Collection,
+        records: &mut Vec<Record>,
+    ) -> Result<(), Abort> {
+        let view = self.reborrow();
+        let (Some(transaction), Some(policy)) = (view.newest, view.policy) else { return Ok(()) };
+        let policy = policy.of(collection.id);
+        if policy.read.is_none() && policy.masks.is_empty() {
+            return Ok(());
+        }
+        let mut view = View { transaction, newest: None, ..view };
+        let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
+        let mut stored = view.cells(collection.id, &ids).await?;
+        view.drop_expired(collection.id, &mut stored).await?;
+        let newest = Record::all(collection, stored);
+        let failing = |matches: Vec<bool>| -> BTreeSet<DocumentId> {
+            newest.iter().zip(matches).filter(|(_, matches)| !matches).map(|(record, _)| record.id).collect()
+        };
+        if !policy.shows_deleted() {
+            let existing: BTreeSet<DocumentId> = newest.iter().map(|record| record.id).collect();
+            records.retain(|record| existing.contains(&record.id));
+        }
+        if let Some(rule) = &policy.read {
+            let hidden = failing(view.evaluate(rule, &newest).await?);
+            records.retain(|record| !hidden.contains(&record.id));
+        }
+        for (field, rule) in &policy.masks {
+            let masked = failing(view.evaluate(rule, &newest).await?);
+            for record in records.iter_mut().filter(|record| masked.contains(&record.id)) {
+                record.clear_fields(std::iter::once(*field))?;
+            }
+        }
+        Ok(())
+    }
+}
