@@ -40,7 +40,7 @@ pub(crate) fn stored<'c>(
 }
 
 /// Value equality that also compares the scale of Decimals.
-fn is_kept(held: &Value, value: &Value) -> bool {
+pub(crate) fn is_kept(held: &Value, value: &Value) -> bool {
     match (held, value) {
         (Value::Decimal(held), Value::Decimal(value)) => held == value && held.scale() == value.scale(),
         (held, value) => held == value,

@@ -7,7 +7,7 @@ mod materialize;
 mod parse;
 mod resolve;
 
-pub(crate) use materialize::{is_over_virtual, is_virtual, read, stored, with_computed};
+pub(crate) use materialize::{is_kept, is_over_virtual, is_virtual, read, stored, with_computed};
 pub(crate) use resolve::{PathTarget, ResolvedPath, resolve};
 
 use crate::catalog::{Expression, Function, ListAggregate};

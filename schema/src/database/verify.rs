@@ -3,17 +3,17 @@
 //! Everything is read at one snapshot, a chunk at a time, so that memory does not grow with the data.
 
 use super::{Database, Error};
-use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, TypeId};
+use crate::catalog::{Catalog, Collection, Index, foreign_keys};
 use crate::field_path::collect;
-use crate::write::delete::{LinkSide, foreign_keys, link_sides};
+use crate::write::conformance::fits;
+use crate::write::delete::{LinkSide, link_sides};
 use crate::write::entries::{of_document, of_link};
-use crate::{GlobalId, compute};
+use crate::{GlobalId, kv};
 use serde::Serialize;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error as NodeError, Node, Transaction};
 use vivarium_storage::engine::{Bytes, Scan, catalog_key};
 use vivarium_storage::key::{self, Direction};
-use vivarium_storage::value::RecordRef;
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, Error as StorageError, IndexId, Key, KeyRange, Space, Value,
     ValueRef, runtime,
@@ -126,6 +126,7 @@ pub async fn verify(node: &Node, database: DatabaseId) -> Result<VerifyReport, E
     for side in link_sides(&catalog) {
         check.links(&side).await?;
     }
+    check.buckets().await?;
     Ok(check.report)
 }
 
@@ -186,6 +187,25 @@ impl<'c> Verification<'c> {
         keys.dedup();
         let cells = if keys.is_empty() { Vec::new() } else { self.transaction.get_many(space, &keys).await? };
         Ok(Cells { keys, cells })
+    }
+
+    /// Checks that every key-value pair decodes, and that the expiry queue lists exactly those that expire.
+    async fn buckets(&mut self) -> Result<(), Error> {
+        let mut range = KeyRange::prefix(&self.database.0.to_be_bytes());
+        loop {
+            let rows = self.chunk(Space::KeyValue, &mut range).await?;
+            if rows.is_empty() {
+                return Ok(());
+            }
+            for (key, cell) in rows {
+                if !kv::layout::is_consistent(&self.transaction, &key, &cell.value)? {
+                    self.problem(format!(
+                        "The key-value row {} is damaged, or disagrees with the expiry queue.",
+                        hex(&key)
+                    ));
+                }
+            }
+        }
     }
 
     /// Checks that every document decodes, has the right types and all its index entries, and has no dangling
@@ -402,79 +422,4 @@ fn name(collection: &Collection, id: DocumentId) -> String {
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// Type-checks a document against its collection.
-fn fits(catalog: &Catalog, collection: &Collection, document: Document<'_>) -> Result<(), String> {
-    // A document written under an earlier schema may lack what a later one requires.
-    let complete = document.schema() == catalog.version;
-    fields_fit(catalog, &collection.fields, |field| document.field(field.id), complete)?;
-    match compute::stored(collection, document) {
-        Ok(differing) if differing.is_empty() || !complete => Ok(()),
-        Ok(differing) => {
-            let names = differing.iter().filter_map(|(id, _)| collection.field(*id)).map(|field| field.name.as_str());
-            Err(format!("holds something else than what is computed in {}", names.collect::<Vec<_>>().join(", ")))
-        }
-        Err((field, fragment)) => Err(format!("has no {}, which cannot be computed: {fragment}", field.name)),
-    }
-}
-
-fn fields_fit<'a>(
-    catalog: &Catalog,
-    fields: &[Field],
-    value: impl Fn(&Field) -> ValueRef<'a>,
-    complete: bool,
-) -> Result<(), String> {
-    for field in fields.iter().filter(|field| field.is_stored()) {
-        let of = |reason: String| format!("holds {} {reason}", field.name);
-        match (value(field), field.list) {
-            (ValueRef::Null, _) if field.required && complete => return Err(of("as null, which is required".into())),
-            (ValueRef::Null, _) => {}
-            (ValueRef::List(items), Some(list)) => {
-                for item in items.iter() {
-                    match item {
-                        ValueRef::Null if list.element_required && complete => {
-                            return Err(of("with a null among its elements".into()));
-                        }
-                        ValueRef::Null => {}
-                        item => value_fits(catalog, field.kind, item, complete).map_err(of)?,
-                    }
-                }
-            }
-            (_, Some(_)) => return Err(of("not as a list".into())),
-            (value, None) => value_fits(catalog, field.kind, value, complete).map_err(of)?,
-        }
-    }
-    Ok(())
-}
-
-/// Checks a value that is not null against the type of its field.
-fn value_fits(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>, complete: bool) -> Result<(), String> {
-    let fits = match kind {
-        FieldKind::Scalar(scalar) => scalar.representation().admits(value),
-        FieldKind::Enum(id) => return enum_fits(catalog, id, value),
-        FieldKind::Embedded(id) => match value {
-            ValueRef::Record(record) => return record_fits(catalog, id, record, complete),
-            _ => false,
-        },
-        FieldKind::ToOne { .. } => matches!(value, ValueRef::Uuid(_)),
-        FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => false,
-    };
-    if fits { Ok(()) } else { Err("as a value of another type".to_owned()) }
-}
-
-fn enum_fits(catalog: &Catalog, id: TypeId, value: ValueRef<'_>) -> Result<(), String> {
-    match value {
-        ValueRef::Int(number) => {
-            let known = catalog.enum_type(id).is_some_and(|each| each.value(number).is_some());
-            if known { Ok(()) } else { Err(format!("as the number {number}, which no value of its enum has")) }
-        }
-        _ => Err("as a value of another type".to_owned()),
-    }
-}
-
-fn record_fits(catalog: &Catalog, id: TypeId, record: RecordRef<'_>, complete: bool) -> Result<(), String> {
-    let embedded = catalog.embedded(id).ok_or("of a type that is not in the catalog")?;
-    fields_fit(catalog, &embedded.fields, |field| record.field(field.id), complete)
-        .map_err(|reason| format!("whose value {reason}"))
 }

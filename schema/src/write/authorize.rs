@@ -44,7 +44,8 @@ impl<'a> WorkingSet<'a> {
         collection: CollectionId,
         id: DocumentId,
     ) -> Result<bool, Abort> {
-        Ok(!self.is_restricted() || !self.view.permitted(collection, operation, vec![id]).await?.is_empty())
+        let is_open = !self.is_restricted() && !self.view.may_hide_expired(collection);
+        Ok(is_open || !self.view.permitted(collection, operation, vec![id]).await?.is_empty())
     }
 
     /// Finds the rules that allow a write of a record and of its `fields`. An existing record must be known to be visible.

@@ -122,6 +122,7 @@ pub(super) async fn create(
             moved |= write(working_set, pending, moved).await? == change::ChangeEffect::Records;
         }
     }
+    working_set.evict_superseded().await?;
     Ok(created)
 }
 
@@ -284,7 +285,7 @@ async fn take_first_links<'a>(
 }
 
 /// Writes a new record's own side of its links: its `check` can follow them, but they do not lead back to it yet.
-fn put_own_links(
+pub(super) fn put_own_links(
     working_set: &mut WorkingSet<'_>,
     id: DocumentId,
     parent: Option<Link>,
@@ -371,6 +372,9 @@ async fn advance_past_given(
 
 /// Loads everything that the drafts refer to, one batch for each step, and prepares the revisions that it can.
 async fn fetch(working_set: &mut WorkingSet<'_>, pending: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
+    for each in pending.iter().filter(|each| each.draft.id.is_some()) {
+        working_set.evict_if_expired(each.collection.id, each.id).await?;
+    }
     let chosen = pending.iter().filter(|each| each.draft.id.is_some());
     let chosen = chosen.map(|each| (each.collection.id, each.id));
     let references = pending.iter().flat_map(|each| &each.draft.references);

@@ -7,9 +7,9 @@ use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
 use super::violation;
 use super::violation::NAMED_MAX;
 use super::working_set::WorkingSet;
-use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, Index, OnDelete};
+use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, ForeignKey, OnDelete, foreign_keys};
 use crate::input_path::InputPath;
-use crate::view::{IndexRef, LinkIndexes};
+use crate::view::{IndexRef, LinkIndexes, View};
 use crate::{Abort, Code};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -109,83 +109,28 @@ impl Budget<'_> {
     }
 }
 
-/// A reference that documents hold to the records of a collection.
-pub(crate) struct ForeignKey<'c> {
-    /// The collection of the documents.
-    pub(crate) collection: &'c Collection,
-    /// From the document to the reference.
-    pub(crate) path: Vec<FieldId>,
-    /// The index over it.
-    pub(crate) index: &'c Index,
-    /// The collection referred to.
-    pub(crate) target: CollectionId,
-    /// What becomes of the documents.
-    pub(crate) on_delete: OnDelete,
-}
-
 impl ForeignKey<'_> {
     fn index_ref(&self) -> IndexRef {
         IndexRef::new(self.index.id, self.collection.id)
     }
 }
 
-/// Every reference to a record of any collection, inside embedded values too.
-pub(crate) fn foreign_keys(catalog: &Catalog) -> Vec<ForeignKey<'_>> {
-    let mut found = Vec::new();
-    for collection in &catalog.collections {
-        holders_below(catalog, collection, &collection.fields, &mut Vec::new(), &mut found);
-    }
-    found
-}
-
-fn holders_below<'c>(
-    catalog: &'c Catalog,
-    collection: &'c Collection,
-    fields: &'c [Field],
-    path: &mut Vec<FieldId>,
-    found: &mut Vec<ForeignKey<'c>>,
-) {
-    for field in fields {
-        path.push(field.id);
-        match field.kind {
-            FieldKind::ToOne { target, on_delete, index, .. } => {
-                let over = |each: &&Index| each.elements.len() == 1 && each.elements[0].path == *path;
-                let index = match index {
-                    Some(index) => collection.index(index),
-                    None => collection.indexes.iter().filter(over).min_by_key(|index| !index.relation),
-                };
-                let index = index.expect("every reference has an index");
-                found.push(ForeignKey { collection, path: path.clone(), index, target, on_delete });
-            }
-            FieldKind::Embedded(id) => {
-                let embedded = catalog.embedded(id).expect("a field's type is in the catalog");
-                holders_below(catalog, collection, &embedded.fields, path, found);
-            }
-            _ => {}
-        }
-        path.pop();
-    }
-}
-
-/// The given records and all that their deletion cascades to.
+/// The given records, all that their deletion cascades to, and the expired records that would restrict it.
 async fn cascade(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
     budget: &mut Budget<'_>,
 ) -> Result<Records, Abort> {
-    let cascading: Vec<ForeignKey<'_>> =
-        foreign_keys(working_set.catalog).into_iter().filter(|holder| holder.on_delete == OnDelete::Cascade).collect();
+    let references = foreign_keys(working_set.catalog);
     let mut to_delete = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
     let mut level = to_delete.clone();
     while !level.is_empty() {
         let mut next = Records::new();
-        for holder in &cascading {
+        for holder in &references {
             let Some(targets) = level.get(&holder.target) else { continue };
             let targets: Vec<DocumentId> = targets.iter().copied().collect();
-            for id in
-                working_set.view.unrestricted().relatives(holder.index_ref(), &targets, budget.rows()).await?.concat()
-            {
+            for id in deleted_along(&mut working_set.view, holder, &targets, budget.rows()).await? {
                 if to_delete.entry(holder.collection.id).or_default().insert(id) {
                     budget.spend(1)?;
                     next.entry(holder.collection.id).or_default().insert(id);
@@ -207,6 +152,25 @@ async fn cascade(
     Ok(to_delete)
 }
 
+/// The holders of a reference that are deleted together with its targets, at most `limit` for each.
+async fn deleted_along(
+    view: &mut View<'_>,
+    holder: &ForeignKey<'_>,
+    targets: &[DocumentId],
+    limit: usize,
+) -> Result<Vec<DocumentId>, Abort> {
+    let collection = holder.collection.id;
+    let horizons = if holder.on_delete == OnDelete::Restrict { view.backlog(collection).await? } else { None };
+    if holder.on_delete != OnDelete::Cascade && horizons.is_none() {
+        return Ok(Vec::new());
+    }
+    let ids = view.unfiltered().relatives(holder.index_ref(), targets, limit).await?.concat();
+    match horizons {
+        Some(horizons) => Ok(Vec::from_iter(Box::pin(view.expired_under(&horizons, collection, &ids)).await?)),
+        None => Ok(ids),
+    }
+}
+
 /// Fails if a surviving record has a restricting reference to a deleted one.
 async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: &InputPath<'_>) -> Result<(), Abort> {
     for holder in foreign_keys(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
@@ -215,7 +179,7 @@ async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: 
         let going = to_delete.get(&holder.collection.id);
         // Read enough rows to get past all records that are being deleted.
         let rows = going.map_or(0, BTreeSet::len) + NAMED_MAX + 1;
-        let found = working_set.view.unrestricted().relatives(holder.index_ref(), &targets, rows).await?;
+        let found = working_set.view.unfiltered().relatives(holder.index_ref(), &targets, rows).await?;
         for (target, by) in targets.into_iter().zip(found) {
             let stays = by.into_iter().filter(|id| going.is_none_or(|going| !going.contains(id)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).collect();
@@ -284,7 +248,7 @@ async fn set_null(
         let going = to_delete.get(&holder.collection.id);
         // Deleted records were already charged to the budget.
         let rows = budget.rows() + going.map_or(0, BTreeSet::len);
-        for id in working_set.view.unrestricted().relatives(holder.index_ref(), &targets, rows).await?.concat() {
+        for id in working_set.view.unfiltered().relatives(holder.index_ref(), &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
                 let paths = set_null.entry(holder.collection.id).or_default().entry(id).or_default();
                 if paths.is_empty() {
@@ -306,18 +270,19 @@ async fn links(
     let (mut keys, mut unlinked) = (BTreeSet::new(), Vec::new());
     let mut planner = RemovalPlanner::default();
     for side in link_sides(working_set.catalog) {
-        let indexes = LinkIndexes {
-            forward: IndexRef::new(side.links, side.other),
-            inverse: IndexRef::new(side.inverse_links, side.collection),
-        };
+        let indexes = side.indexes();
         let Some(ids) = to_delete.get(&side.collection) else { continue };
         let ids: Vec<DocumentId> = ids.iter().copied().collect();
         let going = to_delete.get(&side.other);
         // Read enough rows to get past all records that are being deleted.
         let rows = LINKS_EACH_MAX.max(going.map_or(0, BTreeSet::len) + NAMED_MAX) + 1;
-        let found = working_set.view.unrestricted().relatives(indexes.forward, &ids, rows).await?;
+        let found = working_set.view.unfiltered().relatives(indexes.forward, &ids, rows).await?;
         for (id, others) in ids.into_iter().zip(found) {
-            let stays = others.iter().filter(|other| going.is_none_or(|going| !going.contains(*other)));
+            let alive = match side.on_delete == OnDelete::Restrict && working_set.catalog.may_expire(side.other) {
+                true => &working_set.view.unrestricted().relatives(indexes.forward, &[id], rows).await?.concat(),
+                false => &others,
+            };
+            let stays = alive.iter().filter(|other| going.is_none_or(|going| !going.contains(*other)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).copied().collect();
             if side.on_delete == OnDelete::Restrict && !stays.is_empty() {
                 let failure = violation::restricted(
@@ -327,7 +292,7 @@ async fn links(
                 );
                 return Err(place.blame(failure).into());
             }
-            match planner.plan(&mut working_set.view.unrestricted(), indexes, id, others, place).await? {
+            match planner.plan(&mut working_set.view.unfiltered(), indexes, id, others, place).await? {
                 Removal::Tombstone => unlinked.push((indexes, id)),
                 Removal::OneByOne(others) => {
                     let entries = others.into_iter().flat_map(|other| indexes.entries(working_set.database, id, other));
@@ -355,6 +320,15 @@ pub(crate) struct LinkSide<'c> {
     /// The collection that declares it, and the field.
     pub(crate) declared: &'c Collection,
     pub(crate) name: &'c str,
+}
+
+impl LinkSide<'_> {
+    pub(super) fn indexes(&self) -> LinkIndexes {
+        LinkIndexes {
+            forward: IndexRef::new(self.links, self.other),
+            inverse: IndexRef::new(self.inverse_links, self.collection),
+        }
+    }
 }
 
 /// Both sides of every n-m relation, each once.
@@ -398,7 +372,7 @@ pub(crate) fn link_sides(catalog: &Catalog) -> Vec<LinkSide<'_>> {
 }
 
 /// Sets a surviving record's references to deleted records to null.
-async fn clear_references(
+pub(super) async fn clear_references(
     working_set: &mut WorkingSet<'_>,
     holder: CollectionId,
     id: DocumentId,
@@ -426,7 +400,7 @@ async fn clear_references(
     working_set.write(revision, place).await
 }
 
-fn clear_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {
+pub(super) fn clear_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {
     match (value, rest) {
         (Value::List(items), _) => items.iter_mut().for_each(|item| clear_below(item, rest, gone)),
         (Value::Record(fields), [first, rest @ ..]) => {

@@ -8,16 +8,18 @@ mod change;
 mod checks;
 mod coerce;
 mod conflict;
+pub(crate) mod conformance;
 mod create;
 mod deferred;
 pub(crate) mod delete;
 mod edit;
 pub mod entries;
+mod expired;
 mod links;
 mod print;
 mod relation;
+mod restore;
 mod revision;
-
 mod update;
 mod violation;
 mod working_set;
@@ -26,8 +28,8 @@ use crate::catalog::Collection;
 use crate::input_path::InputPath;
 use crate::view::{Record, View};
 use crate::{Abort, Input, PathItem};
-use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::Runtime;
+use vivarium_storage::{DocumentId, Version};
 use working_set::WorkingSet;
 
 pub use crate::sequence::Sequences;
@@ -40,6 +42,7 @@ pub use deferred::Deferred;
 pub use delete::CASCADE_MAX;
 pub use edit::Edit;
 pub use entries::of_document;
+pub(crate) use expired::Dependents;
 pub use working_set::NESTED_MAX;
 
 /// Where records come from.
@@ -156,6 +159,19 @@ impl Writer<'_> {
         let mut working_set = self.working_set();
         working_set.preload(collection.id, records);
         delete::delete_checked(&mut working_set, collection, &ids, &InputPath::Whole(path)).await
+    }
+
+    /// Writes records as they were at a version, whether they were changed or deleted since.
+    ///
+    /// # Errors
+    /// As [`Writer::create`], with `inputPath` below `ids`; `NOT_FOUND` for a record that did not exist then; `VersionGone`.
+    pub(crate) async fn restore(
+        &mut self,
+        collection: &Collection,
+        ids: &[DocumentId],
+        version: Version,
+    ) -> Result<Created, Abort> {
+        Box::pin(restore::restore(&mut self.working_set(), collection, ids, version)).await
     }
 
     /// Checks the deferred constraints. This must succeed before the transaction commits.

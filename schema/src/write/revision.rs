@@ -21,7 +21,7 @@ pub(super) struct Revision<'c> {
     pub(super) id: DocumentId,
     document: Vec<u8>,
     /// Entries that it did not have before.
-    added: Vec<(Key, Vec<u8>, &'c Index)>,
+    pub(super) added: Vec<(Key, Vec<u8>, &'c Index)>,
     /// Entries that it has no longer.
     removed: Vec<(Key, &'c Index)>,
     /// The checks that it breaks.
@@ -126,6 +126,9 @@ impl<'a> WorkingSet<'a> {
 
     /// Writes a revision whose unique keys are loaded.
     pub(super) async fn write(&mut self, revision: Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
+        if self.view.may_hide_expired(revision.collection.id) {
+            Box::pin(self.supersede_expired(&revision)).await?;
+        }
         if self.is_restricted() {
             Box::pin(self.refuse_taken_keys(&revision, place)).await?;
         }
@@ -154,12 +157,27 @@ impl<'a> WorkingSet<'a> {
         Ok(())
     }
 
+    /// Notes the expired records that hold unique keys of a revision. They share those until they are evicted.
+    async fn supersede_expired(&mut self, revision: &Revision<'_>) -> Result<(), Abort> {
+        let holders: Vec<DocumentId> = revision.unique_keys().filter_map(|entry| self.entry(&entry.key)).collect();
+        if !holders.is_empty() {
+            let expired = self.view.expired(revision.collection.id, &holders).await?;
+            self.superseded.extend(expired.into_iter().map(|id| (revision.collection.id, id)));
+        }
+        Ok(())
+    }
+
+    /// The record that holds a loaded unique key, unless it has expired.
+    fn live_holder(&self, collection: &Collection, key: &Key) -> Option<DocumentId> {
+        self.entry(key).filter(|id| !self.superseded.contains(&(collection.id, *id)))
+    }
+
     /// Refuses a unique key at once if the caller could not make its holder give it up. Otherwise a mutation could share
     /// the key, use the access that it gives, and release it before the commit.
     async fn refuse_taken_keys(&mut self, revision: &Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
         let collection = revision.collection;
         for (key, _, index) in &revision.added {
-            let Some(holder) = index.unique.then(|| self.entry(key)).flatten() else { continue };
+            let Some(holder) = index.unique.then(|| self.live_holder(collection, key)).flatten() else { continue };
             let may_change = self.may(AccessOperation::Update, collection.id, holder).await?
                 || self.may(AccessOperation::Delete, collection.id, holder).await?;
             if !(may_change && self.may(AccessOperation::Read, collection.id, holder).await?) {
@@ -173,7 +191,7 @@ impl<'a> WorkingSet<'a> {
     fn displaced(&self, revision: &Revision<'_>) -> Vec<(DocumentId, &'a Field)> {
         let mut displaced = Vec::new();
         for (key, _, index) in revision.added.iter().filter(|(.., index)| index.unique && index.relation) {
-            let Some(there) = self.entry(key) else { continue };
+            let Some(there) = self.live_holder(revision.collection, key) else { continue };
 
             // A required reference stays, and shares the unique key until it is pointed elsewhere.
             let holds = |field: &&Field| !field.required && self.is_one_to_one(field, index.id);

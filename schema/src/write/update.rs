@@ -33,7 +33,7 @@ pub(super) async fn update(
     for id in ids {
         update_one(working_set, collection, *id, &changes).await?;
     }
-    Ok(())
+    working_set.evict_superseded().await
 }
 
 /// Changes one record.

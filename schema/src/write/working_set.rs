@@ -38,6 +38,10 @@ pub(super) struct WorkingSet<'a> {
     pub(super) permits: BTreeMap<(CollectionId, DocumentId), Permit<'a>>,
     /// The targets that a restricted caller could read when they were last loaded.
     visible: BTreeSet<(CollectionId, DocumentId)>,
+    /// The loaded targets that are stored, but expired.
+    expired: BTreeSet<(CollectionId, DocumentId)>,
+    /// The expired records whose unique keys were taken: see [`WorkingSet::evict_superseded`].
+    pub(super) superseded: BTreeSet<(CollectionId, DocumentId)>,
     documents: BTreeMap<(CollectionId, DocumentId), CachedDocument>,
     /// The record that each loaded entry points to.
     entries: BTreeMap<Key, Option<DocumentId>>,
@@ -66,6 +70,8 @@ impl<'a> WorkingSet<'a> {
             checks: Checks::default(),
             permits: BTreeMap::new(),
             visible: BTreeSet::new(),
+            expired: BTreeSet::new(),
+            superseded: BTreeSet::new(),
             documents: BTreeMap::new(),
             entries: BTreeMap::new(),
         }
@@ -152,7 +158,9 @@ impl<'a> WorkingSet<'a> {
         self.load_entries(entries).await?;
         for target in guarded {
             let Some(id) = self.resolve(target) else { continue };
-            if self.may(AccessOperation::Read, target.collection, id).await? {
+            if self.is_expired(target.collection, id).await? {
+                self.expired.insert((target.collection, id));
+            } else if self.may(AccessOperation::Read, target.collection, id).await? {
                 self.visible.insert((target.collection, id));
             } else {
                 self.visible.remove(&(target.collection, id));
@@ -173,8 +181,9 @@ impl<'a> WorkingSet<'a> {
 
     /// The visible record that a loaded target names.
     pub(super) fn find(&self, target: &Target) -> Option<DocumentId> {
-        let is_exempt = target.is_default || !self.view.hides(target.collection) || mutant("acc-16");
-        self.resolve(target).filter(|id| is_exempt || self.visible.contains(&(target.collection, *id)))
+        let is_exempt = target.is_default || !self.view.rules_hide(target.collection) || mutant("acc-16");
+        let alive = self.resolve(target).filter(|id| !self.expired.contains(&(target.collection, *id)));
+        alive.filter(|id| is_exempt || self.visible.contains(&(target.collection, *id)))
     }
 
     fn resolve(&self, target: &Target) -> Option<DocumentId> {
@@ -276,6 +285,8 @@ impl<'a> WorkingSet<'a> {
 
     pub(super) fn delete_document(&mut self, collection: CollectionId, id: DocumentId) {
         self.documents.insert((collection, id), CachedDocument::Absent);
+        self.expired.remove(&(collection, id));
+        self.superseded.remove(&(collection, id));
         self.view.delete_document(collection, id);
     }
 

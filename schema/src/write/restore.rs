@@ -1,0 +1,249 @@
+//! Restoring records as they were at an older version, under today's constraints and rules.
+//!
+//! A record gets its old fields, and its old links whose other end exists. Newer links and the records that refer to it stay.
+
+use super::authorize::Permit;
+use super::create::{Created, put_own_links};
+use super::delete::{clear_below, link_sides};
+use super::working_set::{NESTED_MAX, WorkingSet};
+use super::{coerce, conformance, links, violation};
+use crate::catalog::{AccessOperation, Collection, Field, FieldKind, OnDelete, foreign_keys};
+use crate::field_path::referenced_ids;
+use crate::input_path::InputPath;
+use crate::view::{Fork, LinkIndexes, Record};
+use crate::{Abort, Code, Failure, compute};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId, FieldId, Value, Version};
+
+type Values = BTreeMap<FieldId, Value>;
+type MissingLinks<'a> = Vec<(LinkIndexes, DocumentId, Permit<'a>)>;
+
+/// Restores each record in turn. Those that are already as they were do not count as affected.
+pub(super) async fn restore(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    ids: &[DocumentId],
+    version: Version,
+) -> Result<Created, Abort> {
+    let (collection, root) = (working_set.collection(collection.id), InputPath::Root(&[]));
+    if version > working_set.view.version() {
+        let message = format!("Version {version} is later than the newest commit: give the version of an earlier one.");
+        return Err(root.name("version").fail(Code::BadUserInput, message).into());
+    }
+    let old = working_set.view.fork(version)?;
+    let mut restorer = Restorer { working_set, collection, old, batch: ids.iter().copied().collect() };
+    let (mut restored, mut seen, list) = (Created::default(), BTreeSet::new(), root.name("ids"));
+    // All ids are freed first: a later eviction would cascade to restored records that refer to its id.
+    for id in ids {
+        restorer.working_set.evict_if_expired(collection.id, *id).await?;
+    }
+    for (at, id) in ids.iter().enumerate() {
+        if seen.insert(*id) {
+            restored.affected += usize::from(restorer.restore(*id, &list.at(at)).await?);
+            restored.ids.push(*id);
+        }
+    }
+    working_set.evict_superseded().await?;
+    Ok(restored)
+}
+
+struct Restorer<'r, 'a> {
+    working_set: &'r mut WorkingSet<'a>,
+    collection: &'a Collection,
+    old: Fork,
+    /// The records of the call, which may refer to each other.
+    batch: BTreeSet<DocumentId>,
+}
+
+impl<'a> Restorer<'_, 'a> {
+    /// Restores one record, and returns whether that changed anything.
+    async fn restore(&mut self, id: DocumentId, place: &InputPath<'_>) -> Result<bool, Abort> {
+        let collection = self.collection;
+        let old = self.old_record(id, place).await?;
+        let current = self.working_set.document(collection.id, id).await?;
+        let values = self.values(old.document(), current.as_ref(), place).await?;
+        let operation = if current.is_some() { AccessOperation::Update } else { AccessOperation::Create };
+        if !(if current.is_some() { collection.operations.update } else { collection.operations.create }) {
+            let message =
+                format!("Restoring this {} needs {} in @collection(operations:).", collection.name, operation.name());
+            return Err(place.fail(Code::BadUserInput, message).into());
+        }
+        let mut given = self.given_fields(&values, current.as_ref());
+        let is_changed = current.is_none() || !given.is_empty();
+        let missing = self.missing_links(id, operation, &mut given, place).await?;
+        let permit = self.working_set.permit(operation, (collection.id, id), &given, place).await?;
+        if !is_changed && missing.is_empty() {
+            return Ok(false);
+        }
+        sometimes("a record is restored");
+        let fields = self.fields(values).await?;
+        let working_set = &mut *self.working_set;
+        let mut revision = working_set.revise(collection, id, current.as_ref(), fields, place)?;
+        if let Err(reason) =
+            conformance::fits(working_set.catalog, collection, Document::trusted(&revision.cell().value))
+        {
+            let reason = if working_set.is_restricted() { "does not fit today's schema" } else { &reason };
+            let message = format!("At this version the {} {reason}: restore a later one.", collection.name);
+            return Err(place.fail(Code::CheckViolation, message).into());
+        }
+        if mutant("past-05") {
+            revision.added.clear();
+        }
+        working_set.load_entries(revision.unique_keys().collect()).await?;
+        if current.is_none() {
+            put_own_links(working_set, id, None, &missing);
+        }
+        working_set.confirm_revision(&permit, &revision, place).await?;
+        working_set.write(revision, place).await?;
+        for (indexes, other, _) in &missing {
+            links::update(working_set, *indexes, id, &[], &[*other]).await?;
+        }
+        working_set.keep(permit)?;
+        if working_set.is_restricted() && !missing.is_empty() {
+            for (.., permit) in &missing {
+                working_set.confirm(permit, place).await?;
+            }
+            working_set.reconfirm((collection.id, id), place).await?;
+        }
+        Ok(true)
+    }
+
+    /// The old version with all its fields, if the caller may read it.
+    async fn old_record(&mut self, id: DocumentId, place: &InputPath<'_>) -> Result<Record, Abort> {
+        let (collection, version) = (self.collection, self.old.version());
+        let mut past = self.working_set.view.past(&mut self.old).including_expired();
+        let mut found = past.visible(collection.id, &[id]).await?;
+        if !found.is_empty() && past.policy().is_some() {
+            found = past.unfiltered().visible(collection.id, &[id]).await?;
+        }
+        found.pop().ok_or_else(|| {
+            let global = violation::global(collection, id);
+            let message = format!("There was no {} with the id {global} at version {version}.", collection.name);
+            place
+                .blame(Failure { message, ..violation::not_found(collection, violation::id_key(collection, id)) })
+                .into()
+        })
+    }
+
+    /// The old values. A reference whose target is gone becomes null under `SET_NULL`, and is refused otherwise.
+    async fn values(
+        &mut self,
+        old: Document<'_>,
+        current: Option<&Cell>,
+        place: &InputPath<'_>,
+    ) -> Result<Values, Abort> {
+        let (catalog, collection) = (self.working_set.catalog, self.collection);
+        let is_restored = |field: &&Field| field.is_stored() && field.computed.is_none() && !field.updated_at;
+        let restored = collection.fields.iter().filter(is_restored);
+        let mut values: Values = restored.map(|field| (field.id, old.field(field.id).to_value())).collect();
+        for reference in foreign_keys(catalog).into_iter().filter(|key| key.collection.id == collection.id) {
+            let kept = current.map(|cell| referenced_ids(Document::trusted(&cell.value), &reference.path));
+            for target in referenced_ids(old, &reference.path) {
+                if kept.as_ref().is_some_and(|kept| kept.contains(&target))
+                    || reference.target == collection.id && self.batch.contains(&target)
+                    || self.is_visible(reference.target, target).await?
+                {
+                    continue;
+                }
+                if reference.on_delete != OnDelete::SetNull {
+                    return Err(place.blame(self.dangling(&reference.path, reference.target, target)).into());
+                }
+                if let Some(value) = values.get_mut(&reference.path[0]) {
+                    clear_below(value, &reference.path[1..], &[target].into());
+                }
+            }
+        }
+        Ok(values)
+    }
+
+    fn dangling(&self, path: &[FieldId], target: CollectionId, id: DocumentId) -> Failure {
+        let (collection, working_set) = (self.collection, &self.working_set);
+        let mut failure = match collection.field_at(working_set.catalog, path).filter(|_| !working_set.is_restricted())
+        {
+            Some(field) => violation::dangling(&collection.name, field, working_set.collection(target), id),
+            None => Failure::new(
+                Code::ReferenceViolation,
+                format!("This {} refers to a record that is gone.", collection.name),
+            ),
+        };
+        failure.message.push_str(" Restore that record first.");
+        failure
+    }
+
+    /// The fields that count as written by the caller. A deleted record gets its server-managed fields back without a rule, except
+    /// for a user's, which decide its rights.
+    fn given_fields(&self, values: &Values, current: Option<&Cell>) -> Vec<FieldId> {
+        let is_user = self.working_set.catalog.users().is_some_and(|users| users.id == self.collection.id);
+        let is_managed = |field: &Field| (field.read_only || field.auto_increment.is_some()) && field.rules.is_empty();
+        let is_given = |field: &&Field| match (values.get(&field.id), current) {
+            (None, _) => false,
+            (Some(value), Some(cell)) => {
+                !compute::is_kept(&Document::trusted(&cell.value).field(field.id).to_value(), value)
+            }
+            (Some(value), None) => !value.is_null() && (is_user || !is_managed(field)),
+        };
+        self.collection.fields.iter().filter(is_given).map(|field| field.id).collect()
+    }
+
+    /// The fields to write, with `@updatedAt` set. Moves sequences past the restored numbers.
+    async fn fields(&mut self, mut values: Values) -> Result<DocumentBuilder, Abort> {
+        let (working_set, mut fields) = (&self.working_set, DocumentBuilder::new());
+        for field in &self.collection.fields {
+            let value = if field.updated_at {
+                Some(coerce::now(field, working_set.now_micros))
+            } else {
+                values.remove(&field.id)
+            };
+            if let (Some(Value::Int(number)), Some(_)) = (&value, field.auto_increment) {
+                working_set.sequences.pass(working_set.catalog.version, self.collection.id, field.id, *number).await?;
+            }
+            fields.set(field.id, value.unwrap_or(Value::Null));
+        }
+        Ok(fields)
+    }
+
+    /// The old links that are gone although their other end is visible, in the relations that the caller can read and write. Adds
+    /// those relations to `given`.
+    async fn missing_links(
+        &mut self,
+        id: DocumentId,
+        operation: AccessOperation,
+        given: &mut Vec<FieldId>,
+        place: &InputPath<'_>,
+    ) -> Result<MissingLinks<'a>, Abort> {
+        let (collection, mut missing) = (self.collection, Vec::new());
+        for side in link_sides(self.working_set.catalog).into_iter().filter(|side| side.collection == collection.id) {
+            let is_side =
+                |field: &&Field| matches!(field.kind, FieldKind::ManyToMany { links, .. } if links == side.links);
+            let field = collection.fields.iter().find(is_side);
+            if let Some(policy) = self.working_set.view.policy()
+                && !field.is_some_and(|field| policy.shows(collection, field) && policy.writes(field, operation))
+            {
+                continue;
+            }
+            let indexes = side.indexes();
+            let mut past = self.working_set.view.through(&mut self.old);
+            let others = past.unfiltered().relatives(indexes.forward, &[id], NESTED_MAX + 1).await?.concat();
+            self.working_set.spend(others.len(), place)?;
+            for other in others {
+                let [entry, _] = indexes.entries(self.working_set.database, id, other);
+                self.working_set.load_entries(vec![entry.clone()]).await?;
+                let is_itself = (side.other, other) == (collection.id, id);
+                if self.working_set.entry(&entry.key).is_none()
+                    && (is_itself || self.is_visible(side.other, other).await?)
+                {
+                    let permit =
+                        self.working_set.permit(AccessOperation::Link, (side.other, other), &[], place).await?;
+                    missing.push((indexes, other, permit));
+                    given.extend(field.map(|field| field.id));
+                }
+            }
+        }
+        Ok(missing)
+    }
+
+    async fn is_visible(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, Abort> {
+        Ok(!self.working_set.view.visible(collection, &[id]).await?.is_empty())
+    }
+}
