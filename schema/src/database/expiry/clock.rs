@@ -1,0 +1,62 @@
+//! The last time that the sweeper trusted, stored so that it notices a jump of the clock across restarts and elections.
+
+use crate::meta::{self, EXPIRY};
+use crate::view::CLOCK;
+use serde::{Deserialize, Serialize};
+use vivarium_consensus::{Result, Transaction};
+use vivarium_storage::{DatabaseId, Space};
+
+/// How far the stored time may be from the clock before it is written again.
+const HOUR_MICROS: u64 = 3_600_000_000;
+/// A longer step forward pauses deletion.
+const STEP_MICROS_MAX: i64 = 86_400_000_000;
+
+/// A step of the clock by more than a day, in microseconds since 1970. A downtime of that length looks the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockJump {
+    /// The last trusted time.
+    pub from: i64,
+    /// The time now, to within an hour.
+    pub to: i64,
+}
+
+/// The stored cell. It exists while the database has data that will expire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Clock {
+    trusted: i64,
+    /// The latest time after an unconfirmed jump.
+    unconfirmed: Option<i64>,
+}
+
+impl Clock {
+    pub(super) fn trusted(time: i64) -> Clock {
+        Clock { trusted: time, unconfirmed: None }
+    }
+
+    pub(super) fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Clock>> {
+        meta::get(transaction, &meta::key(EXPIRY, database, &[CLOCK]))
+    }
+
+    pub(super) fn write(clock: Option<Clock>, transaction: &mut Transaction, database: DatabaseId) {
+        let key = meta::key(EXPIRY, database, &[CLOCK]);
+        match clock {
+            Some(clock) => meta::put(transaction, key, &clock),
+            None => transaction.delete(Space::Meta, key),
+        }
+    }
+
+    pub(super) fn jump(self) -> Option<ClockJump> {
+        self.unconfirmed.map(|to| ClockJump { from: self.trusted, to })
+    }
+
+    /// The cell after a reading of the clock. A jump ends by itself when the clock is set back.
+    pub(super) fn at(self, now: i64) -> Clock {
+        if now.abs_diff(self.unconfirmed.unwrap_or(self.trusted)) < HOUR_MICROS {
+            self
+        } else if now.saturating_sub(self.trusted) > STEP_MICROS_MAX {
+            Clock { unconfirmed: Some(now), ..self }
+        } else {
+            Clock::trusted(now)
+        }
+    }
+}

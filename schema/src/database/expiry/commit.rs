@@ -1,0 +1,181 @@
+//! The sweeper's transactions. Each is decided on an earlier snapshot, so it checks again what it depends on.
+
+use super::clock::Clock;
+use super::queue::{Item, Queue};
+use crate::database::Database;
+use crate::database::schema_change::dual_write;
+use crate::kv::layout;
+use crate::view::{Expiring, Horizons, View};
+use crate::write::{Deferred, Dependents, Origin, Writer};
+use crate::{Abort, Catalog};
+use std::sync::atomic::Ordering;
+use vivarium_consensus::{CommitOptions, Consistency, Error, RetryTicket, Transaction};
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{CollectionId, DocumentId, Key, Space, Version};
+
+/// Attempts of one transaction. The leader's retry queue usually lets the second succeed.
+const ATTEMPTS_MAX: usize = 5;
+/// The dependents of one record that a commit deletes or detaches.
+const DEPENDENTS_MAX: usize = 2_000;
+
+/// What one transaction does.
+#[derive(Clone, Copy)]
+pub(super) enum Action<'a> {
+    SetClock {
+        old: Option<Clock>,
+        new: Option<Clock>,
+    },
+    SetHorizon {
+        data: Expiring,
+        old: Option<i64>,
+        new: Option<i64>,
+    },
+    DeleteEntries(&'a [Item]),
+    DeleteRecords(Candidates<'a>),
+    /// Clears some references to the one candidate, or else finds records that must be deleted before it.
+    Detach(Candidates<'a>),
+}
+
+/// Records that seem to have expired, by their own `@ttl` or by a cascade from `source`.
+#[derive(Clone, Copy)]
+pub(super) struct Candidates<'a> {
+    pub(super) collection: CollectionId,
+    pub(super) ids: &'a [DocumentId],
+    pub(super) source: Expiring,
+    pub(super) until: i64,
+}
+
+/// Commits the actions of one round.
+pub(super) struct Committer<'a> {
+    pub(super) database: &'a Database,
+    /// The commit that wrote the round's catalog.
+    pub(super) catalog_version: Version,
+    pub(super) now: i64,
+}
+
+/// What a transaction did.
+#[derive(Default)]
+pub(super) struct Effect {
+    pub(super) deleted: usize,
+    pub(super) dependents: Option<Dependents>,
+}
+
+impl Committer<'_> {
+    /// # Errors
+    /// `Conflict` also if the catalog, or the value that the action replaces, has changed.
+    pub(super) async fn commit(&self, action: Action<'_>) -> Result<Effect, Abort> {
+        let (database, deadline, mut ticket) =
+            (self.database, self.database.default_deadline(), RetryTicket::default());
+        for _ in 0..ATTEMPTS_MAX {
+            let (mut transaction, schema) = database.begin_with_schema(Consistency::Strong, deadline).await?;
+            database.inner.registration.check_live(&mut transaction)?;
+            if schema.version != self.catalog_version {
+                break;
+            }
+            let effect = Box::pin(self.apply(&schema.catalog, &mut transaction, action)).await?;
+            Box::pin(dual_write(database, &mut transaction, &schema.catalog)).await?;
+            match transaction.commit_with_ticket(CommitOptions::default(), &mut ticket, deadline).await {
+                Ok(_) => {
+                    database.inner.expiry.deleted.fetch_add(effect.deleted as u64, Ordering::Relaxed);
+                    return Ok(effect);
+                }
+                Err(Error::Conflict) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(Error::Conflict.into())
+    }
+
+    async fn apply(
+        &self,
+        catalog: &Catalog,
+        transaction: &mut Transaction,
+        action: Action<'_>,
+    ) -> Result<Effect, Abort> {
+        let (database, mut effect) = (self.database, Effect::default());
+        match action {
+            Action::SetClock { old, new } => {
+                if Clock::read(transaction, database.id())? != old {
+                    return Err(Error::Conflict.into());
+                }
+                Clock::write(new, transaction, database.id());
+            }
+            Action::SetHorizon { data, old, new } => self.set_horizon(catalog, transaction, data, (old, new)).await?,
+            Action::DeleteEntries(items) => effect.deleted = delete_entries(transaction, items).await?,
+            Action::DeleteRecords(candidates) | Action::Detach(candidates) => {
+                let mut view = self.view(catalog, transaction);
+                let (ids, collection) = (candidates.expired(&mut view).await?, view.collection(candidates.collection));
+                let mut writer = Writer {
+                    view,
+                    runtime: database.node().runtime(),
+                    sequences: &database.inner.sequences,
+                    now_micros: self.now,
+                    deferred: &mut Deferred::default(),
+                    origin: Origin::Application,
+                };
+                if let (Action::Detach(_), [id]) = (action, &ids[..]) {
+                    effect.dependents = Some(writer.next_dependents(collection.id, *id, DEPENDENTS_MAX).await?);
+                } else {
+                    writer.delete(collection, &ids, &[]).await?;
+                    effect.deleted = ids.len();
+                }
+                writer.check_deferred().await?;
+            }
+        }
+        Ok(effect)
+    }
+
+    /// Replaces a horizon. It is removed only if it hides nothing.
+    async fn set_horizon(
+        &self,
+        catalog: &Catalog,
+        transaction: &mut Transaction,
+        data: Expiring,
+        (old, new): (Option<i64>, Option<i64>),
+    ) -> Result<(), Abort> {
+        let database = self.database.id();
+        let mut horizons = Horizons::read(transaction, database).await?;
+        if horizons.get(data) != old {
+            return Err(Error::Conflict.into());
+        }
+        let queue = Queue::all(catalog).into_iter().find(|queue| queue.data() == data);
+        if let (Some(queue), Some(old), None) = (queue, old, new)
+            && !queue.items(&mut self.view(catalog, transaction), queue.start(database), old, 1).await?.is_empty()
+        {
+            return Ok(());
+        }
+        horizons.set(data, new);
+        let oldest = transaction.oldest_database_version(database);
+        Ok(horizons.write(transaction, database, oldest).await?)
+    }
+
+    fn view<'v>(&'v self, catalog: &'v Catalog, transaction: &'v mut Transaction) -> View<'v> {
+        View::new(self.database.node(), self.database.id(), catalog, transaction).including_expired()
+    }
+}
+
+impl Candidates<'_> {
+    /// Those that still exist and are still due.
+    async fn expired(&self, view: &mut View<'_>) -> Result<Vec<DocumentId>, Abort> {
+        let mut horizons = Horizons::default();
+        horizons.set(self.source, Some(if mutant("ttl-02") { i64::MAX } else { self.until }));
+        let expired = view.expired_under(&horizons, self.collection, self.ids).await?;
+        if expired.len() < self.ids.len() {
+            sometimes("a record is prolonged or deleted just before it expires");
+        }
+        Ok(Vec::from_iter(expired))
+    }
+}
+
+/// Deletes the entries whose rows are still queued: a write that changes an expiry removes its row.
+async fn delete_entries(transaction: &mut Transaction, items: &[Item]) -> Result<usize, Abort> {
+    let rows: Vec<Key> = items.iter().map(|item| item.key.clone()).collect();
+    let cells = transaction.get_many(Space::KeyValue, &rows).await?;
+    let mut deleted = 0;
+    for (row, _) in rows.into_iter().zip(cells).filter(|(_, cell)| cell.is_some() || mutant("ttl-02")) {
+        transaction.delete(Space::KeyValue, layout::split_queue_key(&row)?.1);
+        transaction.delete(Space::KeyValue, row);
+        deleted += 1;
+    }
+    Ok(deleted)
+}

@@ -1,0 +1,124 @@
+//! Expiry of records and key-value entries. Only the leader's sweeper reads a clock; readers see its commits.
+//!
+//! The sweeper deletes what is due. If one commit cannot do that, it first commits a horizon that hides all of it.
+//! Every commit checks its own premises, so a round may repeat, crash, or run on a former leader.
+
+mod clock;
+mod commit;
+mod queue;
+mod sweeper;
+
+use super::control::Retry;
+use super::{Database, Inner};
+use crate::auth::Scope;
+use crate::view::Horizons;
+use crate::{Abort, Session};
+use clock::Clock;
+use std::sync::Weak;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use sweeper::{POLL_INTERVAL, Sweeper};
+use tokio::sync::Mutex;
+use vivarium_consensus::{Consistency, Error, Role};
+use vivarium_storage::runtime;
+
+pub use clock::ClockJump;
+
+/// Expiries that are closer together than this share a commit.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+/// How long the first round may delay the opening of a database.
+const FIRST_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The state of expiry in one database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiryStatus {
+    /// Set while deletion waits for [`Database::confirm_clock`].
+    pub clock_jump: Option<ClockJump>,
+    /// Whether expired data is hidden but not deleted yet.
+    pub has_backlog: bool,
+    /// The expired records and entries that this node has deleted since it started, without most cascades.
+    pub deleted: u64,
+}
+
+/// What a node keeps in memory for one database.
+#[derive(Default)]
+pub(super) struct Expiry {
+    sweeper: Mutex<Sweeper>,
+    deleted: AtomicU64,
+}
+
+impl Database {
+    /// The state of expiry in this node's newest snapshot.
+    ///
+    /// # Errors
+    /// Those of the node.
+    pub async fn expiry_status(&self) -> Result<ExpiryStatus, Abort> {
+        let mut transaction = self.node().begin(Consistency::Stale, self.default_deadline()).await?;
+        transaction.read_only();
+        let has_backlog = Horizons::read(&mut transaction, self.id()).await?.backlogs().next().is_some();
+        let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);
+        Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.expiry.deleted.load(Ordering::Relaxed) })
+    }
+
+    /// Accepts the time after a clock jump, so that deletion resumes. Returns false if there was no jump.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller is an admin; those of the node.
+    pub async fn confirm_clock(&self, session: &Session) -> Result<bool, Abort> {
+        let mut retry = Retry::new(self);
+        loop {
+            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
+            let Some(jump) = Clock::read(&mut attempt.transaction, self.id())?.and_then(Clock::jump) else {
+                return Ok(false);
+            };
+            Clock::write(Some(Clock::trusted(jump.to)), &mut attempt.transaction, self.id());
+            attempt.audit("clock.confirm", &format!("a jump from {} to {}", jump.from, jump.to))?;
+            if retry.commit(attempt).await? {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// Sweeps until nothing that is due can be deleted. The leader also does this by itself.
+    ///
+    /// # Errors
+    /// Those of the node.
+    pub async fn expire(&self) -> Result<(), Abort> {
+        let mut sweeper = self.inner.expiry.sweeper.lock().await;
+        *sweeper = Sweeper::default();
+        while Box::pin(sweeper.round(self)).await?.is_zero() {}
+        Ok(())
+    }
+
+    /// Hides what expired while the node was down, before it serves a request.
+    pub(super) async fn expire_overdue(&self) {
+        let _ = runtime::timeout(FIRST_ROUND_TIME_MAX, Box::pin(self.expire_as_leader())).await;
+    }
+
+    /// Runs one round if this node leads. Returns the time until the next, or `None` once the node has stopped.
+    async fn expire_as_leader(&self) -> Option<Duration> {
+        if self.node().status().role != Role::Leader {
+            return Some(POLL_INTERVAL);
+        }
+        match self.inner.expiry.sweeper.lock().await.round(self).await {
+            Ok(pause) => Some(pause),
+            Err(Abort::Consensus(Error::Stopped(_))) => None,
+            Err(error) => {
+                tracing::debug!(?error, "expiry is postponed");
+                Some(POLL_INTERVAL)
+            }
+        }
+    }
+}
+
+/// Sweeps until the database is dropped.
+pub(super) async fn run(database: Weak<Inner>) {
+    let mut pause = POLL_INTERVAL;
+    loop {
+        runtime::sleep(pause).await;
+        let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
+        let round = async move { database.expire_as_leader().await };
+        let Some(next) = runtime::offload(Duration::ZERO, round).await else { return };
+        pause = next.max(PAUSE_MIN);
+    }
+}

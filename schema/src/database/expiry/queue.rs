@@ -1,0 +1,87 @@
+//! Expiry queues: the index of a `@ttl`, or the queue rows of all buckets, read in the order of expiry.
+
+use crate::Abort;
+use crate::catalog::{Catalog, Ttl};
+use crate::kv::layout;
+use crate::view::{Expiring, IndexRef, View};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::key::{self, Direction};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Value, ValueRef};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Queue {
+    Records(CollectionId, Ttl),
+    Buckets,
+}
+
+/// A row of a queue.
+pub(super) struct Item {
+    pub(super) key: Key,
+    pub(super) expiry: i64,
+    /// `None` for a key-value entry.
+    pub(super) record: Option<DocumentId>,
+}
+
+impl Queue {
+    pub(super) fn all(catalog: &Catalog) -> Vec<Queue> {
+        let records = catalog.collections.iter().filter_map(|each| Some(Queue::Records(each.id, each.ttl?)));
+        records.chain([Queue::Buckets]).collect()
+    }
+
+    pub(super) fn data(self) -> Expiring {
+        match self {
+            Queue::Records(collection, _) => Expiring::Collection(collection),
+            Queue::Buckets => Expiring::Buckets,
+        }
+    }
+
+    /// The key before all items, which is after the entries of null.
+    pub(super) fn start(self, database: DatabaseId) -> Key {
+        self.after(database, i64::MIN)
+    }
+
+    /// The key between the items that expire up to `time` and the later ones.
+    pub(super) fn after(self, database: DatabaseId, time: i64) -> Key {
+        let time = time.saturating_add(1);
+        let Queue::Records(_, ttl) = self else { return layout::queue_prefix(database, time) };
+        let mut bound = key::index(database, ttl.index);
+        key::encode(ValueRef::DateTime(time.saturating_sub(ttl.after_micros)), Direction::Ascending, &mut bound);
+        bound.into()
+    }
+
+    /// The first `limit` items from `start` on that expire up to `until`.
+    pub(super) async fn items(
+        self,
+        view: &mut View<'_>,
+        start: Key,
+        until: i64,
+        limit: usize,
+    ) -> Result<Vec<Item>, Abort> {
+        let scan = Scan { range: KeyRange { start, end: self.after(view.database(), until) }, reverse: false, limit };
+        let mut items = Vec::new();
+        match self {
+            _ if scan.range.is_empty() => {}
+            Queue::Records(collection, ttl) => {
+                let prefix = key::index(view.database(), ttl.index).len();
+                for entry in
+                    view.unfiltered().entries(IndexRef::new(ttl.index, collection), &[scan]).await?.iter().flatten()
+                {
+                    let Value::DateTime(time) = key::decode(&mut &entry.key()[prefix..], Direction::Ascending)? else {
+                        unreachable!("the range lies between two times")
+                    };
+                    items.push(Item {
+                        key: entry.key().into(),
+                        expiry: time.saturating_add(ttl.after_micros),
+                        record: Some(entry.id()?),
+                    });
+                }
+            }
+            Queue::Buckets => {
+                for (row, _) in view.scan_kv(&scan).await? {
+                    items.push(Item { key: Key::from(&*row), expiry: layout::split_queue_key(&row)?.0, record: None });
+                }
+            }
+        }
+        Ok(items)
+    }
+}

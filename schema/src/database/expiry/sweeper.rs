@@ -1,0 +1,250 @@
+//! One round of the sweeper: reads the head of every queue in a local snapshot, and hides or deletes one batch of each.
+
+use super::clock::Clock;
+use super::commit::{Action, Candidates, Committer};
+use super::queue::{Item, Queue};
+use crate::Abort;
+use crate::database::Database;
+use crate::view::{Horizons, View};
+use crate::write::Dependents;
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Error, FeatureLevel};
+use vivarium_storage::runtime::{self, Instant, buggify, mutant, sometimes};
+use vivarium_storage::{CollectionId, DocumentId, Key, key};
+
+/// The longest pause between rounds, and so the time until a new item is noticed.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Items that one commit deletes.
+const BATCH: usize = 500;
+/// A horizon moves in steps of at least this, because each step makes concurrent writers retry.
+const HORIZON_STEP_MICROS: i64 = 250_000;
+/// Agreed clocks differ by less. A horizon that is further ahead came from a wrong clock, and is moved back.
+const HORIZON_LEAD_MICROS_MAX: i64 = 120_000_000;
+/// A scan from a queue's start steps over its deleted rows, and is followed by this many times its duration without one.
+const RESCAN_PAUSE_FACTOR: u32 = 50;
+/// The time until a record that could not be deleted is tried again.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// Halvings of a batch plus levels of a cascade that are tried for one deletion.
+const SPLITS_MAX: usize = 64;
+
+/// The positions in a database's queues. Losing them costs only time.
+#[derive(Default)]
+pub(super) struct Sweeper {
+    cursors: Vec<Cursor>,
+}
+
+struct Cursor {
+    queue: Queue,
+    /// Earlier rows were deleted or skipped, or were written later with an expiry in the past.
+    start: Key,
+    /// When the next scan begins at the queue's start.
+    rescan_at: Instant,
+    /// The key after the last record that could not be deleted, and when to try again. Until then rescans begin at that key:
+    /// the horizon hides all before it.
+    skipped: Option<(Key, Instant)>,
+    /// The first expiry from `start` on.
+    head: Option<i64>,
+}
+
+/// The work on one queue in one round.
+struct Pass<'a> {
+    committer: &'a Committer<'a>,
+    cursor: &'a mut Cursor,
+    horizon: Option<i64>,
+    /// The clock has jumped, so expired data is only hidden.
+    is_paused: bool,
+}
+
+impl Sweeper {
+    /// Runs a round, and returns the time until the next: zero if more work may be waiting.
+    pub(super) async fn round(&mut self, database: &Database) -> Result<Duration, Abort> {
+        let mut snapshot = database.node().begin(Consistency::Stale, database.default_deadline()).await?;
+        snapshot.read_only();
+        if snapshot.required_level()? < FeatureLevel::LIVE_DATA {
+            return Ok(POLL_INTERVAL);
+        }
+        let schema = database.compiled_schema(&mut snapshot).await?;
+        let (horizons, old) =
+            (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
+        let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
+        self.read_heads(&mut view).await?;
+        let is_idle = self.cursors.iter().all(|cursor| cursor.head.is_none()) && horizons.backlogs().next().is_none();
+        if is_idle && old.is_none() {
+            return Ok(POLL_INTERVAL);
+        }
+        let Some(now) = database.node().agreed_time().await?.and_then(|now| i64::try_from(now).ok()) else {
+            return Ok(POLL_INTERVAL);
+        };
+        let committer = Committer { database, catalog_version: schema.version, now };
+        let mut new = Some(old.map_or(Clock::trusted(now), |clock| clock.at(now)));
+        if new != old {
+            new.take_if(|_| is_idle);
+            committer.commit(Action::SetClock { old, new }).await?;
+            if let Some(jump) = new.and_then(Clock::jump) {
+                sometimes("a clock jump pauses the deletion of expired data");
+                tracing::warn!(
+                    database = database.id().0,
+                    jump.from,
+                    jump.to,
+                    "the clock moved ahead by more than a day, so expired data is hidden but not deleted: see `vivarium expiry status`"
+                );
+            }
+        }
+        let has_queue = |data: &_| self.cursors.iter().any(|cursor| cursor.queue.data() == *data);
+        let orphans: Vec<_> = horizons.backlogs().filter(|data| !has_queue(data)).collect();
+        for data in orphans {
+            committer.commit(Action::SetHorizon { data, old: horizons.get(data), new: None }).await?;
+        }
+        let (is_paused, mut pause) = (new.and_then(Clock::jump).is_some(), Ok(POLL_INTERVAL));
+        for cursor in &mut self.cursors {
+            let mut pass =
+                Pass { committer: &committer, horizon: horizons.get(cursor.queue.data()), cursor, is_paused };
+            // An error in one queue does not hold up the others.
+            let next = pass.run(&mut view).await;
+            pause = pause.and_then(|pause| Ok(pause.min(next?)));
+        }
+        pause
+    }
+
+    async fn read_heads(&mut self, view: &mut View<'_>) -> Result<(), Abort> {
+        let queues = Queue::all(view.catalog());
+        if !self.cursors.iter().map(|cursor| &cursor.queue).eq(&queues) {
+            let cursor =
+                |queue| Cursor { queue, start: Key::default(), rescan_at: runtime::now(), skipped: None, head: None };
+            self.cursors = queues.into_iter().map(cursor).collect();
+        }
+        for cursor in &mut self.cursors {
+            let began = runtime::now();
+            let is_rescan = began >= cursor.rescan_at;
+            if is_rescan {
+                cursor.skipped.take_if(|(_, retry_at)| began >= *retry_at);
+                cursor.start =
+                    cursor.skipped.as_ref().map_or_else(|| cursor.queue.start(view.database()), |(key, _)| key.clone());
+            }
+            cursor.head =
+                cursor.queue.items(view, cursor.start.clone(), i64::MAX, 1).await?.pop().map(|item| item.expiry);
+            if is_rescan {
+                cursor.rescan_at = began + (runtime::now() - began) * RESCAN_PAUSE_FACTOR;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Pass<'_> {
+    /// Returns the time until the queue needs its next pass.
+    async fn run(&mut self, view: &mut View<'_>) -> Result<Duration, Abort> {
+        let (queue, head, now, database) = (self.cursor.queue, self.cursor.head, self.committer.now, view.database());
+        if let Some(horizon) = self.horizon {
+            let is_drained = head.is_none_or(|head| head > horizon) && self.cursor.skipped.is_none();
+            if is_drained || horizon.saturating_sub(now) > HORIZON_LEAD_MICROS_MAX {
+                self.set_horizon((!is_drained).then_some(now)).await?;
+                (self.cursor.rescan_at, self.cursor.skipped) = (runtime::now(), None);
+                return Ok(Duration::ZERO);
+            }
+        }
+        let Some(head) = head.filter(|head| *head <= self.until()) else {
+            self.cursor.start = queue.after(database, now).max(self.cursor.start.clone());
+            return Ok(head.map_or(POLL_INTERVAL, |head| Duration::from_micros(head.abs_diff(now))));
+        };
+        self.cursor.start = queue.after(database, head - 1).max(self.cursor.start.clone());
+        if self.is_paused {
+            self.hide(view).await?;
+            return Ok(POLL_INTERVAL);
+        }
+        let batch = if buggify("buggify: expiry deletes one item a commit") || mutant("ttl-03") { 1 } else { BATCH };
+        let mut due = queue.items(view, self.cursor.start.clone(), self.until(), batch + 1).await?;
+        if due.len() > batch || batch == 1 {
+            self.hide(view).await?;
+            due.truncate(batch);
+        }
+        let Some(first) = due.first() else { return Ok(POLL_INTERVAL) };
+        self.cursor.start = first.key.clone();
+        if mutant("ttl-02") {
+            // Gives a client the time to prolong an item.
+            runtime::sleep(Duration::from_millis(50)).await;
+        }
+        match queue {
+            Queue::Records(collection, _) => self.delete_records(view, collection, &due).await?,
+            Queue::Buckets => drop(self.committer.commit(Action::DeleteEntries(&due)).await?),
+        }
+        Ok(Duration::ZERO)
+    }
+
+    /// The latest expiry that is due. An earlier leader's clock may have been ahead.
+    fn until(&self) -> i64 {
+        self.committer.now.max(self.horizon.unwrap_or(i64::MIN))
+    }
+
+    /// Moves the horizon to now, if that hides anything more.
+    async fn hide(&mut self, view: &mut View<'_>) -> Result<(), Abort> {
+        let (queue, now) = (self.cursor.queue, self.committer.now);
+        if let Some(horizon) = self.horizon
+            && (now.saturating_sub(horizon) < HORIZON_STEP_MICROS
+                || queue.items(view, queue.after(view.database(), horizon), now, 1).await?.is_empty())
+        {
+            return Ok(());
+        }
+        self.set_horizon(Some(now)).await
+    }
+
+    async fn set_horizon(&mut self, new: Option<i64>) -> Result<(), Abort> {
+        self.committer.commit(Action::SetHorizon { data: self.cursor.queue.data(), old: self.horizon, new }).await?;
+        self.horizon = new;
+        Ok(())
+    }
+
+    /// Deletes the records, or else hides them and commits as much of the first one's deletion as fits.
+    async fn delete_records(
+        &mut self,
+        view: &mut View<'_>,
+        mut collection: CollectionId,
+        due: &[Item],
+    ) -> Result<(), Abort> {
+        let (name, source, until) = (&view.collection(collection).name, self.cursor.queue.data(), self.until());
+        let mut ids: Vec<DocumentId> = due.iter().filter_map(|item| item.record).collect();
+        let mut obstacle = None;
+        for _ in 0..SPLITS_MAX {
+            let candidates = Candidates { collection, ids: &ids, source, until };
+            let Err(error) = self.committer.commit(Action::DeleteRecords(candidates)).await else {
+                sometimes("expired records are deleted");
+                return Ok(());
+            };
+            if self.horizon < due.last().map(|item| item.expiry) {
+                self.set_horizon(Some(until)).await?;
+            }
+            obstacle = Some(as_obstacle(error)?);
+            if ids.len() > 1 {
+                ids.truncate(ids.len() / 2);
+                continue;
+            }
+            match self.committer.commit(Action::Detach(candidates)).await.map(|effect| effect.dependents) {
+                Ok(None | Some(Dependents::Detached)) => return Ok(()),
+                Ok(Some(Dependents::Cascading(holder, dependents))) => (collection, ids) = (holder, dependents),
+                Ok(Some(Dependents::None)) => break,
+                Err(error) => {
+                    obstacle = Some(as_obstacle(error)?);
+                    break;
+                }
+            }
+        }
+        self.cursor.start = key::successor(&due[0].key);
+        if self.cursor.skipped.replace((self.cursor.start.clone(), runtime::now() + RETRY_PAUSE)).is_none() {
+            tracing::warn!(
+                collection = name,
+                cause = obstacle,
+                "an expired record cannot be deleted, and stays hidden"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// The message of an error that the same deletion would meet again. Other errors are passed on.
+fn as_obstacle(error: Abort) -> Result<String, Abort> {
+    match error {
+        Abort::Failed(failure) => Ok(failure.message),
+        Abort::Consensus(error @ Error::TooLarge { .. }) => Ok(error.to_string()),
+        transient => Err(transient),
+    }
+}
