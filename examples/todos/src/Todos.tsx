@@ -1,14 +1,11 @@
-//! The signed-in user's list. urql reads it again after every mutation that returns a Todo.
+//! The signed-in user's list. It is a live query, so it follows changes from this browser and from any other.
 
 import { type SubmitEvent, useState } from 'react';
-import { useMutation, useQuery } from 'urql';
+import { useMutation, useQuery, useSubscription } from 'urql';
 import { ADD, DELETE, LIST, ME, TICK, type Todo } from './operations';
 import { messageOf } from './vivarium';
 
-// An empty list contains no Todo from which the cache could learn what invalidates it.
-const LIST_CONTEXT = { additionalTypenames: ['Todo'] };
-
-export function Todos({ onSignOut }: { onSignOut(): void }) {
+export function Todos({ offline, onSignOut }: { offline: boolean; onSignOut(): void }) {
   const [me] = useQuery({ query: ME });
   return (
     <>
@@ -19,6 +16,7 @@ export function Todos({ onSignOut }: { onSignOut(): void }) {
           Sign out
         </button>
       </header>
+      {offline && <p role="alert">Reconnecting. The list may be out of date.</p>}
       <div className="card">
         <NewTodo />
         <ul aria-label="To-dos">
@@ -56,13 +54,13 @@ function NewTodo() {
 
 /** One page of the list and, on request, the pages after it. */
 function Page({ after }: { after: string | null }) {
-  const [{ data, error }, reload] = useQuery({ query: LIST, variables: { after }, context: LIST_CONTEXT });
+  const [{ data, error }, resubscribe] = useSubscription({ query: LIST, variables: { after } });
   const [showsMore, setShowsMore] = useState(false);
   if (error) {
     return (
       <li className="row">
         <p role="alert">{messageOf(error)}</p>
-        <button type="button" onClick={() => reload({ requestPolicy: 'network-only' })}>
+        <button type="button" onClick={() => resubscribe()}>
           Try again
         </button>
       </li>

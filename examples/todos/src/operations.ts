@@ -19,8 +19,9 @@ export const ME = gql<{ users: { nodes: { email: string }[] } }>`
   }
 `;
 
+/** A live query: the server sends the page again whenever a commit changes it. */
 export const LIST = gql<{ todos: Page }, { after: string | null }>`
-  query List($after: String) {
+  subscription List($after: String) {
     todos(first: 50, after: $after, orderBy: [{ createdAt: DESC }]) {
       nodes { id text done }
       pageInfo { hasNextPage endCursor }

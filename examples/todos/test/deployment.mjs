@@ -19,16 +19,21 @@ export async function deploy(t, { command, path = '' }) {
   const site = await preview({ ...config, preview: { host: '127.0.0.1', port: 0 } });
   const origin = `http://localhost:${site.httpServer.address().port}`;
 
-  const args = [...command({ folder, origin }), '--data', join(folder, 'data'), '--listen', '127.0.0.1:0'];
-  const server = spawn(BINARY, args);
-  const exited = once(server, 'close');
+  const args = [...command({ folder, origin }), '--data', join(folder, 'data')];
+  let server;
+  let exited;
+  const start = host => {
+    server = spawn(BINARY, [...args, '--listen', host]);
+    exited = once(server, 'close');
+    return addressOf(server);
+  };
   t.after(async () => {
     server.kill();
     await Promise.allSettled([exited, site.close()]);
     rmSync(folder, { recursive: true });
   });
 
-  const url = (await addressOf(server)) + path;
+  const url = (await start('127.0.0.1:0')) + path;
   await build({ ...config, define: { 'import.meta.env.VITE_VIVARIUM_URL': JSON.stringify(url) } });
   const post = (route, body, token) =>
     fetch(url + route, {
@@ -36,7 +41,13 @@ export async function deploy(t, { command, path = '' }) {
       headers: { origin, 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) },
       body: JSON.stringify(body),
     });
-  return { origin, post };
+  const restart = async whileStopped => {
+    server.kill();
+    await exited;
+    await whileStopped();
+    await start(new URL(url).host);
+  };
+  return { origin, post, restart };
 }
 
 async function addressOf(server) {

@@ -46,7 +46,7 @@ async function screenshot(page, name) {
   if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, `todos-${name}.png`) });
 }
 
-async function twoUsers(t, browser, { origin, post }) {
+async function twoUsers(t, browser, { origin, post, restart }) {
   const ada = await visit(browser, origin, 'light');
   const bob = await visit(browser, origin, 'dark');
 
@@ -97,19 +97,30 @@ async function twoUsers(t, browser, { origin, post }) {
     assert.deepEqual(await listOf(ada), ['Clean the glass']);
   });
 
+  await t.test('two browsers of one user follow each other, also over a restart', async () => {
+    await add(ada, 'Mist the orchids');
+    await bob.getByRole('checkbox', { name: 'Mist the orchids' }).click();
+    await ada.getByRole('checkbox', { name: 'Mist the orchids', checked: true }).waitFor();
+    await restart(() => alert(ada, 'Reconnecting'));
+    await button(bob, 'Delete Mist the orchids').click();
+    for (const page of [ada, bob]) await page.getByText('Mist the orchids').waitFor({ state: 'detached' });
+    assert.equal(await ada.getByRole('alert').count(), 0);
+  });
+
   await t.test('a long list is read page by page', async () => {
     const query = 'mutation ($data: [TodoCreate!]!) { createTodos(data: $data) { affectedCount } }';
     const data = Array.from({ length: 50 }, (_, index) => ({ text: `Task ${index}` }));
     await post('/graphql', { query, variables: { data } }, await tokenOf(bob));
-    await bob.reload();
     await button(bob, 'Show older').click();
     await bob.getByText('Clean the glass').waitFor();
     assert.equal((await listOf(bob)).length, 51);
+    await add(ada, 'One more');
+    await bob.getByRole('checkbox').nth(51).waitFor();
+    assert.equal(new Set(await listOf(bob)).size, 52);
   });
 
   await t.test('an ended session leads back to the sign-in form', async () => {
     assert.equal((await post('/auth/sign-out', {}, await tokenOf(bob))).status, 200);
-    await bob.getByRole('checkbox').first().click();
     await alert(bob, 'Your session has ended');
     assert.equal(await tokenOf(bob), null);
   });
