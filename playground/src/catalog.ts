@@ -5,6 +5,7 @@ import {
   type DocumentNode,
   type GraphQLField,
   type GraphQLInputField,
+  type GraphQLObjectType,
   type GraphQLOutputType,
   type GraphQLSchema,
   getNamedType,
@@ -16,7 +17,7 @@ import {
   isScalarType,
   parse,
 } from 'graphql';
-import type { Collection, Field, FieldKind, Input } from './collection';
+import type { ChangeList, Collection, Field, FieldKind, Input } from './collection';
 
 /** The first half of reading a schema. Nobody asks where something stands in it: places are half of the memory. */
 export const parseSdl = (sdl: string): DocumentNode => parse(sdl, { noLocation: true });
@@ -30,6 +31,8 @@ export function collectionsOf(schema: GraphQLSchema): Collection[] {
   const found: Collection[] = [];
   const singles = singlesOf(schema);
   const creators = creatorsOf(schema);
+  const streams = changeListsOf(schema.getSubscriptionType(), 'Changes');
+  const histories = changeListsOf(schema.getQueryType(), 'History');
   for (const field of Object.values(schema.getQueryType()?.getFields() ?? {})) {
     const connection = getNamedType(field.type);
     if (!isObjectType(connection) || !connection.name.endsWith('Connection')) continue;
@@ -41,7 +44,9 @@ export function collectionsOf(schema: GraphQLSchema): Collection[] {
       name: type.name,
       plural: field.name,
       single: singles.get(type.name),
-      ...writesOf(schema, type.name, creators),
+      changes: streams.get(type.name),
+      history: histories.get(type.name),
+      ...writesOf(schema, type.name, field.name, creators),
       description: type.description ?? undefined,
       fields: Object.values(type.getFields())
         .filter(one => one.name !== '_meta')
@@ -54,6 +59,7 @@ export function collectionsOf(schema: GraphQLSchema): Collection[] {
 function writesOf(
   schema: GraphQLSchema,
   name: string,
+  plural: string,
   creators: ReadonlyMap<string, string>,
 ): Pick<Collection, 'create' | 'update' | 'writes' | 'payload' | 'orders'> {
   const mutations = schema.getMutationType()?.getFields() ?? {};
@@ -69,6 +75,7 @@ function writesOf(
       createMany: creators.get(`[${name}Create!]!`),
       update: present(`update${name}`),
       delete: present(`delete${name}`),
+      restore: present(`restore${plural.replace(/^./, char => char.toUpperCase())}`),
     },
     payload:
       (isObjectType(payload) &&
@@ -112,6 +119,19 @@ function singlesOf(schema: GraphQLSchema): ReadonlyMap<string, string> {
   for (const field of Object.values(schema.getQueryType()?.getFields() ?? {})) {
     const { name } = getNamedType(field.type);
     if (!found.has(name) && field.args.some(arg => arg.name === 'by')) found.set(name, field.name);
+  }
+  return found;
+}
+
+/** The root fields that return changes, by the type of their records. */
+function changeListsOf(root: GraphQLObjectType | null | undefined, suffix: string): ReadonlyMap<string, ChangeList> {
+  const found = new Map<string, ChangeList>();
+  for (const field of Object.values(root?.getFields() ?? {})) {
+    const change = getNamedType(field.type);
+    if (!field.name.endsWith(suffix) || !isObjectType(change) || kindOf(change) !== 'value') continue;
+    const { previous, ...others } = change.getFields();
+    const record = Object.values(others).find(one => one.type === previous?.type);
+    if (record) found.set(getNamedType(record.type).name, { field: field.name, record: record.name });
   }
   return found;
 }

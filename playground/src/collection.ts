@@ -20,17 +20,27 @@ export interface Collection {
   plural: string;
   /** The root field that gets one. */
   single?: string;
+  /** Its change stream and its list of versions, as far as the API has them. */
+  changes?: ChangeList;
+  history?: ChangeList;
   description?: string;
   fields: Field[];
   /** What a new record is given, and what an existing one can be changed in. Empty where the API does not allow it. */
   create: Input[];
   update: Input[];
   /** The mutations that write it, as far as the API has them. */
-  writes: { create?: string; createMany?: string; update?: string; delete?: string };
+  writes: { create?: string; createMany?: string; update?: string; delete?: string; restore?: string };
   /** The field of a mutation's payload that holds the record. */
   payload: string;
   /** The fields that one of its orders can begin with. */
   orders: string[];
+}
+
+/** A root field that returns changes. */
+export interface ChangeList {
+  field: string;
+  /** The field of a change that holds the record. */
+  record: string;
 }
 
 /** A field of an input. */
@@ -50,10 +60,15 @@ export interface Input {
   creates: boolean;
 }
 
+/** Its scalar and enum fields, as a selection that is never empty. */
+export function plainFieldsOf(collection: Collection): string[] {
+  const plain = collection.fields.filter(field => field.kind === 'scalar' || field.kind === 'enum');
+  return plain.length > 0 ? plain.map(field => field.name) : ['__typename'];
+}
+
 /** A query that a collection can answer: its first page, its plain fields. */
 export function sampleOf(collection: Collection): string {
-  const plain = collection.fields.filter(field => field.kind === 'scalar' || field.kind === 'enum').slice(0, 8);
-  const names = plain.length > 0 ? plain.map(field => field.name) : ['__typename'];
+  const names = plainFieldsOf(collection).slice(0, 8);
   const name = collection.plural.replace(/^./, char => char.toUpperCase());
   return `query ${name} {\n  ${collection.plural}(first: 20) {\n    nodes {\n${names
     .map(one => `      ${one}\n`)

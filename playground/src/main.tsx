@@ -9,6 +9,7 @@ import './styles/tokens.css';
 import './styles/base.css';
 import './styles/components.css';
 import './styles/access.css';
+import './styles/live.css';
 
 restoreConnection();
 followSystem();

@@ -39,6 +39,8 @@ export interface Cost {
 }
 
 export interface Extensions {
+  /** Of a subscription's message. */
+  version?: string;
   cost?: Cost | number;
   warnings?: ({ code: string; message: string } | string)[];
   plan?: PlanNode | PlanNode[];
@@ -58,6 +60,8 @@ export interface Reply {
   raw: string;
   body: Body;
   version?: string;
+  /** The server's clock, from the Date header. */
+  date?: string;
   timing?: Timing;
 }
 
@@ -71,7 +75,7 @@ export interface Operation {
 
 export type Explain = 'plan' | 'analyze';
 
-const body = ({ query, operationName, variables }: Operation) =>
+export const bodyOf = ({ query, operationName, variables }: Operation) =>
   `{"query":${JSON.stringify(query)}${operationName ? `,"operationName":${JSON.stringify(operationName)}` : ''}${
     variables?.trim() ? `,"variables":${variables}` : ''
   }}`;
@@ -92,7 +96,7 @@ export async function execute(
       accept: 'application/graphql-response+json, application/json;q=0.9',
       ...(options.explain && { 'x-explain': options.explain }),
     },
-    body: body(operation),
+    body: bodyOf(operation),
   });
   const raw = await received(response.text());
   const millis = performance.now() - began;
@@ -109,6 +113,7 @@ export async function execute(
     raw,
     body: parsed,
     version: response.headers.get('vivarium-version') ?? undefined,
+    date: response.headers.get('date') ?? undefined,
     timing: timingOf(response.headers.get('server-timing')),
   };
 }
@@ -134,7 +139,11 @@ export function timingOf(header: string | null): Timing | undefined {
 /** What a query's data is; an answer with errors fails with the first one's message. */
 // biome-ignore lint/suspicious/noExplicitAny: the shape of data is the operation's.
 export async function ask<T = any>(query: string, variables?: unknown, signal?: AbortSignal): Promise<T> {
-  const reply = await execute({ query, variables: variables && JSON.stringify(variables) } as Operation, { signal });
+  return dataOf(await execute({ query, variables: variables && JSON.stringify(variables) } as Operation, { signal }));
+}
+
+/** Fails with the message of the reply's first error. */
+export function dataOf(reply: Reply): Body['data'] {
   const fault = reply.body.errors?.[0];
   if (fault) throw new Error(fault.message);
   return reply.body.data;

@@ -26,7 +26,7 @@ export { getSchema, offsetToPos };
 export interface OperationOptions {
   schema?: GraphQLSchema;
   /** Somebody asked for the documentation of a type or a field. */
-  onDocs(type?: string, field?: string): void;
+  onDocs?(type?: string, field?: string): void;
 }
 
 /** Nothing is wrong with an operation that nobody began. */
@@ -38,7 +38,7 @@ export const operationLanguage = ({ schema, onDocs }: OperationOptions): Extensi
   lint,
   linter(null, { markerFilter: unlessBlank, tooltipFilter: unlessBlank }),
   jump,
-  stateExtensions(schema, { onShowInDocs: (field, type, parent) => onDocs(parent ?? type, field) }),
+  stateExtensions(schema, { onShowInDocs: (field, type, parent) => onDocs?.(parent ?? type, field) }),
   hover,
   graphqlLanguage.data.of({ autocomplete: complete }),
   graphqlLanguage.data.of({ autocomplete: offerFill }),

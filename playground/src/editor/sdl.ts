@@ -5,7 +5,7 @@ import { EditorState, type Extension } from '@codemirror/state';
 import { isAsked } from './ask';
 import { graphqlText } from './graphql';
 
-type Place = 'type' | 'field';
+type Place = 'schema' | 'type' | 'field';
 
 interface Directive {
   name: string;
@@ -86,11 +86,33 @@ const DIRECTIVES: Directive[] = [
     info: 'Makes its records the users that can sign in.',
     args: ['login', 'role', 'subject', 'verified'],
   },
+  {
+    name: 'history',
+    on: ['type'],
+    given: '(retain: "P30D")',
+    info: 'Keeps earlier versions of its records, to read and restore them.',
+    args: ['retain'],
+  },
+  {
+    name: 'ttl',
+    on: ['type'],
+    given: '(field: "expiresAt")',
+    info: 'Deletes a record at the time in a field, or a duration after it.',
+    args: ['field', 'after'],
+  },
+  {
+    name: 'bucket',
+    on: ['schema'],
+    given: '(name: "", to: [READ], role: "user")',
+    info: 'Opens a key-value bucket to a role: all of it, or the keys of each owner.',
+    args: ['name', 'to', 'role', 'owner'],
+  },
 ];
 
 const SCALARS =
   'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode'.split(' ');
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
+const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
 const ON_DELETE = ['RESTRICT', 'CASCADE', 'SET_NULL'];
 
 /** Names of the types that a text declares. */
@@ -98,6 +120,17 @@ export const typesOf = (text: string): string[] =>
   [...text.matchAll(/^\s*(?:type|enum|interface|union|input)\s+([A-Za-z_]\w*)/gm)].map(match => match[1] as string);
 
 const options = (names: string[], type: string): Completion[] => names.map(label => ({ label, type }));
+
+/** What a directive at the end of `text` applies to. */
+function placeOf(text: string, line: string): Place {
+  if (!/^\s*(@|(extend|type|interface|enum)\b)/.test(line)) return 'field';
+  return text
+    .match(/^ *(extend +schema|type|interface|enum)\b/gm)
+    ?.at(-1)
+    ?.endsWith('schema')
+    ? 'schema'
+    : 'type';
+}
 
 /** What can stand where the cursor is in a declared schema. */
 export function completeSdl(context: CompletionContext): CompletionResult | null {
@@ -108,7 +141,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
 
   const directive = /@\w*$/.exec(before);
   if (directive) {
-    const place: Place = /^\s*(type|interface|enum)\b/.test(line.text) || /^\s*@/.test(line.text) ? 'type' : 'field';
+    const place = placeOf(context.state.sliceDoc(0, context.pos), line.text);
     return {
       from: context.pos - directive[0].length,
       // In this order, which begins with what is needed most.
@@ -122,10 +155,13 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     };
   }
   if (/onDelete:\s*\w*$/.test(before)) return { from, options: options(ON_DELETE, 'enum') };
-  if (/@access\([^()]*\bto:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(OPERATIONS, 'enum') };
-  if (/@access\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
+  if (/@(access|bucket)\([^()]*\bto:\s*(\[[\w\s,]*|\w*)$/.test(before))
+    return { from, options: options(OPERATIONS, 'enum') };
+  if (/@(access|bucket)\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
     return { from, options: options(['user', 'public'], 'enum') };
-  const variable = /@(?:access|default)\([^()]*"(\$[\w.]*)$/.exec(before)?.[1];
+  if (/@(history|ttl)\([^()]*\b(retain|after):\s*"\w*$/.test(before))
+    return { from, options: options(DURATIONS, 'enum') };
+  const variable = /@(?:access|bucket|default)\([^()]*"(\$[\w.]*)$/.exec(before)?.[1];
   if (variable) return { from: context.pos - variable.length, options: options(['$user.id', '$jwt.sub'], 'variable') };
   const within = /@(\w+)\((?:[^()]*,)?\s*\w*$/.exec(before);
   if (within) {
@@ -138,7 +174,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     return { from, options: [...options(typesOf(context.state.doc.toString()), 'type'), ...options(SCALARS, 'type')] };
   }
   if (/^\w*$/.test(before) && (isAsked(context) || from < context.pos)) {
-    return { from, options: options(['type', 'enum', 'interface', 'union'], 'keyword') };
+    return { from, options: options(['type', 'enum', 'interface', 'union', 'extend schema'], 'keyword') };
   }
   return null;
 }

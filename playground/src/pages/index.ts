@@ -21,6 +21,7 @@ export const PAGES: Page[] = [
     load: () => import('./schema/Schema'),
   },
   { id: 'data', name: 'Data', icon: 'M3 4h14v12H3zM3 8h14M3 12h14M8 4v12', load: () => import('./data/Data') },
+  { id: 'live', name: 'Live', icon: 'M2 10h4l2.5-6 3 12 2.5-6h4', load: () => import('./live/Live') },
   {
     id: 'indexes',
     name: 'Indexes',

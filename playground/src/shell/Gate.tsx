@@ -18,7 +18,7 @@ export function Gate({ page, children }: { page: Page; children: ComponentChildr
     return (
       <Notice
         title={`The ${page.name} page needs an admin key`}
-        text={`${caller} Query and Data show what the rules allow you.`}
+        text={`${caller} Query, Data and Live show what the rules allow you.`}
       >
         <SignInButton />
       </Notice>

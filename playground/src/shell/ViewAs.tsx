@@ -33,7 +33,7 @@ export function ViewAsDialog() {
       <Tabs small label="Kind of view" tabs={KINDS} value={kind} onChange={id => setKind(id as ViewAs['kind'])} />
       <Choice key={kind} kind={kind} />
       <p class="muted">
-        Query and Data then follow the rules for that {kind}.
+        Query, Data and Live then follow the rules for that {kind}.
         {kind === 'role' && ' A role alone has no user, so conditions on $user match nothing.'}
       </p>
     </FormDialog>

@@ -37,9 +37,11 @@ interface Props {
    * leads on from a cell. */
   onOpen?(row: Row, column: Column, cell: HTMLTableCellElement): void;
   rowClass?(row: Row, at: number): string;
+  /** Keeps a row's element while the row moves. By default rows are told apart by position. */
+  rowKey?(row: Row, at: number): string | number;
 }
 
-export function Grid({ label, rows, columns, question, onEnd, onOpen, rowClass }: Props) {
+export function Grid({ label, rows, columns, question, onEnd, onOpen, rowClass, rowKey }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const [seen, setSeen] = useState({ top: 0, height: 600 });
   const asked = useRef(0);
@@ -87,7 +89,7 @@ export function Grid({ label, rows, columns, question, onEnd, onOpen, rowClass }
           {rows.slice(first, end).map((row, offset) => {
             const at = first + offset;
             return (
-              <tr key={at} aria-rowindex={at + 2} class={rowClass?.(row, at)}>
+              <tr key={rowKey?.(row, at) ?? at} aria-rowindex={at + 2} class={rowClass?.(row, at)}>
                 {columns.map((column, place) => (
                   <td
                     key={column.name}

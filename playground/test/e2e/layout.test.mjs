@@ -106,6 +106,7 @@ describe('layout', () => {
   for (const [hash, ready] of [
     ['#/schema', '.cm-content[aria-label="Schema"]'],
     ['#/data/Customer', 'table[aria-label="Customer"] td'],
+    ['#/live', '.cm-content[aria-label="Subscription"]'],
     ['#/indexes', 'table[aria-label="Indexes"] td'],
   ]) {
     test(`nothing of ${hash} is cut off or covered`, async () => {

@@ -66,6 +66,11 @@ test.each([
   ['type A @access(to: [READ], ', 'where'],
   ['type A @access(to: [READ], role: ["EDITOR", "', 'user'],
   ['  owner: User @default(value: "$us', '$user.id'],
+  ['type A { id: ID! }\nextend schema\n  @', '@bucket'],
+  ['extend schema @bucket(owner: "$', '$user.id'],
+  ['type A @hi', '@history'],
+  ['type A @history(retain: "P', 'P30D'],
+  ['type A @ttl(field: "at", ', 'after'],
 ])('after %s the schema editor offers %s', (doc, label) => {
   const found = completeSdl(new CompletionContext(EditorState.create({ doc }), doc.length, true));
   expect(found?.options.map(option => option.label)).toContain(label);

@@ -6,6 +6,7 @@ import { messageOf } from '../../api/errors';
 import type { Collection } from '../../collection';
 import { go, href, replace, route } from '../../router';
 import { isKey, isWriting, SHORTCUTS } from '../../shortcuts';
+import { asOf, READ_ONLY } from '../../state/past';
 import { collections, health, hidden, isEmpty, returned, schema, schemaTrouble } from '../../state/server';
 import { isAdmin, isUnrestricted } from '../../state/session';
 import { type Column, Grid, type Row, Value } from '../../ui/Grid';
@@ -14,6 +15,8 @@ import { toast } from '../../ui/Toast';
 import { count, counted, recordsOf } from '../../words';
 import { FirstSteps } from '../FirstSteps';
 import { HiddenCollections, HiddenMark, hiddenColumns, NothingReadable } from '../Hidden';
+import { askAsOf } from '../past/as-of';
+import { TimeTravelBar, TimeTravelButton } from '../past/TimeTravel';
 import {
   again,
   browse,
@@ -61,7 +64,7 @@ export default function Data() {
 
   useEffect(() => {
     if (name && schema.value) void browse({ collection: name, filter: where, sort });
-  }, [name, where, order, schema.value]);
+  }, [name, where, order, schema.value, asOf.value]);
   useEffect(() => {
     if (trouble.value && name) void browse({ collection: name, filter: where, sort });
   }, [returned.value]);
@@ -93,14 +96,17 @@ export default function Data() {
   const view: View = { collection: collection.name, filter: where, sort };
   // Between two collections the rows are still those of the one before.
   const rows = found.value.of === collection.name ? found.value.rows : [];
-  const row = chosen?.row && (rows.find(one => one.id === chosen.row?.id) ?? chosen.row);
+  const listed = found.value.moment === asOf.value ? rows.find(one => one.id === chosen?.row?.id) : undefined;
+  const row = listed ?? chosen?.row;
+  // A record that was opened at another moment is shown only once it has been read at this one.
+  const showsRecord = chosen && (listed || chosen.moment === asOf.value);
   const choose = (next: Chosen) => {
     // What was chosen from stays the place to go back to while one record after the other is opened.
     if (!document.activeElement?.closest('[aria-label="Record"]')) opener.current = document.activeElement;
-    setChosen(next);
+    setChosen({ ...next, moment: asOf.value });
     setPane('Record');
   };
-  const create = collection.writes.create ? () => choose({ collection }) : undefined;
+  const create = collection.writes.create && !asOf.value ? () => choose({ collection }) : undefined;
   const openEdit = (edit: Edit) =>
     choose(
       edit.kind === 'create'
@@ -123,7 +129,7 @@ export default function Data() {
           <Nothing view={view} open={setDialog} create={create} />
           <Grid
             key={collection.name}
-            question={`${where} ${order}`}
+            question={`${where} ${order} ${asOf.value}`}
             label={collection.name}
             rows={rows}
             columns={[
@@ -138,12 +144,12 @@ export default function Data() {
                 .join(' ')
             }
           />
-          <Pending open={openEdit} />
+          {!asOf.value && <Pending open={openEdit} />}
           <Status collection={collection} />
         </>
       ),
     },
-    ...(chosen
+    ...(showsRecord
       ? [
           {
             name: 'Record',
@@ -152,6 +158,7 @@ export default function Data() {
               <RecordView
                 key={row?.id ?? chosen.edit?.id ?? 'new'}
                 chosen={{ ...chosen, row }}
+                takesFocus={chosen.moment === asOf.value}
                 onClose={() => {
                   setChosen(undefined);
                   setPane('Records');
@@ -166,7 +173,8 @@ export default function Data() {
   return (
     <div class="page">
       <h1 class="unseen">Data</h1>
-      <Split id="data" panes={panes} shown={pane} onShow={setPane} />
+      {asOf.value && <TimeTravelBar moment={asOf.value} />}
+      <Split id="data" panes={panes} shown={pane === 'Record' && !showsRecord ? 'Records' : pane} onShow={setPane} />
       {dialog === 'import' && <Import collection={collection} onClose={() => setDialog(undefined)} onDone={again} />}
       {dialog === 'export' && <Export view={view} collection={collection} onClose={() => setDialog(undefined)} />}
       {typeof dialog === 'object' && (
@@ -182,7 +190,8 @@ function useKeys(): void {
       const isUndo = isKey(event, SHORTCUTS.undo.key) && !isWriting(event.target);
       if (!(isUndo || isKey(event, SHORTCUTS.commit.key)) || document.querySelector('dialog[open]')) return;
       event.preventDefault();
-      if (isUndo) undoLast();
+      if (asOf.value) toast(READ_ONLY);
+      else if (isUndo) undoLast();
       else if (edits.value.length > 0) void commitAndTell();
     };
     addEventListener('keydown', onKeyDown);
@@ -270,11 +279,12 @@ function Bar({ view, to, open, create }: BarProps) {
           Import
         </button>
       )}
-      {isUnrestricted.value && (
+      {isUnrestricted.value && !asOf.value && (
         <button type="button" class="ghost" onClick={() => open('export')}>
           Export
         </button>
       )}
+      <TimeTravelButton />
     </div>
   );
 }
@@ -286,7 +296,7 @@ function Notes({ view, indexes, to }: { view: View; indexes: Index[]; to(view: V
   // What is looked for within a text, for instance, no index leads to.
   const isIndexed = field !== undefined && serves(indexes, view.collection, field) !== undefined;
   const suggest =
-    isAdmin.value && field && !isIndexed && !['and', 'or', 'not'].includes(field)
+    isAdmin.value && !asOf.value && field && !isIndexed && !['and', 'or', 'not'].includes(field)
       ? () => void suggestIndex(view.collection, field)
       : undefined;
   const collection = collections.value.find(one => one.name === view.collection);
@@ -336,7 +346,8 @@ function Nothing({ view, open, create }: Omit<BarProps, 'to'>) {
   return (
     <p class="note">
       <span class="grow">
-        No {recordsOf(collection)} {isUnrestricted.value ? 'yet' : 'are visible under the rules'}.
+        No {recordsOf(collection)}{' '}
+        {isUnrestricted.value ? (asOf.value ? 'at this moment' : 'yet') : 'are visible under the rules'}.
       </span>
       {create && (
         <>
@@ -398,7 +409,7 @@ function columnsOf(
       readOnly: fixed(collection, field.name) !== undefined,
       cell: row => {
         if (at === 0) return <RowButton row={row} choose={choose} />;
-        return draft.value && isOpen(collection, field.name, row) ? (
+        return !asOf.value && draft.value && isOpen(collection, field.name, row) ? (
           <CellInput open={draft.value} />
         ) : (
           <>
@@ -449,6 +460,8 @@ function RelationOrValue({
   row: Row;
 }) {
   const value = row[field.name];
+  if (asOf.value && value === undefined && field.kind !== 'many')
+    return <span class="muted">not in the schema then</span>;
   const masked = value === null && hidden.value.nulls.get(`${collection.name}.${field.name}`);
   if (masked) return <HiddenMark text={masked} />;
   if (value && field.kind === 'value') return <Value value={inWords(value)} />;
@@ -476,12 +489,11 @@ function Status({ collection }: { collection: Collection }) {
   const shown = found.value.rows.length;
   const isRead = found.value.of === collection.name && !waiting.value;
   const { rest, parameters } = route.value;
-  useEffect(() => setTotal(''), [rest, parameters.get('where')]);
+  useEffect(() => setTotal(''), [rest, parameters.get('where'), asOf.value]);
   const countAll = async () => {
-    const { ask } = await import('../../api/http');
     const filter = parameters.get('where');
     try {
-      const data = await ask(`{ ${collection.plural}${filter ? `(where: ${filter})` : ''} { totalCount } }`);
+      const data = await askAsOf(`{ ${collection.plural}${filter ? `(where: ${filter})` : ''} { totalCount } }`);
       setTotal(count(data[collection.plural].totalCount));
     } catch (error) {
       toast(messageOf(error));

@@ -3,25 +3,30 @@
 import type { TargetedKeyboardEvent } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors';
-import { ask } from '../../api/http';
 import type { Collection, Input } from '../../collection';
 import { parseJson } from '../../json';
 import { go } from '../../router';
+import { asOf } from '../../state/past';
 import { collections, schema } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
+import { textOfValue } from '../../ui/FieldDiff';
 import { type Row, summary } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
 import { TextArea } from '../../ui/TextArea';
 import { toast } from '../../ui/Toast';
 import { recordsOf } from '../../words';
-import { declared, inverses } from './browse';
+import { askAsOf } from '../past/as-of';
+import { declared, found, inverses } from './browse';
 import { type Edit, edits, put } from './edits';
 import { areLinked } from './Finder';
+import type { RestoreTarget } from './history';
 import { RelationField } from './RelationField';
+import { RestoreDialog } from './Restore';
 import { filterBack, nameFieldOf } from './read';
 import { defaultsOf, hasUnseen } from './rules';
 import { type Cell, unfinished } from './unsaved';
+import { Versions } from './Versions';
 import { asInput, choicesOf, isJson, patchOf, read, write } from './values';
 
 /** What is open beside the grid. */
@@ -31,26 +36,32 @@ export interface Chosen {
   row?: Row;
   /** A new record that waits for its commit. */
   edit?: Edit & { kind: 'create' };
+  /** The moment of time travel at which it was opened. */
+  moment?: string;
 }
 
 interface Props {
   chosen: Chosen;
+  /** False when time travel brings the record back: the focus stays on the slider. */
+  takesFocus: boolean;
   onClose(): void;
   onDelete(row: Row): void;
 }
 
-export function RecordView({ chosen, onClose, onDelete }: Props) {
+export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
   const { collection, row, edit } = chosen;
   const box = useRef<HTMLDivElement>(null);
   // Opening a record moves the focus into it; a new record focuses its first field.
   useLayoutEffect(() => {
     const first = row ? null : box.current?.querySelector<HTMLElement>('form :is(input, select, textarea)');
-    (first ?? box.current)?.focus();
+    if (takesFocus) (first ?? box.current)?.focus();
   }, []);
   const [view, setView] = useState('Fields');
-  const views = row ? named('Fields', 'Relations', 'JSON') : named('Fields');
+  const [restoring, setRestoring] = useState<RestoreTarget>();
+  const pastVersion = asOf.value && found.value.version;
+  const views = row ? named('Fields', 'Relations', 'Versions', 'JSON') : named('Fields');
   const onKeyDown = (event: KeyboardEvent) => {
-    if (event.key !== 'Escape' || event.defaultPrevented || event.isComposing) return;
+    if (event.key !== 'Escape' || restoring || event.defaultPrevented || event.isComposing) return;
     event.preventDefault();
     onClose();
   };
@@ -59,7 +70,12 @@ export function RecordView({ chosen, onClose, onDelete }: Props) {
       <div class="bar">
         <b class="title mono ellipsis">{row ? titleOf(collection, row) : `New ${collection.name}`}</b>
         <span class="grow" />
-        {row && collection.writes.delete && (
+        {row && pastVersion && collection.writes.restore && (
+          <button type="button" class="plain" onClick={() => setRestoring({ row, version: pastVersion })}>
+            Restore…
+          </button>
+        )}
+        {row && !asOf.value && collection.writes.delete && (
           <button type="button" class="ghost" onClick={() => onDelete(row)}>
             Delete
           </button>
@@ -72,13 +88,35 @@ export function RecordView({ chosen, onClose, onDelete }: Props) {
         <Tabs small label="Views of the record" tabs={views} value={view} onChange={setView} />
       </div>
       <div class="grow scroll pad" role="region" aria-label="Record" tabIndex={0}>
-        {(view === 'Fields' || !row) && (
+        {view === 'Fields' && row && asOf.value && <PastFields row={row} />}
+        {(view === 'Fields' || !row) && !asOf.value && (
           <Form collection={collection} row={row} edit={edit} onDone={row ? undefined : onClose} />
         )}
         {view === 'Relations' && row && <Relations collection={collection} row={row} />}
+        {view === 'Versions' && row && <Versions collection={collection} row={row} onRestore={setRestoring} />}
         {view === 'JSON' && row && <pre>{JSON.stringify(row, null, 2)}</pre>}
       </div>
+      {restoring && (
+        <RestoreDialog collection={collection} target={restoring} onClose={() => setRestoring(undefined)} />
+      )}
     </div>
+  );
+}
+
+function PastFields({ row: { _meta, ...fields } }: { row: Row }) {
+  return (
+    <table class="values mono">
+      <tbody>
+        {Object.entries(fields).map(([name, value]) => (
+          <tr key={name}>
+            <th scope="row" class="field">
+              {name}
+            </th>
+            <td>{textOfValue(value)}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
   );
 }
 
@@ -338,11 +376,11 @@ function Relations({ collection, row }: { collection: Collection; row: Row }) {
         ? `${field.name}(first: ${SHOWN}) { totalCount nodes { id ${name(field.type)} } }`
         : `${field.name} { id ${name(field.type)} }`,
     );
-    ask(`query ($id: ID!) { ${collection.single}(by: { id: $id }) { ${fields.join(' ')} } }`, { id: row.id }).then(
-      found => setData(found[collection.single as string]),
+    askAsOf(`query ($id: ID!) { ${collection.single}(by: { id: $id }) { ${fields.join(' ')} } }`, { id: row.id }).then(
+      answer => setData(answer[collection.single as string]),
       error => setFault(messageOf(error)),
     );
-  }, [row.id]);
+  }, [row.id, asOf.value]);
   if (relations.length === 0) return <p class="muted">{collection.name} has no relations.</p>;
   if (fault) return <p class="bad">{fault}</p>;
   const open = (type: string, filter: string | undefined) => {

@@ -3,12 +3,14 @@
 import { computed, signal } from '@preact/signals';
 import { declaredSchema } from '../../api/admin';
 import { isCancelled, messageOf } from '../../api/errors';
-import { ask, type Body, type Extensions, execute, warningsOf } from '../../api/http';
+import { ask, type Body, type Extensions, warningsOf } from '../../api/http';
 import type { Collection } from '../../collection';
 import { rowsOf } from '../../plan';
+import { asOf } from '../../state/past';
 import { collections, health, schema } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import type { Row } from '../../ui/Grid';
+import { readAsOf } from '../past/as-of';
 import { filterFault, pageQuery, type Sort, selectionOf } from './read';
 import { inversesOf } from './rules';
 
@@ -28,6 +30,8 @@ export interface Found {
   cursor?: string;
   more: boolean;
   version?: string;
+  /** Set if the rows are from the past. */
+  moment?: string;
 }
 
 export const found = signal<Found>({ of: '', rows: [], more: false });
@@ -54,7 +58,7 @@ export async function loadDeclared(): Promise<void> {
 }
 
 let turn = 0;
-let current: { view: View; query: string; collection: Collection } | undefined;
+let current: { view: View; query: string; collection: Collection; moment?: string } | undefined;
 let controller: AbortController | undefined;
 
 /** Shows a view from its beginning. */
@@ -66,15 +70,18 @@ export async function browse(view: View, agreed = false): Promise<void> {
   controller?.abort();
   controller = new AbortController();
   waiting.value = undefined;
+  const moment = asOf.value;
+  // Rows of another moment must not stay on screen if this one cannot be read.
+  if (found.value.moment !== moment) found.value = { of: '', rows: [], more: false };
   trouble.value = filterFault(view.filter) ?? '';
   if (trouble.value) return;
   const selection = selectionOf(schema.value, collection, collections.value);
   const query = pageQuery(collection, selection, view.filter, view.sort);
-  current = { view, query, collection };
+  current = { view, query, collection, moment };
   try {
     // Only admins get plans.
     const body: Body = isAdmin.value
-      ? (await execute({ query }, { explain: 'plan', signal: controller.signal })).body
+      ? (await readAsOf({ query }, moment, { explain: 'plan', signal: controller.signal })).body
       : {};
     if (mine !== turn) return;
     if (body.errors) {
@@ -104,14 +111,13 @@ export function readPlan(plan: Extensions['plan']): { warning?: string; index?: 
 
 async function next(mine: number): Promise<void> {
   if (!current) return;
-  const { query, collection } = current;
+  const { query, collection, moment } = current;
   const { cursor } = found.value;
   reading.value = true;
   try {
-    const reply = await execute(
-      { query, variables: JSON.stringify({ after: cursor ?? null }) },
-      { signal: controller?.signal },
-    );
+    const reply = await readAsOf({ query, variables: JSON.stringify({ after: cursor ?? null }) }, moment, {
+      signal: controller?.signal,
+    });
     if (mine !== turn) return;
     const page = reply.body.data?.[collection.plural];
     const fault = reply.body.errors?.[0];
@@ -129,6 +135,7 @@ async function next(mine: number): Promise<void> {
       cursor: page.pageInfo.endCursor ?? undefined,
       more: page.pageInfo.hasNextPage,
       version: reply.version,
+      moment,
     };
   } catch (error) {
     if (mine === turn && !isCancelled(error)) {
@@ -147,7 +154,7 @@ export function more(): void {
 
 /** Shows a record as it is now, where it stands. */
 export function renew(of: string, row: Row): void {
-  if (found.value.of !== of) return;
+  if (found.value.of !== of || found.value.moment) return;
   found.value = { ...found.value, rows: found.value.rows.map(one => (one.id === row.id ? row : one)) };
 }
 

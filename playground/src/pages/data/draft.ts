@@ -5,6 +5,7 @@ import { signal } from '@preact/signals';
 import { messageOf } from '../../api/errors';
 import { ask } from '../../api/http';
 import type { Collection, Input } from '../../collection';
+import { asOf, READ_ONLY } from '../../state/past';
 import { collections, schema } from '../../state/server';
 import { isUnrestricted, session } from '../../state/session';
 import { atOnce } from '../../ui/atOnce';
@@ -32,6 +33,7 @@ export const draft = signal<Draft | undefined>(undefined);
 
 /** Why a field cannot be changed in its cell, as a sentence; nothing where it can. */
 export function fixed(collection: Collection, name: string): string | undefined {
+  if (asOf.value) return READ_ONLY;
   if (!collection.writes.update) return `The API does not allow changing ${recordsOf(collection)}.`;
   const input = collection.update.find(one => one.name === name);
   if (!input && session.value && !isUnrestricted.value) return `${name} is read-only, or no rule allows changing it.`;

@@ -103,7 +103,9 @@ interface TypeProps {
 }
 
 function TypeDocs({ schema, type, field, go }: TypeProps) {
-  const roots = [schema.getQueryType(), schema.getMutationType()].filter(one => one !== null && one !== undefined);
+  const roots = [schema.getQueryType(), schema.getMutationType(), schema.getSubscriptionType()].filter(
+    one => one !== null && one !== undefined,
+  );
   return (
     <>
       <p class="crumb">

@@ -8,6 +8,7 @@ import type { Fault } from '../../editor/create';
 import { operationLanguage, useSchema } from '../../editor/graphql';
 import { useVariables, variablesLanguage, variablesOf } from '../../editor/variables';
 import { SHORTCUTS, shown } from '../../shortcuts';
+import { asOf } from '../../state/past';
 import { schema } from '../../state/server';
 import { keepMeasure, measure } from '../../state/settings';
 import {
@@ -26,6 +27,7 @@ import { Editor, type EditorRef, useEditor } from '../../ui/Editor';
 import { Splitter } from '../../ui/Split';
 import { Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
+import { withAsOf } from '../past/as-of';
 import { headersOf, keepHeaders, parseHeaders } from './headers';
 import { cancel, forget, running } from './run';
 import { curl } from './snippet';
@@ -206,7 +208,7 @@ function Options({ tab, run }: { tab: Tab; run(): void }) {
           <pre class="pad" tabIndex={0} aria-label="The request for a shell">
             {curl(
               new URL(pathOf('/graphql'), location.href).href,
-              tab.query,
+              withAsOf(tab, asOf.value).query,
               tab.variables,
               headersFor(parseHeaders(headersOf(tab.id)).headers, viewAs),
             )}

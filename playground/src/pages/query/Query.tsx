@@ -9,6 +9,7 @@ import { fill, format } from '../../editor/graphql';
 import { replace, route } from '../../router';
 import { isKey, isWriting, SHORTCUTS } from '../../shortcuts';
 import { loadHistory } from '../../state/history';
+import { asOf } from '../../state/past';
 import { loadSaved, save, saved } from '../../state/saved';
 import { collections, isEmpty, schema } from '../../state/server';
 import { contentOf, fragmentOf, LINK_CHARACTERS_MAX } from '../../state/share';
@@ -21,12 +22,14 @@ import { Split } from '../../ui/Split';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
 import { FirstSteps } from '../FirstSteps';
+import { FeedView } from '../live/FeedView';
+import { TimeTravelBar } from '../past/TimeTravel';
 import { Docs, type DocsPlace } from './Docs';
 import { type Actions, Operation } from './Operation';
 import { operationAt } from './operation';
 import { addIndexes } from './quicken';
 import { Result } from './Result';
-import { cancel, explain, outcomes, run } from './run';
+import { cancel, explain, followMoment, outcomes, run, running } from './run';
 import { History, open, SavedOperations } from './Shelf';
 
 const SIDES = named('Docs', 'History', 'Saved');
@@ -49,6 +52,7 @@ export default function Query() {
   const outcome = tab && outcomes.value.get(tab.id);
   const look = () => setMeant(tab ? operationAt(tab.query, cursor.current).kind : '');
   useEffect(look, [tab?.query, tab?.id]);
+  useEffect(() => followMoment(cursor.current), [asOf.value, tab?.id, running.value]);
 
   const actions: Actions = {
     run: () => {
@@ -79,6 +83,10 @@ export default function Query() {
     setView(next);
     if (next === 'Plan' && tab?.query.trim() && !outcome?.plan) showPlan(false);
   };
+  const showPlace = (line: number, column: number) => {
+    setPane('Operation');
+    setTimeout(() => editor.current && reveal(editor.current, offsetOf(editor.current, line, column)));
+  };
   useKeys(actions, () => setSide('Docs'));
   useQueryCommands(actions);
 
@@ -108,7 +116,9 @@ export default function Query() {
     },
     {
       name: 'Result',
-      content: (
+      content: outcome?.feed ? (
+        <FeedView key={tab.id} feed={outcome.feed} onPlace={showPlace} />
+      ) : (
         <Result
           key={tab.id}
           outcome={outcome}
@@ -117,10 +127,7 @@ export default function Query() {
           onView={onView}
           explain={showPlan}
           quicken={() => void addIndexes(cursor.current)}
-          onPlace={(line, column) => {
-            setPane('Operation');
-            setTimeout(() => editor.current && reveal(editor.current, offsetOf(editor.current, line, column)));
-          }}
+          onPlace={showPlace}
         />
       ),
     },
@@ -143,6 +150,7 @@ export default function Query() {
   return (
     <div class="page">
       <h1 class="unseen">Query</h1>
+      {asOf.value && <TimeTravelBar moment={asOf.value} />}
       <Split id="query" panes={panes} shown={pane} onShow={setPane} />
       {naming !== undefined && <SaveDialog name={naming} onClose={() => setNaming(undefined)} />}
     </div>

@@ -1,7 +1,6 @@
 //! What came of an operation: as JSON, as a table, as its plan. Errors lead to their place.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { GraphQLFault } from '../../api/errors';
 import { type Reply, type Timing, warningsOf } from '../../api/http';
 import { replaceDocument, reveal } from '../../editor/create';
 import { resultLanguage } from '../../editor/result';
@@ -13,6 +12,8 @@ import { columnsOf, Grid } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
 import { count, duration, size } from '../../words';
+import { TimeTravelButton } from '../past/TimeTravel';
+import { Faults } from './Faults';
 import { listsOf } from './lists';
 import { PlanView, Warnings } from './Plan';
 import { type Outcome, running } from './run';
@@ -56,9 +57,10 @@ export function Result({ outcome, writes, view, onView, explain, quicken, onPlac
 
   return (
     <>
-      <div class="bar">
+      <div class="bar result-bar">
         <Tabs label="Views of the result" tabs={VIEWS} value={view} onChange={onView} />
         <span class="grow" />
+        <TimeTravelButton />
         {reply && <Takeaway reply={reply} text={tooLarge ? reply.raw : text} />}
       </div>
       {faults.length > 0 && <Faults faults={faults} onPlace={onPlace} onPath={showPath} />}
@@ -107,39 +109,6 @@ function Takeaway({ reply, text }: { reply: Reply; text: string }) {
         Download
       </button>
     </>
-  );
-}
-
-interface FaultsProps {
-  faults: GraphQLFault[];
-  onPlace(line: number, column: number): void;
-  onPath(path: (string | number)[]): void;
-}
-
-function Faults({ faults, onPlace, onPath }: FaultsProps) {
-  return (
-    <ul class="errors" aria-label="Errors" role="list" tabIndex={0}>
-      {faults.map((fault, at) => {
-        const place = fault.locations?.[0];
-        const path = fault.path;
-        return (
-          <li key={at}>
-            {fault.extensions?.code && <b class="bad mono">{fault.extensions.code}</b>}
-            <span>{fault.message}</span>
-            {place && (
-              <button type="button" class="link" onClick={() => onPlace(place.line, place.column)}>
-                line {place.line}, column {place.column}
-              </button>
-            )}
-            {path && path.length > 0 && (
-              <button type="button" class="link mono" onClick={() => onPath(path)}>
-                {path.join('.')}
-              </button>
-            )}
-          </li>
-        );
-      })}
-    </ul>
   );
 }
 

@@ -1,6 +1,6 @@
 //! Which operation of a text is meant, and what it does.
 
-import { Kind, type OperationDefinitionNode, parse } from 'graphql';
+import { getOperationAST, Kind, type OperationDefinitionNode, parse } from 'graphql';
 
 export interface Meant {
   name?: string;
@@ -13,9 +13,29 @@ export function operationAt(text: string, cursor: number): Meant {
   try {
     operations = parse(text).definitions.filter(one => one.kind === Kind.OPERATION_DEFINITION);
   } catch {
-    return { kind: /^\s*mutation\b/.test(text) ? 'mutation' : 'query' };
+    return { kind: (/^\s*(mutation|subscription)\b/.exec(text)?.[1] ?? 'query') as Meant['kind'] };
   }
   const around = operations.find(one => one.loc && one.loc.start <= cursor && cursor <= one.loc.end);
   const meant = around ?? operations.find(one => one.loc && cursor <= one.loc.end) ?? operations.at(-1);
   return { name: meant?.name?.value, kind: meant?.operation ?? 'query' };
+}
+
+/** The name of an operation's first root field, through aliases and fragments. Undefined if the text does not parse. */
+export function rootFieldOf(text: string, operationName?: string): string | undefined {
+  try {
+    const document = parse(text);
+    const fragments = new Map(
+      document.definitions.filter(one => one.kind === Kind.FRAGMENT_DEFINITION).map(one => [one.name.value, one]),
+    );
+    let selection = getOperationAST(document, operationName)?.selectionSet.selections[0];
+    while (selection && selection.kind !== Kind.FIELD) {
+      const fragment = selection.kind === Kind.INLINE_FRAGMENT ? selection : fragments.get(selection.name.value);
+      // Each fragment is entered once, so a cycle ends.
+      if (selection.kind === Kind.FRAGMENT_SPREAD) fragments.delete(selection.name.value);
+      selection = fragment?.selectionSet.selections[0];
+    }
+    return selection?.name.value;
+  } catch {
+    return undefined;
+  }
 }

@@ -2,13 +2,16 @@
 
 import { signal } from '@preact/signals';
 import { type GraphQLFault, isCancelled, messageOf } from '../../api/errors';
-import { execute, type PlanNode, type Reply } from '../../api/http';
+import type { execute, PlanNode, Reply } from '../../api/http';
 import { record } from '../../state/history';
+import { asOf, READ_ONLY } from '../../state/past';
 import { newId } from '../../state/store';
 import { activeTab, type Tab, titleOf } from '../../state/tabs';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { settle } from '../data/edits';
+import { Feed } from '../live/feed';
+import { executeAsOf } from '../past/as-of';
 import { headersOf, parseHeaders } from './headers';
 import { type Meant, operationAt } from './operation';
 
@@ -23,6 +26,10 @@ export interface Outcome {
   /** Why there is no answer. */
   problem?: string;
   plan?: Plan;
+  /** A subscription, which keeps running while other tabs are used. */
+  feed?: Feed;
+  /** The moment that time travel was set to. */
+  moment?: string;
 }
 
 /** By tab. Answers are large, so only those of open tabs are kept, in memory. */
@@ -30,21 +37,28 @@ export const outcomes = signal<ReadonlyMap<string, Outcome>>(new Map());
 export const running = signal<AbortController | undefined>(undefined);
 
 export function keep(tab: string, outcome: Outcome): void {
+  outcomes.value.get(tab)?.feed?.stop();
   outcomes.value = new Map(outcomes.value).set(tab, outcome);
 }
 
 export function forget(tab: string): void {
+  outcomes.value.get(tab)?.feed?.stop();
   const left = new Map(outcomes.value);
   left.delete(tab);
   outcomes.value = left;
 }
 
-export const cancel = (): void => running.value?.abort();
+export function cancel(): void {
+  running.value?.abort();
+  outcomes.value.get(activeTab()?.id ?? '')?.feed?.stop();
+}
 
 /** What is wrong before anything is sent. */
 function obstacle(tab: Tab, meant: Meant): string | undefined {
   if (tab.query.trim() === '') return 'There is no operation to run. Write one, or press Ctrl-Space for suggestions.';
-  if (meant.kind === 'subscription') return 'Subscriptions are not supported yet. Run a query or a mutation.';
+  if (asOf.value && meant.kind === 'mutation') return READ_ONLY;
+  if (asOf.value && meant.kind === 'subscription')
+    return 'A subscription follows the present. Choose "Back to now" first.';
   const headers = parseHeaders(headersOf(tab.id));
   if (headers.fault) return headers.fault;
   if (tab.variables.trim() === '') return undefined;
@@ -72,7 +86,10 @@ async function alone(tab: Tab, meant: Meant, work: (signal: AbortSignal) => Prom
     keep(tab.id, await work(controller.signal));
   } catch (error) {
     if (running.value === controller) {
-      keep(tab.id, isCancelled(error) ? { ...before, problem: cancelled(meant) } : { problem: messageOf(error) });
+      keep(
+        tab.id,
+        isCancelled(error) ? { ...before, feed: undefined, problem: cancelled(meant) } : { problem: messageOf(error) },
+      );
     }
   } finally {
     if (running.value === controller) running.value = undefined;
@@ -106,6 +123,8 @@ export async function run(cursor: number): Promise<void> {
   const meant = operationAt(tab.query, cursor);
   const problem = obstacle(tab, meant);
   if (problem) return keep(tab.id, { problem });
+  if (meant.kind === 'subscription') return startFeed(tab, meant);
+  const moment = asOf.value;
   await alone(tab, meant, async signal => {
     const reply = await send(tab, meant, { signal });
     const fault = reply.body.errors?.[0];
@@ -117,14 +136,31 @@ export async function run(cursor: number): Promise<void> {
       ok: fault === undefined,
       fault: fault?.extensions?.code ?? fault?.message,
     });
-    return { reply };
+    return { reply, moment };
   });
+}
+
+function startFeed({ id, query, variables }: Tab, meant: Meant): void {
+  cancel();
+  // The cancelled request must not replace this outcome.
+  running.value = undefined;
+  const feed = new Feed({ query, operationName: meant.name, variables, headers: parseHeaders(headersOf(id)).headers });
+  keep(id, { feed });
+  void feed.start();
+}
+
+/** Runs a query again if its result belongs to another moment than the one that the page shows. */
+export function followMoment(cursor: number): void {
+  const tab = activeTab();
+  const outcome = tab && outcomes.value.get(tab.id);
+  if (!tab || !outcome?.reply || outcome.problem || running.value || outcome.moment === asOf.value) return;
+  if (operationAt(tab.query, cursor).kind === 'query') void run(cursor);
 }
 
 async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[1] = {}): Promise<Reply> {
   const { headers } = parseHeaders(headersOf(tab.id));
   const writes = meant.kind === 'mutation' && options.explain !== 'plan';
-  const reply = await execute(
+  const reply = await executeAsOf(
     {
       query: tab.query,
       operationName: meant.name,
@@ -132,6 +168,7 @@ async function send(tab: Tab, meant: Meant, options: Parameters<typeof execute>[
       // A remembered answer has no plan: what is measured has no key.
       headers: writes && !options.explain ? { 'idempotency-key': keyFor(tab, meant), ...headers } : headers,
     },
+    asOf.value,
     options,
   );
   if (writes) answered(tab, reply);
@@ -145,11 +182,14 @@ export async function explain(cursor: number, measured: boolean): Promise<void> 
   const meant = operationAt(tab.query, cursor);
   const problem = obstacle(tab, meant);
   if (problem) return keep(tab.id, { problem });
+  if (meant.kind === 'subscription')
+    return keep(tab.id, { problem: 'To see the plan of a live query, run it as a query.' });
+  const moment = asOf.value;
   await alone(tab, meant, async signal => {
     const before = outcomes.value.get(tab.id);
     const reply = await send(tab, meant, { signal, explain: measured ? 'analyze' : 'plan' });
     const plan = { nodes: reply.body.extensions?.plan, measured, faults: reply.body.errors };
     // An estimate runs nothing, so what was answered before still stands.
-    return { reply: measured || plan.faults ? reply : before?.reply, plan };
+    return measured || plan.faults ? { reply, moment, plan } : { reply: before?.reply, moment: before?.moment, plan };
   });
 }

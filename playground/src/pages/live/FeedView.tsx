@@ -1,0 +1,110 @@
+//! What a subscription delivers, and the state of its connection. The Live and Query pages share it.
+
+import { useState } from 'preact/hooks';
+import { warningsOf } from '../../api/http';
+import { saveFile } from '../../ui/download';
+import { columnsOf, Grid } from '../../ui/Grid';
+import { named, Tabs } from '../../ui/Tabs';
+import { count, counted } from '../../words';
+import { Faults } from '../query/Faults';
+import { ChangeLog } from './ChangeLog';
+import type { Feed, LiveRow } from './feed';
+
+/** As long as the animation: a row that scrolls into view later does not flash. */
+const FLASH_MS = 1_500;
+const VIEWS = named('Table', 'JSON');
+
+export function FeedView({ feed, onPlace }: { feed: Feed; onPlace(line: number, column: number): void }) {
+  const [view, setView] = useState('Table');
+  const [filter, setFilter] = useState('');
+  const log = feed.log.value;
+  const latest = feed.latest.value;
+  const download = () =>
+    log
+      ? saveFile('changes.jsonl', log.map(entry => `${entry.json}\n`).reverse())
+      : saveFile('result.json', [JSON.stringify(latest)]);
+  return (
+    <>
+      <div class="bar">
+        {log ? (
+          <input
+            type="search"
+            aria-label="Filter the changes"
+            placeholder="Filter"
+            value={filter}
+            onInput={event => setFilter(event.currentTarget.value)}
+          />
+        ) : (
+          <Tabs label="Views of the result" tabs={VIEWS} value={view} onChange={setView} />
+        )}
+        <span class="grow" />
+        {feed.status.value !== 'failed' && (
+          <button type="button" class="plain" onClick={() => (feed.isActive ? feed.stop() : void feed.start())}>
+            {feed.isActive ? 'Stop' : 'Resume'}
+          </button>
+        )}
+        {log && (
+          <button type="button" class="ghost" onClick={() => feed.clear()}>
+            Clear
+          </button>
+        )}
+        {latest && (
+          <button type="button" class="ghost" onClick={download}>
+            Download
+          </button>
+        )}
+      </div>
+      {feed.faults.value.length > 0 && <Faults faults={feed.faults.value} onPlace={onPlace} />}
+      {warningsOf(latest?.extensions).map(warning => (
+        <p key={warning} class="note warn-note">
+          {warning}
+        </p>
+      ))}
+      {!latest && <div class="grow" />}
+      {log && <ChangeLog log={log} filter={filter} />}
+      {latest && !log && view === 'Table' && <LiveTable rows={feed.rows.value} />}
+      {latest && !log && view === 'JSON' && (
+        <pre class="grow scroll pad" tabIndex={0}>
+          {JSON.stringify(latest.data, null, 2)}
+        </pre>
+      )}
+      <Status feed={feed} />
+    </>
+  );
+}
+
+function LiveTable({ rows }: { rows: readonly LiveRow[] }) {
+  if (rows.length === 0) return <p class="grow pad muted">The result contains no records.</p>;
+  const values = rows.map(row => row.values);
+  const newest = rows.reduce((time, row) => Math.max(time, row.changedAt ?? 0), 0);
+  const classOf = (changedAt = -1) =>
+    `${changedAt === newest ? 'changed' : ''} ${Date.now() - changedAt < FLASH_MS ? 'flash' : ''}`;
+  return (
+    <Grid
+      label="Live result"
+      rows={values}
+      columns={columnsOf(values)}
+      rowKey={(_, at) => rows[at]?.key ?? at}
+      rowClass={(_, at) => classOf(rows[at]?.changedAt)}
+    />
+  );
+}
+
+function Status({ feed }: { feed: Feed }) {
+  const status = feed.status.value;
+  const log = feed.log.value;
+  const dot = { connected: 'on', reconnecting: 'off', failed: 'off', connecting: '', stopped: '' }[status];
+  return (
+    <div class="status">
+      {/* Only the state is announced: the counters change with every message. */}
+      <span role="status" aria-label="Subscription">
+        <span class={`dot ${dot}`} /> {status}
+      </span>
+      <span>{counted(feed.received.value, log ? 'change' : 'result')}</span>
+      {log && log.length < feed.received.value && <span>last {count(log.length)} kept</span>}
+      {feed.resumedAfter.value && <span>resumed after {feed.resumedAfter.value}</span>}
+      <span class="grow" />
+      {feed.version && <span>version {feed.version}</span>}
+    </div>
+  );
+}

@@ -1,0 +1,33 @@
+//! The subscriptions that the Live page offers for a collection.
+
+import { type Collection, plainFieldsOf } from '../../collection';
+
+const lines = (names: string[], indent: string) => names.map(name => `${indent}${name}`).join('\n');
+
+export const liveQueryOf = (collection: Collection): string => `subscription {
+  ${collection.plural}(first: 50${collection.orders.includes('id') ? ', orderBy: [{ id: DESC }]' : ''}) {
+    nodes {
+${lines(plainFieldsOf(collection), '      ')}
+    }
+  }
+}
+`;
+
+/** Undefined if the caller's API has no stream for the collection. */
+export const changeStreamOf = (collection: Collection): string | undefined =>
+  collection.changes &&
+  `subscription {
+  ${collection.changes.field} {
+    kind
+    id
+    changedFields
+    commit { version time }
+    ${collection.changes.record} { ...Fields }
+    previous { ...Fields }
+  }
+}
+
+fragment Fields on ${collection.name} {
+${lines(plainFieldsOf(collection), '  ')}
+}
+`;

@@ -1,0 +1,80 @@
+//! Runs queries in the past, by adding `@asOf` to the text that is sent.
+
+import { type DocumentNode, getLocation, getOperationAST, parse, print, Source, visit } from 'graphql';
+import type { GraphQLFault, Place } from '../../api/errors';
+import { dataOf, execute, type Operation, type Reply } from '../../api/http';
+import { isVersion } from '../../moment';
+import { asOf } from '../../state/past';
+
+type Options = Parameters<typeof execute>[1];
+
+/** The server reports a limited number of validation errors at a time. */
+const ATTEMPTS_MAX = 4;
+
+/** Adds the directive to a query that has none. `place` is where it was inserted. */
+export function withAsOf({ query, operationName }: Operation, moment?: string): { query: string; place?: Place } {
+  if (!moment) return { query };
+  let document: DocumentNode;
+  try {
+    document = parse(query);
+  } catch {
+    // The server explains the syntax error.
+    return { query };
+  }
+  const operation = getOperationAST(document, operationName);
+  if (operation?.operation !== 'query' || operation.directives?.some(one => one.name.value === 'asOf'))
+    return { query };
+  const at = operation.selectionSet.loc?.start ?? 0;
+  const keyword = at === operation.loc?.start ? 'query ' : '';
+  const directive = `@asOf(${isVersion(moment) ? 'version' : 'time'}: "${moment}") `;
+  return {
+    query: query.slice(0, at) + keyword + directive + query.slice(at),
+    place: getLocation(new Source(query), at),
+  };
+}
+
+/** Like `execute`. The locations of errors refer to the text without the directive. */
+export async function executeAsOf(operation: Operation, moment: string | undefined, options?: Options): Promise<Reply> {
+  const { query, place } = withAsOf(operation, moment);
+  const reply = await execute({ ...operation, query }, options);
+  for (const location of reply.body.errors?.flatMap(fault => fault.locations ?? []) ?? []) {
+    if (location.line === place?.line && location.column > place.column)
+      location.column = Math.max(place.column, location.column - (query.length - operation.query.length));
+  }
+  return reply;
+}
+
+/** For queries that a page generates from today's schema: leaves out the fields that the schema of that time lacks. */
+export async function readAsOf(operation: Operation, moment: string | undefined, options?: Options): Promise<Reply> {
+  let { query } = operation;
+  for (let attempt = 1; ; attempt += 1) {
+    const reply = await executeAsOf({ ...operation, query }, moment, options);
+    const reduced = moment && reply.body.errors && withoutInvalidFields(query, reply.body.errors);
+    if (!reduced || attempt === ATTEMPTS_MAX) return reply;
+    query = reduced;
+  }
+}
+
+/** Like `ask`, at the moment that the page shows. */
+export const askAsOf = async (query: string, variables?: object) =>
+  dataOf(await readAsOf({ query, variables: JSON.stringify(variables) }, asOf.value));
+
+/** Undefined if that cannot help: the errors are about a root field or an argument. */
+export function withoutInvalidFields(query: string, faults: readonly GraphQLFault[]): string | undefined {
+  const places = faults.flatMap(
+    fault => (fault.extensions?.code === 'GRAPHQL_VALIDATION_FAILED' && fault.locations) || [],
+  );
+  if (places.length === 0) return undefined;
+  const document = parse(query);
+  const reduced = visit(document, {
+    Field: {
+      leave({ loc, selectionSet }) {
+        const isInvalid = places.some(
+          ({ line, column }) => line === loc?.startToken.line && column === loc.startToken.column,
+        );
+        return isInvalid || selectionSet?.selections.length === 0 ? null : undefined;
+      },
+    },
+  });
+  return reduced !== document && getOperationAST(reduced)?.selectionSet.selections.length ? print(reduced) : undefined;
+}

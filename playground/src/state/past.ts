@@ -1,0 +1,12 @@
+//! The moment that the Query and Data pages read. A reload returns to the present.
+
+import { signal } from '@preact/signals';
+
+/** A version or a time; undefined in the present. */
+export const asOf = signal<string | undefined>(undefined);
+
+export function travelTo(moment: string | undefined): void {
+  asOf.value = moment;
+}
+
+export const READ_ONLY = 'The past is read-only. Choose "Back to now" first.';
