@@ -87,6 +87,10 @@ impl Definition {
         self.types = types;
         self
     }
+    /// False for a directive, whose name is in a namespace of its own.
+    pub(super) fn is_type(&self) -> bool {
+        !matches!(self.form, Form::Directive(_))
+    }
     /// True for the declared type itself, which is the one that can be renamed.
     pub(super) fn is_declared(&self) -> bool {
         self.name == self.declared_by
@@ -130,7 +134,7 @@ pub(super) fn write(definitions: &[Definition]) -> String {
     let reached = reached(definitions);
     let mut out = String::new();
     for definition in definitions {
-        if reached.contains(definition.name.as_str()) {
+        if !definition.is_type() || reached.contains(definition.name.as_str()) {
             if !out.is_empty() {
                 out.push('\n');
             }
@@ -141,14 +145,16 @@ pub(super) fn write(definitions: &[Definition]) -> String {
 }
 
 fn reached(definitions: &[Definition]) -> BTreeSet<&str> {
-    let named: BTreeMap<&str, &Definition> = definitions.iter().map(|each| (each.name.as_str(), each)).collect();
+    let named: BTreeMap<&str, &Definition> =
+        definitions.iter().filter(|each| each.is_type()).map(|each| (each.name.as_str(), each)).collect();
     let is_root = |each: &&Definition| {
         // Every record is a Node, which the root can always be asked for.
         matches!(each.form, Form::Directive(_) | Form::Object(["Node"]))
             || ["Query", "Mutation", "Subscription"].contains(&each.name.as_str())
     };
     let mut ahead: Vec<&Definition> = definitions.iter().filter(is_root).collect();
-    let mut reached: BTreeSet<&str> = ahead.iter().map(|each| each.name.as_str()).collect();
+    let mut reached: BTreeSet<&str> =
+        ahead.iter().filter(|each| each.is_type()).map(|each| each.name.as_str()).collect();
     while let Some(definition) = ahead.pop() {
         for name in definition.references() {
             if let Some(next) = named.get(name)

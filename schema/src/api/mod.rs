@@ -60,7 +60,7 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<NameCollision> {
     let reserved = shared::reserved(catalog);
     let mut seen: BTreeMap<&str, &Definition> = BTreeMap::new();
     // The collisions in `Subscription` are those of `Query`.
-    for definition in definitions.iter().filter(|each| each.name != "Subscription") {
+    for definition in definitions.iter().filter(|each| each.is_type() && each.name != "Subscription") {
         if let Some(earlier) = seen.insert(&definition.name, definition) {
             clashes.push(match (definition.is_declared(), earlier.is_declared()) {
                 (true, _) => type_clash(&definition.name, &definition.declared_by, &earlier.declared_by),

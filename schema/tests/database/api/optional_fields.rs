@@ -92,3 +92,12 @@ fn history_is_refused_where_its_field_is_taken() {
     let errors = sdl::declare(&schema("@history"), None).unwrap_err();
     assert!(matches!(&errors[..], [only] if only.message.contains("\"priceHistory\" in Query")), "{errors:?}");
 }
+
+#[test]
+fn a_type_may_have_the_name_of_a_directive() {
+    let api = vivarium_schema::api::generate(&declare(
+        "type asOf { at: Date } type Note @collection { id: ID! valid: asOf }",
+    ));
+    let schema = vivarium_schema::api::compile(&api);
+    assert!(schema.types.contains_key("asOf") && schema.directive_definitions.contains_key("asOf"));
+}
