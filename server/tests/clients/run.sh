@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# Published GraphQL clients and curl against real server processes. Needs Node 20, npm and curl.
+# The optional argument is the server binary; by default it is built.
+set -euo pipefail
+binary="${1:+$(realpath "$1")}"
+cd "$(dirname "$0")"
+
+npm ci --silent --no-audit --no-fund --ignore-scripts
+npx tsc -p .
+if [ -z "$binary" ]; then
+    cargo build --quiet --locked --package vivarium-server
+    binary="$(realpath "${CARGO_TARGET_DIR:-../../../target}/debug/vivarium")"
+fi
+SERVER_BINARY="$binary" node --enable-source-maps --test --test-reporter spec build/*.test.js
