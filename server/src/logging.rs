@@ -31,8 +31,9 @@ impl Write for RedactedStderr {
 /// A failure when the filter cannot be read.
 pub fn install(settings: &LogSettings) -> Result<(), Failure> {
     let filter = filter(&settings.filter).map_err(|message| Failure::new(Exit::Usage, message))?;
-    // The HTTP client traces the bytes that it sends, mailed tokens included.
-    let filter = filter.add_directive("ureq=off".parse().expect("the directive is valid"));
+    // These libraries trace the bytes that they transfer, tokens included.
+    let silenced = ["ureq=off", "tungstenite=off"].map(|directive| directive.parse().expect("the directive is valid"));
+    let filter = silenced.into_iter().fold(filter, EnvFilter::add_directive);
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| RedactedStderr)

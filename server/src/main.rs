@@ -13,6 +13,7 @@ mod disk_space;
 mod http;
 mod https;
 mod import;
+mod live_metrics;
 mod local_servers;
 mod logging;
 mod metrics;

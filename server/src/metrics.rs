@@ -1,6 +1,7 @@
 //! Prometheus metrics, plus the per-operation statistics. Recording a request for Prometheus takes no lock shared
 //! between queries and mutations.
 
+use crate::live_metrics::LiveGauges;
 use crate::query_stats::QueryStats;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
@@ -30,6 +31,8 @@ pub struct Metrics {
     pub disk_free_bytes: Gauge,
     /// Per-operation statistics; too high in cardinality for Prometheus labels.
     pub operations: Arc<QueryStats>,
+    /// Subscriptions.
+    pub live: LiveGauges,
     node: NodeGauges,
     raft: RaftGauges,
 }
@@ -125,11 +128,13 @@ impl Default for Metrics {
             "Bytes that the disk of the data folder has left",
             disk_free_bytes.clone(),
         );
+        let live = LiveGauges::default();
+        live.register(&mut registry);
         let node = NodeGauges::default();
         node.register(registry.sub_registry_with_prefix("node"));
         let raft = RaftGauges::default();
         raft.register(registry.sub_registry_with_prefix("raft"));
-        Metrics { registry, requests, connections, disk_free_bytes, operations: Arc::default(), node, raft }
+        Metrics { registry, requests, connections, disk_free_bytes, operations: Arc::default(), live, node, raft }
     }
 }
 
@@ -149,6 +154,11 @@ impl Counters {
     pub fn answered(&self, mutation: bool, elapsed: Duration, errors: &[Code]) {
         let histogram = if mutation { &self.mutations } else { &self.queries };
         histogram.observe(elapsed.as_secs_f64());
+        self.failed(errors);
+    }
+
+    /// Counts the errors of a response.
+    pub fn failed(&self, errors: &[Code]) {
         for code in errors {
             self.refused(*code);
         }

@@ -159,7 +159,7 @@ mod tests {
         };
         assert_eq!(shares(256), (64, 96));
         assert_eq!(shares(1024), (332, 500));
-        assert_eq!(shares(1 << 20), (1024, 4096));
+        assert_eq!(shares(1 << 20), (1024, 20_000));
         assert_eq!(shares(20), (0, 1));
         let machine = Resources { files: 0, memory_bytes: 1 << 30 };
         assert_eq!(machine.divide(&settings).answers_bytes, 256 << 20);

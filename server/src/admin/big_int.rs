@@ -3,6 +3,7 @@
 use async_graphql::{InputValueError, InputValueResult, Scalar, ScalarType, Value};
 
 /// A whole number of 64 bits, written as a string.
+#[derive(Clone, Copy)]
 pub struct BigInt(pub u64);
 
 #[Scalar]

@@ -36,7 +36,7 @@ pub struct Quotas {
 }
 
 /// Changes to `Quotas`. An absent quota stays unchanged; null removes it.
-#[derive(Default, InputObject)]
+#[derive(Clone, Copy, Default, InputObject)]
 pub struct QuotasInput {
     bytes: MaybeUndefined<BigInt>,
     requests_per_second: MaybeUndefined<u32>,
@@ -81,11 +81,8 @@ impl DatabaseMutation {
 
     /// Changes the quotas of a database.
     async fn set_quotas(&self, context: &Context<'_>, name: String, quotas: QuotasInput) -> Result<DatabaseInfo> {
-        let (registry, session) = (registry(context)?, session_of(context)?);
-        let databases = registry.list(session).await.map_err(refused)?;
-        let current = databases.iter().find(|info| info.name == name && info.dropped_at.is_none());
-        let quotas = quotas.apply_to(current.map(|info| info.quotas).unwrap_or_default());
-        Ok(registry.set_quotas(session, &name, quotas).await.map_err(refused)?.into())
+        let update = |current| quotas.apply_to(current);
+        Ok(registry(context)?.set_quotas(session_of(context)?, &name, update).await.map_err(refused)?.into())
     }
 
     /// Takes a database offline. Its data is deleted after 7 days. `main` cannot be dropped.

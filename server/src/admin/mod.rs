@@ -8,6 +8,7 @@ mod cluster;
 mod collections;
 mod cost;
 mod databases;
+mod expiry;
 mod grants;
 mod keys;
 mod member_audit;
@@ -45,11 +46,18 @@ pub struct Query(
     grants::GrantQuery,
     audit::AuditQuery,
     databases::DatabaseQuery,
+    expiry::ExpiryQuery,
 );
 
 /// Changes the database and its cluster.
 #[derive(Default, MergedObject)]
-pub struct Mutation(mutation::CoreMutation, keys::KeyMutation, users::UserMutation, databases::DatabaseMutation);
+pub struct Mutation(
+    mutation::CoreMutation,
+    keys::KeyMutation,
+    users::UserMutation,
+    databases::DatabaseMutation,
+    expiry::ExpiryMutation,
+);
 
 /// The executable control plane.
 pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;

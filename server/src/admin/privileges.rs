@@ -20,8 +20,8 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "status" | "cluster") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
-        | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database")
-        | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey")
+        | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
+        | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey" | "confirmClock")
         | ("Mutation", "blockUser" | "unblockUser" | "signOutUser" | "signOutSubject") => Privilege::Admin,
         ("Query", "databases")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")

@@ -8,6 +8,7 @@ mod cluster;
 mod database;
 mod demo;
 mod environment;
+mod expiry;
 mod explain;
 mod export;
 mod export_csv;
@@ -23,6 +24,7 @@ mod serve;
 mod server_args;
 mod status;
 mod user;
+mod watch;
 
 use crate::redact;
 use crate::terminal::{Exit, output};
@@ -68,6 +70,11 @@ enum Command {
     Audit(audit::Audit),
     /// Run a GraphQL operation and print its result
     Query(query::Query),
+    /// Print the changes of a collection, or the results of a subscription, as lines of JSON
+    Watch(watch::Watch),
+    /// Inspect and resume the deletion of expired data
+    #[command(subcommand)]
+    Expiry(expiry::Expiry),
     /// Create records from files: CSV, JSON lines, JSON arrays
     Import(import::Import),
     /// Export records as JSON lines or CSV, in the form that `import` reads
@@ -110,6 +117,8 @@ pub fn run() -> ExitCode {
         Command::Access(access) => access.run(),
         Command::Audit(audit) => audit.run(),
         Command::Query(query) => query.run(),
+        Command::Watch(watch) => watch.run(),
+        Command::Expiry(expiry) => expiry.run(),
         Command::Import(import) => import.run(),
         Command::Export(export) => export.run(),
         Command::Backup(backup) => backup.run(),

@@ -59,11 +59,7 @@ impl Query {
     /// A file, the server, or an operation that is refused. Data that came beside errors is printed.
     pub fn run(self) -> Result<(), Failure> {
         let query = text(&self.operation)?;
-        let variables: Value = match &self.variables {
-            None => Value::Null,
-            Some(given) => serde_json::from_str(&text(given)?)
-                .map_err(|error| Failure::new(Exit::Usage, format!("--variables is not JSON: {error}.")))?,
-        };
+        let variables = parse_variables(self.variables.as_deref())?;
         let body = json!({ "query": query, "variables": variables, "operationName": self.operation_name }).to_string();
         let client = self.server.client()?.with_view_as(self.view_as);
         let answer = client.graphql(body.as_bytes(), None)?;
@@ -96,8 +92,15 @@ impl Query {
     }
 }
 
+/// Reads the value of `--variables`.
+pub(super) fn parse_variables(given: Option<&str>) -> Result<Value, Failure> {
+    let Some(given) = given else { return Ok(Value::Null) };
+    serde_json::from_str(&text(given)?)
+        .map_err(|error| Failure::new(Exit::Usage, format!("--variables is not JSON: {error}.")))
+}
+
 /// Converts the value of `--as` to that of the `Vivarium-As` header.
-fn view_as_header(text: &str) -> Result<String, &'static str> {
+pub(super) fn view_as_header(text: &str) -> Result<String, &'static str> {
     let escape = |byte: u8| if byte.is_ascii_alphanumeric() { char::from(byte).into() } else { format!("%{byte:02X}") };
     match text.split_once('=').filter(|(_, value)| !value.is_empty()) {
         Some(("role", roles)) if roles.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(text.to_owned()),
@@ -107,7 +110,7 @@ fn view_as_header(text: &str) -> Result<String, &'static str> {
 }
 
 /// The contents of the file `given`, or `given` itself if it is not a file name.
-fn text(given: &str) -> Result<String, Failure> {
+pub(super) fn text(given: &str) -> Result<String, Failure> {
     if given == "-" {
         let mut text = String::new();
         let read = std::io::stdin().read_to_string(&mut text);

@@ -28,12 +28,17 @@ impl ServerArgs {
     /// # Errors
     /// An invalid URL, database name or key; an unreadable file.
     pub fn client(&self) -> Result<Client, Failure> {
+        self.client_at(&self.url, self.database.as_deref())
+    }
+
+    /// As [`ServerArgs::client`], for another node.
+    pub fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, Failure> {
         let options = ClientOptions {
-            database: self.database.as_deref(),
+            database,
             credential: Credential::given(self.key_file.as_deref())?,
             ca_file: self.ca_file.as_deref(),
             finds_local_key: true,
         };
-        Client::with_options(&self.url, options)
+        Client::with_options(url, options)
     }
 }

@@ -1,8 +1,11 @@
 //! The HTTP client of the command line. Every failure carries an exit code.
 
+mod backup;
 mod credential;
+mod subscription;
 mod target;
 
+pub use backup::FetchError;
 pub use credential::Credential;
 
 use crate::terminal::{Exit, Failure, output};

@@ -55,6 +55,12 @@ pub struct RateLimitSettings {
     pub public_requests_per_second: u32,
     /// Requests of one user.
     pub user_requests_per_second: u32,
+    /// Open sockets and subscriptions of one user.
+    pub user_subscriptions_max: u32,
+    /// The same without a credential, from one address.
+    pub address_subscriptions_max: u32,
+    /// The same without a credential, from all addresses together.
+    pub public_subscriptions_max: u32,
     /// The cost of an operation without a credential.
     pub public_cost_max: u64,
     /// Its duration, in milliseconds.
@@ -77,6 +83,9 @@ impl Default for RateLimitSettings {
             account_sign_ins_per_minute: 5,
             public_requests_per_second: 50,
             user_requests_per_second: 200,
+            user_subscriptions_max: 500,
+            address_subscriptions_max: 200,
+            public_subscriptions_max: 10_000,
             public_cost_max: 10_000,
             public_timeout_ms: 5_000,
             public_share_percent: 25,

@@ -68,6 +68,11 @@ pub(super) struct LimitsFile {
     memory_bytes_max: Option<usize>,
     gather_max: Option<usize>,
     refuse_scans: Option<bool>,
+    subscriptions_max: Option<usize>,
+    live_queries_max: Option<usize>,
+    subscription_cost_max: Option<u64>,
+    live_answer_bytes_max: Option<usize>,
+    subscription_memory_bytes_max: Option<usize>,
 }
 
 impl LimitsFile {
@@ -92,6 +97,11 @@ impl LimitsFile {
         set(&mut limits.memory_bytes_max, self.memory_bytes_max);
         set(&mut limits.gather_max, self.gather_max);
         set(&mut limits.refuse_scans, self.refuse_scans);
+        set(&mut limits.subscriptions_max, self.subscriptions_max);
+        set(&mut limits.live_queries_max, self.live_queries_max);
+        set(&mut limits.subscription_cost_max, self.subscription_cost_max);
+        set(&mut limits.live_answer_bytes_max, self.live_answer_bytes_max);
+        set(&mut limits.subscription_memory_bytes_max, self.subscription_memory_bytes_max);
         limits
     }
 }

@@ -53,6 +53,8 @@ pub struct HttpSettings {
     pub body_bytes_max: usize,
     /// Connections held open at once: each costs a file and some buffers.
     pub connections_max: usize,
+    /// Operations that one WebSocket may run at once.
+    pub socket_operations_max: usize,
     /// Requests executed at once; more wait.
     pub requests_max: usize,
     /// Requests that may wait in each admission queue; more get 503.
@@ -85,7 +87,8 @@ impl Default for HttpSettings {
     fn default() -> HttpSettings {
         HttpSettings {
             body_bytes_max: 1024 * 1024,
-            connections_max: 4096,
+            connections_max: 20_000,
+            socket_operations_max: 100,
             requests_max: 512,
             requests_waiting_max: 4096,
             long_queries_max: None,
@@ -263,6 +266,7 @@ impl Settings {
         let positive = [
             ("http.body_bytes_max", self.http.body_bytes_max),
             ("http.connections_max", self.http.connections_max),
+            ("http.socket_operations_max", self.http.socket_operations_max),
             ("http.requests_max", self.http.requests_max),
             ("http.long_queries_max", self.http.long_queries_max.unwrap_or(1)),
             ("http.proxy_hops", self.http.proxy_hops),
@@ -300,6 +304,14 @@ impl HttpSettings {
     /// How long a connection may be silent.
     pub fn idle_max(&self) -> Duration {
         Duration::from_millis(self.idle_ms_max)
+    }
+    /// Between the pings of a WebSocket. The third interval without a pong ends it.
+    pub fn ping_interval(&self) -> Duration {
+        Duration::from_millis((self.idle_ms_max / 3).clamp(1, 25_000))
+    }
+    /// The longest silence of a streamed response.
+    pub fn keep_alive_interval(&self) -> Duration {
+        Duration::from_millis((self.idle_ms_max / 5).clamp(1, 15_000))
     }
     /// How long a request may take to arrive.
     pub fn arrival_max(&self) -> Duration {

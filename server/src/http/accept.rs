@@ -1,4 +1,8 @@
-//! `Accept` negotiation between the two JSON types of GraphQL over HTTP, and the page for browsers.
+//! `Accept` negotiation between the two JSON types of GraphQL over HTTP, the stream formats, and the page for browsers.
+
+use poem::Request;
+use poem::http::header;
+use std::borrow::Cow;
 
 /// The media type of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +26,48 @@ impl ResponseMediaType {
     }
 }
 
+/// How a sequence of results is framed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StreamFormat {
+    /// Server-sent events, in the distinct connections mode of GraphQL over SSE.
+    EventStream,
+    /// One result a line.
+    Ndjson,
+}
+
+impl StreamFormat {
+    /// Its media type. Both are always UTF-8.
+    pub fn name(self) -> &'static str {
+        match self {
+            StreamFormat::EventStream => "text/event-stream",
+            StreamFormat::Ndjson => "application/x-ndjson",
+        }
+    }
+}
+
+/// Joins repeated `Accept` headers into one list.
+pub fn header_of(request: &Request) -> Option<Cow<'_, str>> {
+    let mut lines = request.headers().get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    let first = Cow::Borrowed(lines.next()?.trim());
+    Some(lines.fold(first, |all, line| Cow::Owned(format!("{all}, {line}"))))
+}
+
+/// The preferred stream format; NDJSON for a client without any preference. A wildcard beside other types does not count:
+/// such a client would wait for the end of the body.
+pub fn stream_format(accept: Option<&str>) -> Option<StreamFormat> {
+    let Some(accept) = accept.filter(|accept| !matches!(*accept, "" | "*/*")) else {
+        return Some(StreamFormat::Ndjson);
+    };
+    let quality = |format: &StreamFormat| {
+        quality_of(accept, |name| name.eq_ignore_ascii_case(format.name()).then_some(EXACT))
+            .map_or(0, |(quality, _)| quality)
+    };
+    [StreamFormat::Ndjson, StreamFormat::EventStream]
+        .into_iter()
+        .filter(|format| quality(format) > 0)
+        .max_by_key(quality)
+}
+
 /// The preferred type: by quality, then specificity, then the newer JSON type. HTML must be named explicitly. `None`
 /// when no type is acceptable. An empty `Accept` counts as absent.
 pub fn negotiate(accept: Option<&str>) -> Option<ResponseMediaType> {
@@ -34,7 +80,7 @@ pub fn negotiate(accept: Option<&str>) -> Option<ResponseMediaType> {
     // In this order, for a later one wins only when it is better: GraphqlResponse before Json before Html on a tie
     // of exact names; a wildcard means the type that every client understands.
     for media in [ResponseMediaType::GraphqlResponse, ResponseMediaType::Json, ResponseMediaType::Html] {
-        let Some((quality, precision)) = quality_of(accept, media) else { continue };
+        let Some((quality, precision)) = quality_of(accept, |name| precision(name, media)) else { continue };
         let wins = match best {
             None => true,
             Some((q, p, _)) => {
@@ -51,13 +97,13 @@ pub fn negotiate(accept: Option<&str>) -> Option<ResponseMediaType> {
 
 const EXACT: u8 = 2;
 
-/// The quality in thousandths and the precision of the most exact range that covers `media`.
-fn quality_of(accept: &str, media: ResponseMediaType) -> Option<(u16, u8)> {
+/// The quality in thousandths and the precision of the most exact range that has a precision.
+fn quality_of(accept: &str, precision: impl Fn(&str) -> Option<u8>) -> Option<(u16, u8)> {
     let mut found: Option<(u16, u8)> = None;
     for range in accept.split(',') {
         let mut parts = range.split(';');
         let name = parts.next().unwrap_or_default().trim();
-        let precision = match precision(name, media) {
+        let precision = match precision(name) {
             Some(precision) => precision,
             None => continue,
         };

@@ -18,7 +18,7 @@ use poem::{Body, Request, Response};
 use serde::Deserialize;
 use std::time::Duration;
 use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions};
-use vivarium_schema::{Code, Database, Failure};
+use vivarium_schema::{Code, Database, Failure, Session};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
 
@@ -43,18 +43,24 @@ struct Export {
 }
 
 /// Answers with all records of a collection, a line of JSON each.
-pub async fn export(database: &Database, request: &Request, request_id: &str) -> Result<Response, Refusal> {
+pub async fn export(
+    database: &Database,
+    session: &Session,
+    request: &Request,
+    request_id: &str,
+) -> Result<Response, Refusal> {
     let Export { collection, with_ids, version, links_once } =
         request.params().map_err(|error| Refusal::bad_request(format!("Say which collection: {error}.")))?;
     let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
     let read = database.bulk_read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
-    let parts = stream::try_unfold(Some(read), |read| async move {
-        let Some(mut read) = read else { return Ok(None) };
+    let parts = stream::try_unfold(Some((read, database.clone(), session.clone())), |state| async move {
+        let Some((mut read, database, session)) = state else { return Ok(None) };
         let mut part = Vec::new();
         // After streaming has begun an error can only abort the connection, which the client sees as truncation.
         let more = read.next(&mut part).await.map_err(|failure| std::io::Error::other(failure.message))?;
-        Ok::<_, std::io::Error>(Some((part, more.then_some(read))))
+        database.recheck_admin(&session).await.map_err(|failure| std::io::Error::other(failure.message))?;
+        Ok::<_, std::io::Error>(Some((part, more.then_some((read, database, session)))))
     });
     let mut response = respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(LINES));
@@ -106,7 +112,12 @@ pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: R
     guard::confirm(context, &mut caller).await?;
     let database = context.service.database(&caller)?.clone();
     let catalog = database.catalog().await.map_err(refusal)?;
-    let summary = upload::upload(file, database, catalog, params).await.map_err(Refusal::bad_request)?;
+    let summary = upload::upload(file, database, caller.session.clone(), catalog, params).await;
+    if summary.is_err() {
+        // A revocation stops the import, and is reported with its own status.
+        guard::try_confirm(context, &mut caller).await?;
+    }
+    let summary = summary.map_err(Refusal::bad_request)?;
     Ok(response::json(StatusCode::OK, &summary, context.request_id))
 }
 

@@ -143,6 +143,7 @@ impl Acceptor for Connections {
             request_max: self.request_max,
             last_activity: Instant::now(),
             request_since: None,
+            is_abandoned: false,
             slot,
         };
         let scheme = if tls.is_some() { Scheme::HTTPS } else { Scheme::HTTP };
@@ -162,6 +163,8 @@ pub struct Connection {
     request_max: Duration,
     last_activity: Instant,
     request_since: Option<Instant>,
+    /// The client hung up during a streamed response.
+    is_abandoned: bool,
     slot: ConnectionSlot,
 }
 
@@ -218,6 +221,8 @@ impl AsyncRead for Connection {
         let poll = self.stream.poll(context, |stream, context| stream.poll_read(context, buffer));
         if buffer.filled().len() > before && self.request_since.is_none() {
             self.request_since = Some(Instant::now());
+        } else if poll.is_ready() && self.request_since.is_none() && buffer.remaining() > 0 {
+            self.is_abandoned = self.exemptions.has(self.client);
         }
         self.within_deadline(context, poll)
     }
@@ -229,6 +234,10 @@ impl AsyncWrite for Connection {
         self.written(context, poll)
     }
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // poem keeps a connection until a write fails, which for a quiet subscription takes two keep-alives.
+        if self.is_abandoned {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
         let poll = self.stream.poll(context, |stream, context| stream.poll_flush(context));
         self.within_deadline(context, poll)
     }

@@ -25,7 +25,8 @@ pub struct RequestContext<'a> {
     pub request_id: &'a str,
     /// Decides what a caller without a credential may do while there is no key.
     pub origin: Origin,
-    address: IpAddr,
+    /// The address that limits count by.
+    pub address: IpAddr,
     /// From this machine to a name of loopback, with no sign of a proxy.
     is_direct: bool,
 }
@@ -79,6 +80,24 @@ impl<'a> RequestContext<'a> {
     /// Whether the local store has no key yet.
     pub fn is_open(&self) -> bool {
         matches!(self.service.state().databases().is_closed(), Ok(false))
+    }
+
+    /// Whether this client could act as an admin anyway, so that rate limits do not apply.
+    pub fn is_unlimited(&self) -> bool {
+        self.is_development() || (self.is_direct && self.is_open())
+    }
+
+    /// Guards requests that browsers send across origins without a preflight.
+    ///
+    /// # Errors
+    /// 403 for a page whose origin is not allowed.
+    pub fn check_origin(&self, request: &Request) -> Result<(), Refusal> {
+        if self.service.options().cors.admits(request) {
+            return Ok(());
+        }
+        self.audit("refused", &format!("a page of another origin at {}", self.route.path));
+        let message = "This page's origin may not call this server. Allow it with --origin URL (http.origins).";
+        Err(Refusal::of(Code::Forbidden, message))
     }
 
     /// The session of this client without a credential.
@@ -140,7 +159,7 @@ impl<'a> RequestContext<'a> {
 
     /// Refuses a request beyond a limit, unless its client could act as an admin anyway. Quotas hold for all clients.
     fn throttle(&self, limit: Limit<'_>, wait: Duration) -> Result<(), Refusal> {
-        if !matches!(limit, Limit::Database { .. }) && (self.is_development() || (self.is_direct && self.is_open())) {
+        if !matches!(limit, Limit::Database { .. }) && self.is_unlimited() {
             return Ok(());
         }
         let (.., counted) = self.describe(limit);

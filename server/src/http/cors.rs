@@ -4,7 +4,8 @@ use super::host;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 
-const EXPOSED: &str = "Vivarium-Version, Server-Timing, X-Request-Id, Retry-After, ETag, WWW-Authenticate";
+const EXPOSED: &str =
+    "Vivarium-Version, Vivarium-Expires, Server-Timing, X-Request-Id, Retry-After, ETag, WWW-Authenticate";
 /// Two hours, the longest that Chromium caches a preflight.
 const MAX_AGE_SECONDS: u32 = 7_200;
 static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
@@ -33,6 +34,15 @@ impl Cors {
         (is_listed || self.allows_all() || (self.localhost && is_localhost())).then(|| value.clone())
     }
 
+    /// Whether a request comes from no page, from one of this server, or from an allowed origin.
+    pub fn admits(&self, request: &Request) -> bool {
+        let headers = request.headers();
+        // Behind the page's own proxy `Origin` may differ from `Host`; pages cannot set `Sec-Fetch-Site`.
+        !is_cross_origin(request)
+            || headers.get(&FETCH_SITE).is_some_and(|site| site == "same-origin")
+            || self.allowed_origin(headers).is_some()
+    }
+
     /// Lets the allowed origin read a response, whatever its status.
     pub fn share(&self, origin: Option<HeaderValue>, headers: &mut HeaderMap) {
         if self.localhost || !self.origins.is_empty() {
@@ -54,7 +64,7 @@ pub fn is_preflight(request: &Request) -> bool {
 pub fn grant(request: &Request) -> Response {
     let mut response = Response::builder()
         .status(StatusCode::NO_CONTENT)
-        .header(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, POST")
+        .header(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, POST, PUT, DELETE")
         .header(header::ACCESS_CONTROL_MAX_AGE, MAX_AGE_SECONDS)
         .header(header::VARY, "Access-Control-Request-Headers");
     for names in request.headers().get_all(header::ACCESS_CONTROL_REQUEST_HEADERS) {

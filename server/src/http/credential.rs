@@ -10,7 +10,7 @@ use vivarium_schema::auth::{Token, ViewAs};
 const HEADER_BYTES_MAX: usize = 8 * 1024;
 /// The beginnings of Vivarium's own tokens.
 const PREFIXES: [&str; 3] = ["vivk_", "vivs_", "vivr_"];
-static VIEW_AS: HeaderName = HeaderName::from_static("vivarium-as");
+pub static VIEW_AS: HeaderName = HeaderName::from_static("vivarium-as");
 
 /// The content of `Authorization`.
 #[derive(Clone, Copy)]
@@ -89,7 +89,7 @@ fn holds_token(query: &str) -> bool {
 }
 
 /// Unlike form decoding, this keeps `+`, which mail addresses contain.
-fn percent_decode(text: &str) -> Option<String> {
+pub fn percent_decode(text: &str) -> Option<String> {
     let mut parts = text.split('%');
     let mut bytes = parts.next()?.as_bytes().to_vec();
     for part in parts {

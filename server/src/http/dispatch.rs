@@ -8,7 +8,10 @@ use super::graphql::is_get;
 use super::response::{self, Refusal};
 use super::route::Handler;
 use super::service::{HttpService, text};
-use super::{account, admin, backup, bulk, cors, graphql, guard, health, host, playground, response_memory, schema};
+use super::{
+    account, admin, backup, bulk, cors, graphql, guard, health, host, kv, playground, response_memory, schema, stream,
+    websocket,
+};
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Endpoint, Request, Response};
@@ -48,6 +51,9 @@ async fn dispatch(service: &HttpService, request: Request) -> Response {
         if origin.is_some() { cors::grant(&request) } else { refuse_preflight(&context) }
     } else if route.is_get_only() && !is_get(&request) {
         only_get(&request)
+    } else if route.handler == Handler::Graphql && websocket::is_upgrade(&request) {
+        websocket::upgrade(&context, request)
+            .unwrap_or_else(|refusal| refuse(&context, refusal, ResponseMediaType::Json))
     } else {
         respond(&context, request).await
     };
@@ -62,17 +68,19 @@ async fn respond(context: &RequestContext<'_>, request: Request) -> Response {
     let encoding = route.is_compressed().then(|| Encoding::choose(request.headers()));
     let (by_get, has_credential) = (is_get(&request), request.headers().contains_key(header::AUTHORIZATION));
     let media = if route.handler == Handler::Graphql { graphql::media_type(&request) } else { None };
+    let is_reconnect = route.handler == Handler::Graphql && stream::is_reconnect(&request);
     let handled = match guard::admit(context, &request).await {
         Ok(caller) if route.handler == Handler::Graphql => graphql::handle(context, &caller, request, media).await,
+        Ok(caller) if route.handler == Handler::Kv => Box::pin(kv::handle(context, &caller, request)).await,
         // Boxed, so that the future of every operation does not have the size of the largest handler.
         Ok(caller) => Box::pin(handle(context, caller, request)).await,
         Err(refusal) => Err(refusal),
     };
-    let mut response = handled.unwrap_or_else(|refusal| {
-        context.service.counters().refused(refusal.code);
-        tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");
-        refusal.into_response(media.unwrap_or(ResponseMediaType::Json), request_id)
-    });
+    let mut response =
+        handled.unwrap_or_else(|refusal| refuse(context, refusal, media.unwrap_or(ResponseMediaType::Json)));
+    if is_reconnect {
+        response = stream::keep_reconnecting(response, request_id);
+    }
     if let Some(encoding) = encoding {
         response = encoded(encoding, response).await;
     }
@@ -99,10 +107,17 @@ async fn respond(context: &RequestContext<'_>, request: Request) -> Response {
     response
 }
 
+fn refuse(context: &RequestContext<'_>, refusal: Refusal, media: ResponseMediaType) -> Response {
+    let request_id = context.request_id;
+    context.service.counters().refused(refusal.code);
+    tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");
+    refusal.into_response(media, request_id)
+}
+
 async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
     let (service, request_id) = (context.service, context.request_id);
     match context.route.handler {
-        Handler::Graphql => unreachable!("`respond` runs operations"),
+        Handler::Graphql | Handler::Kv => unreachable!("`respond` runs operations"),
         Handler::Schema => schema::handle(service.database(&caller)?, &caller.session, &request).await,
         Handler::Session => account::session(context, &caller).await,
         Handler::Account(action) => account::handle(context, &caller, action, request).await,
@@ -110,8 +125,9 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
         Handler::Import => bulk::import(context, caller, request).await,
         Handler::ImportFile => bulk::upload(context, caller, request).await,
         Handler::ImportPreview => bulk::read(context, &caller, request).await,
-        Handler::Export => bulk::export(service.database(&caller)?, &request, request_id).await,
-        Handler::Backup => Ok(backup::handle(service, &caller, &request, request_id).await),
+        Handler::Export => bulk::export(service.database(&caller)?, &caller.session, &request, request_id).await,
+        Handler::Backup => backup::snapshot(service, &caller, &request, request_id).await,
+        Handler::BackupLog => backup::log(service, &caller, &request, request_id).await,
         Handler::Metrics => Ok(health::metrics(service, &request)),
     }
 }
@@ -137,13 +153,8 @@ fn refuse_preflight(context: &RequestContext<'_>) -> Response {
         "Pages of other origins may not call this route. Let"
     };
     let message = format!("{cause} the page's own server pass {} on (Vite: server.proxy).", route.path);
-    let allowed = match route.handler {
-        Handler::Graphql => "GET, HEAD, POST",
-        _ if route.is_get_only() => "GET, HEAD",
-        _ => "POST",
-    };
     Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message)
-        .with_header(header::ALLOW, HeaderValue::from_static(allowed))
+        .with_header(header::ALLOW, HeaderValue::from_static(route.methods()))
         .into_response(ResponseMediaType::Json, context.request_id)
 }
 

@@ -107,9 +107,13 @@ fn quality(headers: &HeaderMap, name: &str) -> u16 {
     any
 }
 
+/// A response extension that marks a body which must not be buffered.
+#[derive(Clone)]
+pub struct Streamed;
+
 /// Compresses a fully buffered response.
 pub async fn encoded(encoding: Encoding, mut response: Response) -> Response {
-    if encoding == Encoding::Plain {
+    if encoding == Encoding::Plain || response.extensions().get::<Streamed>().is_some() {
         return response;
     }
     let plain = response.take_body().into_bytes().await.expect("what is in memory can be read");

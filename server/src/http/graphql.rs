@@ -3,23 +3,15 @@
 //! Invariant: every response carries its request id and the version that it read or committed.
 
 use super::accept::{self, ResponseMediaType};
-use super::admission::may_mutate;
 use super::body::{self, BodyError};
 use super::context::RequestContext;
-use super::guard;
 use super::operation::Operation;
 use super::response::{self, Refusal, TIMING, VERSION};
 use super::service::HttpService;
+use super::{execution, stream};
 use crate::auth::Caller;
-use crate::query_stats::Execution;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
-use std::borrow::Cow;
-use std::pin::pin;
-use std::time::Duration;
-use tokio::time::Instant;
-use tracing::Instrument;
-use vivarium_schema::database::Quotas;
 use vivarium_schema::{Code, Explain};
 use vivarium_storage::Version;
 
@@ -37,24 +29,29 @@ pub async fn handle(
     mut request: Request,
     media: Option<ResponseMediaType>,
 ) -> Result<Response, Refusal> {
-    let media = media.ok_or_else(not_acceptable)?;
-    if media == ResponseMediaType::Html && is_get(&request) && request.uri().query().is_none() {
+    if media.is_none() && accept::stream_format(accept::header_of(&request).as_deref()).is_none() {
+        return Err(not_acceptable());
+    }
+    if media == Some(ResponseMediaType::Html) && is_get(&request) && request.uri().query().is_none() {
         return Ok(super::playground::home(context.service.nonce()));
     }
+    let operation = decode(context.service, &mut request).await?;
+    let Some(media) = media.filter(|_| !operation.is_subscription()) else {
+        return Box::pin(stream::handle(context, caller, &request, operation)).await;
+    };
     let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
-    execute(context, caller, decode(context.service, &mut request).await?, media).await
+    let answer = execution::execute(context, caller, operation).await?;
+    let reservation = context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
+    let mut response = into_response(answer, is_get(&request), media, context.request_id);
+    if let Some(reservation) = reservation {
+        response.extensions_mut().insert(reservation);
+    }
+    Ok(response)
 }
 
 /// The media type that `Accept` prefers; `None` if it allows none of ours.
 pub fn media_type(request: &Request) -> Option<ResponseMediaType> {
-    accept::negotiate(accept_of(request).as_deref())
-}
-
-/// Joins repeated `Accept` headers into one list.
-fn accept_of(request: &Request) -> Option<Cow<'_, str>> {
-    let mut lines = request.headers().get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    let first = Cow::Borrowed(lines.next()?.trim());
-    Some(lines.fold(first, |all, line| Cow::Owned(format!("{all}, {line}"))))
+    accept::negotiate(accept::header_of(request).as_deref())
 }
 
 /// HEAD is handled as GET; the HTTP library omits the body.
@@ -66,7 +63,8 @@ fn not_acceptable() -> Refusal {
     Refusal::new(
         StatusCode::NOT_ACCEPTABLE,
         Code::BadUserInput,
-        "Answers are application/graphql-response+json or application/json, and Accept allows neither.",
+        "Accept must allow application/graphql-response+json, application/json, text/event-stream or \
+         application/x-ndjson.",
     )
 }
 
@@ -89,17 +87,11 @@ async fn decode(service: &HttpService, request: &mut Request) -> Result<vivarium
         }
     };
     Ok(vivarium_schema::Request {
-        query: operation.query,
-        operation_name: operation.operation_name,
-        variables: operation.variables,
         read_only: is_get(request),
-        timeout: None,
-        cost_max: None,
         at_least: prefer_version(request.headers())?,
         idempotency_key: idempotency_key(request.headers())?,
-        request_id: String::new(),
-        want_version: operation.want_version,
         explain: explain(request.headers())?,
+        ..operation.into()
     })
 }
 
@@ -177,7 +169,7 @@ fn explain(headers: &HeaderMap) -> Result<Option<Explain>, Refusal> {
     }
 }
 
-fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
+pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
     let Some(value) = headers.get(&IDEMPOTENCY_KEY) else { return Ok(None) };
     match value.to_str() {
         Ok(key) if (1..=IDEMPOTENCY_KEY_BYTES_MAX).contains(&key.len()) => Ok(Some(key.to_owned())),
@@ -186,99 +178,6 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
             Code::BadUserInput,
             format!("Idempotency-Key must have 1 to {IDEMPOTENCY_KEY_BYTES_MAX} visible ASCII characters."),
         )),
-    }
-}
-
-/// The duration and cost that a caller's operation may have.
-fn bounds(service: &HttpService, caller: &Caller, quotas: Quotas) -> (Duration, Option<u64>) {
-    let options = service.options();
-    let public = |limit: u64| (limit > 0 && guard::is_public(caller)).then_some(limit);
-    let timeout = public(options.rate_limits.public_timeout_ms).map_or(Duration::MAX, Duration::from_millis);
-    let costs = [public(options.rate_limits.public_cost_max), quotas.cost];
-    (timeout.min(options.operation_max), costs.into_iter().flatten().min())
-}
-
-async fn execute(
-    context: &RequestContext<'_>,
-    caller: &Caller,
-    mut request: vivarium_schema::Request,
-    media: ResponseMediaType,
-) -> Result<Response, Refusal> {
-    let (service, request_id, session) = (context.service, context.request_id, &caller.session);
-    let (database, admission) = (service.database(caller)?, service.admission());
-    let quotas = database.quotas();
-    let (timeout, cost_max) = bounds(service, caller, quotas);
-    (request.timeout, request.cost_max) = (Some(timeout), cost_max);
-    let quota = quotas.concurrent_operations.map(|slots| admission.database_lane(database.id(), slots));
-    let _within_quota = match &quota {
-        Some(lane) => Some(lane.enter_within(timeout).await?),
-        None => None,
-    };
-    let slot = if guard::is_public(caller) { admission.admit_public().await? } else { admission.admit().await? };
-    request_id.clone_into(&mut request.request_id);
-    let by_get = request.read_only;
-
-    let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
-    let began = Instant::now();
-    let answer = if by_get || !may_mutate(&request.query) {
-        let deadline = began + timeout;
-        let start = || {
-            let timeout = Some(deadline.saturating_duration_since(Instant::now()));
-            database.execute(vivarium_schema::Request { timeout, ..request.clone() }, session)
-        };
-        pin!(admission.run_query(slot, deadline, start)).instrument(span.clone()).await?
-    } else {
-        // A mutation keeps its slot: cancelling it could leave its outcome unknown.
-        let variables = request.variables.take();
-        database
-            .execute(vivarium_schema::Request { variables, ..request.clone() }, session)
-            .instrument(span.clone())
-            .await
-    };
-    let elapsed = began.elapsed();
-    service.counters().answered(answer.mutation, elapsed, &answer.errors);
-    if answer.errors.iter().any(|code| matches!(code, Code::Forbidden | Code::Unauthenticated)) {
-        guard::audit_refusal(context, caller);
-    }
-    // Explained operations stay out of the statistics: `plan` does not execute, and `analyze` is slower.
-    if request.explain.is_none() && is_operation(&answer) {
-        let (mutation, failed) = (answer.mutation, !answer.errors.is_empty());
-        let answer_bytes = answer.body.len();
-        service.operations().record(&Execution {
-            database: database.id(),
-            document: &request.query,
-            name: request.operation_name.as_deref(),
-            mutation,
-            failed,
-            elapsed,
-            answer_bytes,
-        });
-    }
-    span.in_scope(|| report(service, &answer, elapsed));
-    let reservation = service.response_memory().reserve(answer.body.len(), answer.mutation)?;
-    let mut response = into_response(answer, by_get, media, request_id);
-    if let Some(reservation) = reservation {
-        response.extensions_mut().insert(reservation);
-    }
-    Ok(response)
-}
-
-/// Whether the document was valid. Invalid documents are unbounded in variety and stay out of the statistics.
-fn is_operation(answer: &vivarium_schema::Response) -> bool {
-    use Code::{GraphqlParseFailed, GraphqlValidationFailed, OperationResolutionFailure, Unauthenticated};
-    !matches!(
-        answer.refused,
-        Some(GraphqlParseFailed | GraphqlValidationFailed | OperationResolutionFailure | Unauthenticated)
-    )
-}
-
-fn report(service: &HttpService, answer: &vivarium_schema::Response, elapsed: Duration) {
-    let duration_ms = elapsed.as_secs_f64() * 1e3;
-    let code = answer.errors.first();
-    if elapsed >= Duration::from_millis(service.options().http.slow_ms) {
-        tracing::warn!(duration_ms, ?code, mutation = answer.mutation, "slow request");
-    } else {
-        tracing::debug!(duration_ms, ?code, mutation = answer.mutation, bytes = answer.body.len(), "request answered");
     }
 }
 

@@ -4,6 +4,7 @@
 
 use super::context::{Limit, RequestContext};
 use super::credential::{self, Credential};
+use super::occupancy::{Holder, HolderSlot};
 use super::response::Refusal;
 use super::route::Handler;
 use crate::auth::jwt::{Rejection, Verifier};
@@ -161,7 +162,7 @@ async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &s
 
 /// Spares local operations on an open database a transaction. For an operation, the guard's principal only selects limits.
 fn is_keyless_operation(context: &RequestContext<'_>, session: &Session) -> bool {
-    context.route.handler == Handler::Graphql
+    matches!(context.route.handler, Handler::Graphql | Handler::Kv)
         && context.origin == Origin::Local
         && !session.is_revocable()
         && context.is_open()
@@ -209,9 +210,11 @@ fn missing_credential(privilege: Privilege) -> Refusal {
     )
 }
 
+/// Counts a request against the rate limits.
+///
 /// The caller's own limit comes first, so that its refused requests do not use up the database's quota.
 /// Public callers have a bucket of their own, so that they cannot lock out keys and users.
-fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<(), Refusal> {
+pub fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<(), Refusal> {
     if is_public(caller) {
         context.charge(Limit::Public)?;
     } else if caller.principal.roles.contains(USER) {
@@ -224,6 +227,35 @@ fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) ->
         }
         None => Ok(()),
     }
+}
+
+/// Counts a socket or a subscription against its caller's limits, until the slots are dropped.
+///
+/// # Errors
+/// 429 at a limit.
+pub fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<Vec<HolderSlot>, Refusal> {
+    let limits = &context.service.options().rate_limits;
+    let hold = |holder, limit, setting: &str| {
+        context.service.occupancy().hold(holder, limit).ok_or_else(|| {
+            context.audit("rate-limited", setting);
+            let message =
+                format!("{limit} sockets and subscriptions are open (rate_limits.{setting}). Close one first.");
+            Refusal::of(Code::RateLimited, message)
+        })
+    };
+    Ok(if context.is_unlimited() {
+        Vec::new()
+    } else if is_public(caller) {
+        vec![
+            hold(Holder::Address(context.address), limits.address_subscriptions_max, "address_subscriptions_max")?,
+            hold(Holder::Public, limits.public_subscriptions_max, "public_subscriptions_max")?,
+        ]
+    } else if caller.principal.roles.contains(USER) {
+        let user = Holder::User(database.id(), caller.principal.name.clone());
+        vec![hold(user, limits.user_subscriptions_max, "user_subscriptions_max")?]
+    } else {
+        Vec::new()
+    })
 }
 
 fn view_as(context: &RequestContext<'_>, request: &Request, mut caller: Caller) -> Result<Caller, Refusal> {

@@ -15,11 +15,14 @@ mod credential;
 mod dispatch;
 mod drain;
 mod encoding;
+mod execution;
 mod graphql;
 mod guard;
 mod health;
 mod host;
+mod kv;
 mod listener;
+mod occupancy;
 mod operation;
 mod playground;
 mod request_id;
@@ -28,7 +31,9 @@ mod response_memory;
 mod route;
 mod schema;
 mod service;
+mod stream;
 mod tls;
+mod websocket;
 
 pub use connection::{BindError, bind};
 pub use listener::Listener;
@@ -36,7 +41,7 @@ pub use service::{HttpService, ServiceOptions};
 pub use tls::Tls;
 
 use std::future::Future;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Concurrent HTTP/2 streams per connection; without it the connection limit would not bound requests.
 const STREAMS_MAX: u32 = 100;
@@ -52,12 +57,16 @@ pub async fn serve(
     drain_max: Duration,
 ) -> std::io::Result<()> {
     let (connections, open) = listener.into_acceptor(&service);
+    let mut stopped_at = Instant::now();
     let stop = async {
         stop.await;
+        stopped_at = Instant::now();
         drop(open);
     };
     let server = poem::Server::new_with_acceptor(connections).http2_max_concurrent_streams(STREAMS_MAX);
     let served = server.run_with_graceful_shutdown(service.clone(), stop, Some(drain_max)).await;
+    // poem does not wait for upgraded connections.
+    let _ = tokio::time::timeout(drain_max.saturating_sub(stopped_at.elapsed()), service.occupancy().drained()).await;
     service.attempts().flush();
     served
 }

@@ -100,6 +100,12 @@ impl Operation {
     }
 }
 
+impl From<Operation> for vivarium_schema::Request {
+    fn from(Operation { query, operation_name, variables, want_version }: Operation) -> Self {
+        Self { query, operation_name, variables, want_version, ..Self::default() }
+    }
+}
+
 fn wrong(message: impl Into<Cow<'static, str>>) -> Refusal {
     Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
 }

@@ -73,18 +73,28 @@ impl Refusal {
         self
     }
 
-    /// The refusal as an answer in GraphQL's form.
-    pub fn into_response(self, media: ResponseMediaType, request_id: &str) -> Response {
-        let retryable = self.is_outage() || self.code == Code::RateLimited;
+    /// Ends a stream at shutdown.
+    pub fn stopping() -> Refusal {
+        Refusal::of(Code::Unavailable, "This node is stopping. Subscribe again, at any node.")
+    }
+
+    /// The refusal as the JSON of a GraphQL response.
+    pub fn body(&self, request_id: &str) -> Vec<u8> {
+        // A write with an unknown outcome is safe to repeat only with an idempotency key.
+        let retryable = (self.is_outage() || self.code == Code::RateLimited) && !self.extra.contains_key("outcome");
         let body = RefusalBody {
             errors: [RefusalError {
                 message: &self.message,
                 extensions: RefusalExtensions { code: self.code, retryable, request_id, extra: &self.extra },
             }],
         };
-        let body = serde_json::to_vec(&body).expect("strings and a bool always have a JSON form");
+        serde_json::to_vec(&body).expect("strings and a bool always have a JSON form")
+    }
+
+    /// The refusal as an answer in GraphQL's form.
+    pub fn into_response(self, media: ResponseMediaType, request_id: &str) -> Response {
         let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
-        let mut response = respond(self.status, media, body, request_id);
+        let mut response = respond(self.status, media, self.body(request_id), request_id);
         if let Some((name, value)) = self.header.map(|header| *header) {
             response.headers_mut().insert(name, value);
         }

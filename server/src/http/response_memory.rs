@@ -13,6 +13,8 @@ use vivarium_schema::Code;
 
 /// Smaller responses are not counted: the connection limit bounds their total.
 const COUNTED_BYTES_MIN: usize = 64 << 10;
+/// The same for messages of subscriptions, of which there are many more than connections.
+const COUNTED_MESSAGE_BYTES_MIN: usize = 4 << 10;
 /// `Retry-After` when the budget is exhausted: a local client reads a response in this time.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -50,15 +52,23 @@ impl ResponseMemory {
     /// # Errors
     /// 503 when the budget is exhausted.
     pub fn reserve(&self, bytes: usize, mutation: bool) -> Result<Option<SharedReservation>, Refusal> {
-        if bytes < COUNTED_BYTES_MIN {
-            return Ok(None);
-        }
+        (bytes >= COUNTED_BYTES_MIN)
+            .then(|| self.take(bytes, if mutation { u64::MAX } else { self.bytes_max }))
+            .transpose()
+    }
+
+    /// As [`ResponseMemory::reserve`], for a message of a subscription.
+    pub fn reserve_message(&self, bytes: usize) -> Result<Option<SharedReservation>, Refusal> {
+        (bytes >= COUNTED_MESSAGE_BYTES_MIN).then(|| self.take(bytes, self.bytes_max)).transpose()
+    }
+
+    fn take(&self, bytes: usize, total_max: u64) -> Result<SharedReservation, Refusal> {
         let bytes = bytes as u64;
         let before = self.taken.fetch_add(bytes, Ordering::Relaxed);
         let part = Reservation { taken: Arc::clone(&self.taken), bytes };
         // A single response always passes: limits.answer_bytes_max bounds it.
-        if before == 0 || mutation || before + bytes <= self.bytes_max {
-            return Ok(Some(SharedReservation(Arc::new(part))));
+        if before == 0 || before + bytes <= total_max {
+            return Ok(SharedReservation(Arc::new(part)));
         }
         let message = "Answers that other clients have not taken yet fill the server's memory for them. Try again later, or ask \
                        for less at once.";
@@ -79,11 +89,19 @@ impl AsRef<[u8]> for ReservedBody {
     }
 }
 
+/// Bytes that keep their reservation until they are dropped.
+pub fn hold(bytes: impl Into<Bytes>, reservation: Option<SharedReservation>) -> Bytes {
+    match reservation {
+        Some(reservation) => Bytes::from_owner(ReservedBody { bytes: bytes.into(), _reservation: reservation }),
+        None => bytes.into(),
+    }
+}
+
 /// Attaches the reservation to the body's bytes, so that it is released once the connection has written them.
 pub async fn attach(mut response: Response) -> Response {
     if let Some(reservation) = response.extensions_mut().remove::<SharedReservation>() {
         let bytes = response.take_body().into_bytes().await.expect("what is in memory can be read");
-        response.set_body(Body::from(Bytes::from_owner(ReservedBody { bytes, _reservation: reservation })));
+        response.set_body(Body::from(hold(bytes, Some(reservation))));
     }
     response
 }

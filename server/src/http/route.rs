@@ -6,8 +6,12 @@ use crate::auth::Privilege;
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_storage::runtime::mutant;
 
-const ROUTES: [(&str, Privilege, Handler); 17] = [
+/// The only route with a path below it.
+const KV: &str = "/kv";
+
+const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/graphql", Privilege::Any, Handler::Graphql),
+    (KV, Privilege::Any, Handler::Kv),
     ("/schema.graphql", Privilege::Any, Handler::Schema),
     ("/auth/session", Privilege::Any, Handler::Session),
     ("/auth/sign-up", Privilege::Any, Handler::Account(Action::SignUp)),
@@ -24,6 +28,7 @@ const ROUTES: [(&str, Privilege, Handler); 17] = [
     ("/admin/import/read", Privilege::Admin, Handler::ImportPreview),
     ("/admin/export", Privilege::Admin, Handler::Export),
     ("/admin/backup", Privilege::Admin, Handler::Backup),
+    ("/admin/backup/log", Privilege::Admin, Handler::BackupLog),
     ("/metrics", Privilege::Monitor, Handler::Metrics),
 ];
 
@@ -40,6 +45,7 @@ pub struct Route {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Handler {
     Graphql,
+    Kv,
     Schema,
     Session,
     Account(Action),
@@ -49,6 +55,7 @@ pub enum Handler {
     ImportPreview,
     Export,
     Backup,
+    BackupLog,
     Metrics,
 }
 
@@ -67,14 +74,27 @@ pub enum Action {
 impl Route {
     /// The route of a path, and the name of the database that the path selects.
     pub fn find(path: &str) -> Option<(Route, &str)> {
-        let (database, below) = match path.strip_prefix("/db/") {
-            Some(rest) => rest.split_at(rest.find('/')?),
-            None => (MAIN_NAME, path),
-        };
+        let (database, below) = split_database(path)?;
+        let below = if below.strip_prefix(KV).is_some_and(|rest| rest.starts_with('/')) { KV } else { below };
         let &(known, privilege, handler) = ROUTES.iter().find(|(known, ..)| *known == below)?;
         let privilege = if handler == Handler::Export && mutant("acc-31") { Privilege::Any } else { privilege };
         // Metrics describe the node, not a database.
         (handler != Handler::Metrics || path == known).then_some((Route { path: known, privilege, handler }, database))
+    }
+
+    /// What follows `/kv/` in a path of that route.
+    pub fn below_kv(path: &str) -> &str {
+        split_database(path).and_then(|(_, below)| below.strip_prefix(KV)?.strip_prefix('/')).unwrap_or_default()
+    }
+
+    /// For `Allow`.
+    pub fn methods(self) -> &'static str {
+        match self.handler {
+            Handler::Graphql => "GET, HEAD, POST",
+            Handler::Kv => "GET, HEAD, POST, PUT, DELETE",
+            _ if self.is_get_only() => "GET, HEAD",
+            _ => "POST",
+        }
     }
 
     /// Whether apps call it, so that CORS applies.
@@ -86,7 +106,12 @@ impl Route {
     pub fn is_get_only(self) -> bool {
         matches!(
             self.handler,
-            Handler::Schema | Handler::Session | Handler::Export | Handler::Backup | Handler::Metrics
+            Handler::Schema
+                | Handler::Session
+                | Handler::Export
+                | Handler::Backup
+                | Handler::BackupLog
+                | Handler::Metrics
         )
     }
 
@@ -97,6 +122,13 @@ impl Route {
 
     /// Whether `Vivarium-As` applies.
     pub fn takes_view_as(self) -> bool {
-        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Session)
+        matches!(self.handler, Handler::Graphql | Handler::Kv | Handler::Schema | Handler::Session)
+    }
+}
+
+fn split_database(path: &str) -> Option<(&str, &str)> {
+    match path.strip_prefix("/db/") {
+        Some(rest) => Some(rest.split_at(rest.find('/')?)),
+        None => Some((MAIN_NAME, path)),
     }
 }

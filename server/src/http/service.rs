@@ -3,6 +3,7 @@
 use super::admission::Admission;
 use super::connection::TimeoutExemptions;
 use super::cors::Cors;
+use super::occupancy::Occupancy;
 use super::request_id::RequestIds;
 use super::response::Refusal;
 use super::response_memory::ResponseMemory;
@@ -15,8 +16,8 @@ use crate::state::AppState;
 use poem::Response;
 use poem::http::{HeaderValue, StatusCode, header};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::sync::watch;
 use vivarium_schema::{Code, Database};
 
 /// How often repeated attempts are logged.
@@ -68,7 +69,8 @@ struct Inner {
     admission: Admission,
     response_memory: ResponseMemory,
     exemptions: Arc<TimeoutExemptions>,
-    stopping: AtomicBool,
+    occupancy: Occupancy,
+    stopping: watch::Sender<bool>,
     providers: Providers,
     passwords: PasswordPool,
     limiter: RateLimiter,
@@ -94,7 +96,8 @@ impl HttpService {
             admission: Admission::new(&options.http, limits),
             response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX)),
             exemptions: Arc::default(),
-            stopping: AtomicBool::new(false),
+            occupancy: Occupancy::new(options.http.connections_max),
+            stopping: watch::Sender::new(false),
             providers,
             passwords: PasswordPool::new(limits.hashes_max, limits.hashes_waiting_max),
             limiter: RateLimiter::default(),
@@ -104,9 +107,9 @@ impl HttpService {
         HttpService { inner: Arc::new(inner) }
     }
 
-    /// Makes `/health/ready` fail, so that load balancers drain this node.
+    /// Makes `/health/ready` fail, so that load balancers drain this node, and ends all subscriptions.
     pub fn stop(&self) {
-        self.inner.stopping.store(true, Ordering::Relaxed);
+        self.inner.stopping.send_replace(true);
     }
 
     /// Logs repeated attempts and forgets the statistics of dropped databases, until it is dropped.
@@ -121,7 +124,14 @@ impl HttpService {
     }
 
     pub(super) fn is_stopping(&self) -> bool {
-        self.inner.stopping.load(Ordering::Relaxed)
+        *self.inner.stopping.borrow()
+    }
+    /// Resolves when the server begins to stop.
+    pub(super) async fn stopping(&self) {
+        self.inner.stopping.subscribe().wait_for(|stopping| *stopping).await.expect("the service owns the sender");
+    }
+    pub(super) fn occupancy(&self) -> &Occupancy {
+        &self.inner.occupancy
     }
     /// The node and its databases.
     pub fn state(&self) -> &AppState {

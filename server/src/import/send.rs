@@ -25,8 +25,8 @@ const PAYLOAD_TOO_LARGE: u16 = 413;
 pub enum Destination {
     /// Over HTTP.
     Server(Client),
-    /// In process, on this runtime.
-    InProcess(Database, Handle),
+    /// In process, on this runtime, while the session is valid.
+    InProcess(Database, vivarium_schema::Session, Handle),
 }
 
 /// Sends batches of one collection.
@@ -113,7 +113,11 @@ impl Sender<'_> {
     pub fn send(&self, rows: &[BatchRow], stage: Stage) -> Result<BatchResult, SendError> {
         let client = match self.destination {
             Destination::Server(client) => client,
-            Destination::InProcess(database, tasks) => return self.write(database, tasks, rows, stage),
+            Destination::InProcess(database, session, tasks) => {
+                let checked = tasks.block_on(database.recheck_admin(session));
+                checked.map_err(|failure| SendError::Fatal(Failure::new(Exit::Refused, failure.message)))?;
+                return self.write(database, tasks, rows, stage);
+            }
         };
         let body = self.body(rows, stage);
         let mut wait = WAIT_FIRST;

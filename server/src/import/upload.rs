@@ -13,7 +13,7 @@ use std::io::Cursor;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use vivarium_schema::{Catalog, Database};
+use vivarium_schema::{Catalog, Database, Session};
 use vivarium_storage::runtime;
 
 /// The result of importing a file.
@@ -51,6 +51,7 @@ pub struct Reject {
 pub async fn upload(
     file: Bytes,
     database: Database,
+    session: Session,
     catalog: Arc<Catalog>,
     params: ImportParams,
 ) -> Result<UploadSummary, String> {
@@ -63,7 +64,7 @@ pub async fn upload(
         reader: Box::new(Cursor::new(file)),
     };
     let job = Job { collection, source, rejects: Some(Rejects::Memory(Vec::new())) };
-    let destination = Destination::InProcess(database, Handle::current());
+    let destination = Destination::InProcess(database, session, Handle::current());
     let (done, answer) = oneshot::channel();
     // Parsing and waiting for commits both block. If the client disconnects, the thread is not awaited; imported rows
     // stay.

@@ -3,19 +3,26 @@
 use super::{Exit, Failure};
 use serde::Serialize;
 use std::io::{self, IsTerminal, Write};
+use std::ops::ControlFlow;
 
 /// Writes to standard output, adding a final newline if it is missing.
 ///
 /// # Errors
 /// A failure when standard output cannot be written (a full disk); a reader that went away is no failure.
 pub fn data(text: &str) -> Result<(), Failure> {
+    stream(text).map(drop)
+}
+
+/// As [`data`], for output without an end: `Break` means that the reader went away.
+pub fn stream(text: &str) -> Result<ControlFlow<()>, Failure> {
     let mut out = io::stdout().lock();
     let end = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
     match write!(out, "{text}{end}").and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(Failure::new(Exit::File, format!("Cannot write to standard output: {error}.")))
         }
-        _ => Ok(()),
+        Err(_) => Ok(ControlFlow::Break(())),
+        Ok(()) => Ok(ControlFlow::Continue(())),
     }
 }
 

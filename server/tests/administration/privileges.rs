@@ -27,6 +27,8 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "audit { hash }",
             "verifyAudit { rows }",
             "database { name }",
+            "expiry { deleted }",
+            "confirmClock",
             "applySchema(sdl: '{') { __typename }",
             "createKey(name: 'new', roles: ['reader']) { first }",
             "rotateKey(name: 'x') { first }",

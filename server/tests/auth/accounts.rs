@@ -124,6 +124,7 @@ fn only_admins_view_as_another_caller() {
     );
     assert!(app.await_log("view-as").contains("admin as user=ada"));
     refused(&view(Some(&app.admin), "role=public"), 200, "GRAPHQL_VALIDATION_FAILED");
+    assert!(refused(&view(Some(&app.admin), "role=user,typo"), 200, "BAD_USER_INPUT").contains("typo"));
     for malformed in ["admin", "role=", "user=%4", "user=%ff"] {
         refused(&view(Some(&app.admin), malformed), 400, "BAD_USER_INPUT");
     }

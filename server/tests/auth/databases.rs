@@ -65,3 +65,20 @@ fn anonymous_requests_leave_the_quota_of_other_callers() {
     assert!((0..20).any(|_| app.post("/graphql", None, &query("{ __typename }")).status == 429));
     data(&app.post("/graphql", Some(&app.admin), &query("{ __typename }")));
 }
+
+#[test]
+fn concurrent_changes_of_different_quotas_are_all_kept() {
+    let app = &App::start("");
+    let names = ["bytes", "requestsPerSecond", "concurrency", "cost"];
+    for value in 1_000_000..1_000_005 {
+        std::thread::scope(|scope| {
+            for name in names {
+                let change =
+                    format!(r#"mutation {{ setQuotas(name: "main", quotas: {{ {name}: {value} }}) {{ name }} }}"#);
+                scope.spawn(move || app.administer("", &change));
+            }
+        });
+        let quotas = app.administer("", &format!("{{ database {{ quotas {{ {} }} }} }}", names.join(" "))).to_string();
+        assert_eq!(quotas.matches(&value.to_string()).count(), names.len(), "{quotas}");
+    }
+}

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use tokio_tungstenite::tungstenite::{self, ClientRequestBuilder};
 
 type Stream = StreamOwned<ClientConnection, TcpStream>;
 
@@ -82,4 +83,22 @@ fn a_stalled_handshake_is_closed_and_blocks_no_other() {
     stalled.write_all(&[0x16, 3, 1]).unwrap();
     assert_eq!(get(connect(&app, &roots, "http/1.1").unwrap(), "/health/ready"), 200);
     assert_eq!(stalled.read(&mut [0]).unwrap(), 0);
+}
+
+#[test]
+fn websockets_are_served() {
+    let (app, roots) = start("");
+    let request =
+        ClientRequestBuilder::new("wss://localhost/graphql".parse().unwrap()).with_sub_protocol("graphql-transport-ws");
+    let (mut socket, _) = tungstenite::client(request, connect(&app, &roots, "http/1.1").unwrap()).unwrap();
+    for (message, answer) in [
+        (r#"{"type":"connection_init"}"#, "connection_ack"),
+        (
+            r#"{"type":"subscribe","id":"1","payload":{"query":"subscription { notices { totalCount } }"}}"#,
+            r#""totalCount":0"#,
+        ),
+    ] {
+        socket.send(message.into()).unwrap();
+        assert!(socket.read().unwrap().to_text().unwrap().contains(answer));
+    }
 }

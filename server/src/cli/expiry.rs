@@ -1,0 +1,78 @@
+//! `vivarium expiry`: shows whether expired data is being deleted, and resumes that after a clock jump.
+
+use super::schema::instant;
+use super::server_args::ServerArgs;
+use crate::terminal::{Failure, output};
+use clap::Subcommand;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+const STATUS: &str = "{ expiry { clockJump { fromMicros toMicros } hasBacklog deleted } }";
+
+/// Inspect and resume the deletion of expired data.
+#[derive(Subcommand)]
+pub enum Expiry {
+    /// Show whether expired data is being deleted
+    Status {
+        #[command(flatten)]
+        server: ServerArgs,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Confirm that the clock is right after a jump; everything that has expired by it is then deleted
+    ConfirmClock(ServerArgs),
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    clock_jump: Option<ClockJump>,
+    has_backlog: bool,
+    deleted: String,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ClockJump {
+    from_micros: String,
+    to_micros: String,
+}
+
+impl Expiry {
+    /// Runs the subcommand.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses.
+    pub fn run(self) -> Result<(), Failure> {
+        match self {
+            Expiry::Status { server, json } => {
+                let status: Status = server.client()?.admin_field(STATUS, &json!({}))?;
+                if json { output::json(&status) } else { output::data(&status.describe()) }
+            }
+            Expiry::ConfirmClock(server) => {
+                output::print_info(match server.client()?.admin_field("mutation { confirmClock }", &json!({}))? {
+                    true => "Confirmed the clock. Expired data is being deleted again.",
+                    false => "There is no clock jump to confirm.",
+                });
+                Ok(())
+            }
+        }
+    }
+}
+
+impl Status {
+    fn describe(&self) -> String {
+        let state = match &self.clock_jump {
+            Some(jump) => format!(
+                "Deletion is paused: the clock jumped from {} to {}.\nIf the new time is right, run `vivarium expiry \
+                 confirm-clock`. Otherwise correct the clock.",
+                instant(&jump.from_micros),
+                instant(&jump.to_micros)
+            ),
+            None if self.has_backlog => "Deletion is catching up. Expired data is already hidden.".to_owned(),
+            None => "Deletion is up to date.".to_owned(),
+        };
+        format!("{state}\nDeleted by this node since its start: {}", self.deleted)
+    }
+}

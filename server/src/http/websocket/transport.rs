@@ -1,0 +1,168 @@
+//! WebSocket framing, pings and the closing handshake. The only file that uses tungstenite.
+//!
+//! Invariant: a client that stops reading or answering is dropped within three ping intervals.
+
+use super::protocol::{Close, CloseCode};
+use crate::config::HttpSettings;
+use bytes::Bytes;
+use futures_util::{SinkExt, StreamExt};
+use poem::Upgraded;
+use std::future::poll_fn;
+use std::mem::{replace, take};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::io::AsyncWriteExt;
+use tokio::time::{Instant, Interval, MissedTickBehavior};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::error::ProtocolError;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+pub use tokio_tungstenite::tungstenite::handshake::derive_accept_key as accept_key;
+
+const READ_BUFFER_BYTES: usize = 4 << 10;
+/// Larger messages are fragmented, because the library's write buffer never shrinks.
+const FRAGMENT_BYTES_MAX: usize = 16 << 10;
+const UNANSWERED_PINGS_MAX: u8 = 2;
+/// How long the client may take to confirm a close.
+const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// A WebSocket that sends one message at a time, and reads meanwhile.
+pub struct Transport {
+    socket: WebSocketStream<Upgraded>,
+    /// The rest of the message that is being sent, and the opcode of its next fragment.
+    unsent: Option<(Bytes, Data)>,
+    /// The last write found the connection's buffers full.
+    is_blocked: bool,
+    pings: Interval,
+    is_ping_due: bool,
+    unanswered_pings: u8,
+}
+
+impl Transport {
+    pub async fn new(connection: Upgraded, settings: &HttpSettings) -> Transport {
+        let config = WebSocketConfig::default()
+            .read_buffer_size(READ_BUFFER_BYTES)
+            .write_buffer_size(0)
+            // Bounds the pongs for a client that pings without reading.
+            .max_write_buffer_size(2 * FRAGMENT_BYTES_MAX)
+            .max_frame_size(Some(settings.body_bytes_max))
+            .max_message_size(Some(settings.body_bytes_max));
+        let socket = WebSocketStream::from_raw_socket(connection, Role::Server, Some(config)).await;
+        let mut pings = tokio::time::interval_at(Instant::now() + settings.ping_interval(), settings.ping_interval());
+        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Transport { socket, unsent: None, is_blocked: false, pings, is_ping_due: false, unanswered_pings: 0 }
+    }
+
+    /// Whether the connection has taken the last message.
+    pub fn is_idle(&self) -> bool {
+        self.unsent.is_none()
+    }
+
+    /// Sets the text that [`Transport::exchange`] and [`Transport::flush`] write.
+    pub fn send(&mut self, text: Bytes) {
+        assert!(self.is_idle(), "one message is sent at a time");
+        self.unsent = Some((text, Data::Text));
+    }
+
+    /// Writes and reads until a message arrives, or the outgoing one is written (`None`). Cancel-safe.
+    pub async fn exchange(&mut self) -> Result<Option<Bytes>, Close> {
+        let was_idle = self.is_idle();
+        poll_fn(|context| {
+            // A blocked write must not hold up reading.
+            let _ = self.poll_write(context)?;
+            match self.poll_read(context) {
+                Poll::Pending if self.is_idle() && !was_idle => Poll::Ready(Ok(None)),
+                read => read.map_ok(Some),
+            }
+        })
+        .await
+    }
+
+    /// Writes the outgoing message without reading. Cancel-safe.
+    pub async fn flush(&mut self) -> Result<(), Close> {
+        poll_fn(|context| self.poll_write(context)).await
+    }
+
+    /// Closes the socket, in bounded time.
+    pub async fn close(mut self, Close { code, reason }: Close) {
+        if code == CloseCode::Abnormal {
+            return;
+        }
+        let handshake = async {
+            if code != CloseCode::Normal {
+                self.socket.close(Some(CloseFrame { code: (code as u16).into(), reason: reason.into() })).await.ok()?;
+            }
+            while let Some(Ok(_)) = self.socket.next().await {}
+            // Closing with unread bytes would reset the connection before the client sees the code.
+            self.socket.get_mut().shutdown().await.ok()?;
+            tokio::io::copy(self.socket.get_mut(), &mut tokio::io::sink()).await.ok()
+        };
+        let _ = tokio::time::timeout(CLOSE_WAIT_MAX, handshake).await;
+    }
+
+    fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Close>> {
+        while self.pings.poll_tick(context).is_ready() {
+            if self.unanswered_pings == UNANSWERED_PINGS_MAX {
+                return Poll::Ready(Err(broken()));
+            }
+            self.unanswered_pings += 1;
+            self.is_ping_due = true;
+        }
+        loop {
+            let flushed = self.socket.poll_flush_unpin(context).map_err(|_| broken())?;
+            let was_blocked = replace(&mut self.is_blocked, flushed.is_pending());
+            ready!(flushed);
+            // The client reads, although a ping may be far back in its buffers.
+            if was_blocked {
+                self.unanswered_pings = 0;
+            }
+            let Some(frame) = self.next_frame() else { return Poll::Ready(Ok(())) };
+            self.socket.start_send_unpin(frame).map_err(|_| broken())?;
+        }
+    }
+
+    fn next_frame(&mut self) -> Option<Message> {
+        if take(&mut self.is_ping_due) {
+            return Some(Message::Ping(Bytes::new()));
+        }
+        let (mut rest, opcode) = self.unsent.take().filter(|(rest, _)| !rest.is_empty())?;
+        let fragment = rest.split_to(rest.len().min(FRAGMENT_BYTES_MAX));
+        let frame = Frame::message(fragment, OpCode::Data(opcode), rest.is_empty());
+        self.unsent = Some((rest, Data::Continue));
+        Some(Message::Frame(frame))
+    }
+
+    fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<Result<Bytes, Close>> {
+        let close = loop {
+            match ready!(self.socket.poll_next_unpin(context)) {
+                Some(Ok(message @ (Message::Text(_) | Message::Binary(_)))) => {
+                    return Poll::Ready(Ok(message.into_data()));
+                }
+                // Unsolicited pongs do not excuse a client that does not read.
+                Some(Ok(Message::Pong(_))) if !self.is_ping_due => self.unanswered_pings = 0,
+                Some(Ok(Message::Close(_))) => break Close::new(CloseCode::Normal, ""),
+                Some(Ok(_)) => {}
+                Some(Err(Error::Capacity(_))) => {
+                    break Close::new(
+                        CloseCode::MessageTooBig,
+                        "The message exceeds http.body_bytes_max. Send less at once.",
+                    );
+                }
+                None | Some(Err(Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) => {
+                    break broken();
+                }
+                Some(Err(_)) => {
+                    break Close::new(CloseCode::BadRequest, "The frame is malformed, or its text is not UTF-8.");
+                }
+            }
+        };
+        Poll::Ready(Err(close))
+    }
+}
+
+fn broken() -> Close {
+    Close::new(CloseCode::Abnormal, "")
+}
