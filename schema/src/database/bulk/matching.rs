@@ -89,18 +89,15 @@ impl<'a> BatchImport<'a> {
             let keys = wanted.iter().filter(|(of, _)| *of == space).map(|(_, key)| key.clone()).collect();
             there.extend(self.cells(space, keys).await?.into_iter().map(|(key, cell)| ((space as u8, key), cell)));
         }
-        let mut found: Vec<Option<Found>> = Vec::with_capacity(rows.len());
+        let mut named: Vec<Vec<DocumentId>> = Vec::with_capacity(rows.len());
         let mut made: Vec<Vec<DocumentId>> = Vec::with_capacity(rows.len());
         for row in rows {
-            let mut one = None;
+            let mut ids = Vec::new();
             for name in &row.names {
                 let Some((space, key)) = name.cell(self.database, self.collection) else { continue };
-                if let Some(id) = name.found(there.get(&(space as u8, key)))? {
-                    one = Some(Found { id, by_source: false, begun: false });
-                    break;
-                }
+                ids.extend(name.found(there.get(&(space as u8, key)))?);
             }
-            found.push(one);
+            named.push(ids);
             let sources = row.sources.iter().filter_map(|key| there.get(&(Space::Meta as u8, key.clone())));
             made.push(sources.map(|cell| source::record(&cell.value)).collect::<Result<_, _>>()?);
         }
@@ -108,9 +105,15 @@ impl<'a> BatchImport<'a> {
         let database = (self.database, self.collection.id);
         let document = |id: &DocumentId| key::document(database.0, database.1, *id);
         let documents = self.cells(Space::Document, made.iter().flatten().map(document).collect()).await?;
-        for (one, made) in found.iter_mut().zip(made) {
-            let id = made.into_iter().find(|id| documents.contains_key(&document(id)));
-            *one = one.or(id.map(|id| Found { id, by_source: true, begun: false }));
+        // Nor is an expired one: creating its successor deletes it.
+        let candidates: Vec<DocumentId> = named.iter().chain(&made).flatten().copied().collect();
+        let expired = self.view().expired(database.1, &candidates).await?;
+        let mut found: Vec<Option<Found>> = Vec::with_capacity(rows.len());
+        for (named, made) in named.into_iter().zip(made) {
+            let named = named.into_iter().map(|id| Found { id, by_source: false, begun: false });
+            let made = made.into_iter().filter(|id| documents.contains_key(&document(id)));
+            let made = made.map(|id| Found { id, by_source: true, begun: false });
+            found.push(named.chain(made).find(|found| !expired.contains(&found.id)));
         }
         if self.collection.fields.iter().any(can_wait) {
             let mark = |found: &Found| source::begun_key(database.0, database.1, found.id);
@@ -155,7 +158,9 @@ impl<'a> BatchImport<'a> {
             let Ok(key) = key else { continue };
             let Some((space, cell)) = key.cell(self.database, collection) else { continue };
             let found = self.cells(space, vec![cell]).await?;
-            if let Some(id) = key.found(found.values().next())? {
+            if let Some(id) = key.found(found.values().next())?
+                && self.view().expired(collection.id, &[id]).await?.is_empty()
+            {
                 let mark = source::begun_key(self.database, collection.id, id);
                 let begun = !self.cells(Space::Meta, vec![mark]).await?.is_empty();
                 return Ok(Some(Found { id, by_source: false, begun }));

@@ -7,6 +7,7 @@ mod compare;
 mod matching;
 mod order;
 mod read;
+mod recheck;
 mod row;
 mod source;
 mod write;

@@ -1,18 +1,20 @@
 //! Every record of a collection as a line of JSON, at one version: hidden and read-only fields, references and links included.
+//! Expired records, and references and links to them, are left out as if their deletion had committed.
 //!
 //! Memory does not grow with the data: lines are written a part at a time, also those of a record with a million links.
 
 use super::order::in_import_order;
 use super::row::natural_key;
-use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys};
 use crate::database::{Database, read_catalog, response};
-use crate::view::relation_prefix;
+use crate::field_path::referenced_ids;
+use crate::view::{View, relation_prefix};
 use crate::{Abort, Code, Failure, GlobalId, scalar};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Transaction};
-use vivarium_storage::engine::{Bytes, Scan, catalog_key};
+use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key;
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
@@ -27,6 +29,8 @@ const LINKS_MAX: usize = 1_000;
 /// How long an export waits for the node to begin.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
+type Expired = BTreeSet<(CollectionId, DocumentId)>;
+
 /// How records are written.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BulkReadOptions {
@@ -40,6 +44,7 @@ pub struct BulkReadOptions {
 
 /// An export under way.
 pub struct BulkRead {
+    node: Node,
     database: DatabaseId,
     catalog: Arc<Catalog>,
     collection: CollectionId,
@@ -52,6 +57,8 @@ pub struct BulkRead {
     /// Records that were read and are not written yet, with the keys of what they refer to.
     rows: VecDeque<(DocumentId, Cell)>,
     keys: BTreeMap<(CollectionId, DocumentId), Vec<u8>>,
+    /// The expired records that `rows` refer to.
+    expired: Expired,
     /// The record whose links are being written.
     linking: Option<LinkCursor>,
 }
@@ -69,6 +76,8 @@ struct LinkCursor {
     /// Which of [`BulkRead::links`].
     at: usize,
     range: KeyRange,
+    /// Whether the field's name is written.
+    is_open: bool,
     is_first: bool,
 }
 
@@ -106,6 +115,8 @@ impl Database {
             return Err(Failure::new(Code::BadUserInput, message).into());
         };
         Ok(BulkRead {
+            node: self.node().clone(),
+            expired: Expired::new(),
             database: self.id(),
             collection: found.id,
             transaction,
@@ -170,11 +181,34 @@ impl BulkRead {
                 _ => None,
             }));
         }
-        self.keys = self.keys_of(referred).await?;
         for (key, cell) in rows {
             self.rows.push_back((key::document_id(&key)?, cell));
         }
+        self.skip_expired().await?;
+        referred.retain(|record| !self.expired.contains(record));
+        self.keys = self.keys_of(referred).await?;
         Ok(true)
+    }
+
+    /// Drops the expired rows, and finds the expired records that the others refer to.
+    async fn skip_expired(&mut self) -> Result<(), Abort> {
+        let mut view = View::new(&self.node, self.database, &self.catalog, &mut self.transaction);
+        let ids: Vec<DocumentId> = self.rows.iter().map(|(id, _)| *id).collect();
+        let expired = view.expired(self.collection, &ids).await?;
+        self.rows.retain(|(id, _)| !expired.contains(id));
+        self.expired.clear();
+        for reference in foreign_keys(&self.catalog) {
+            if reference.collection.id == self.collection && view.may_hide_expired(reference.target) {
+                let ids = Vec::from_iter(
+                    self.rows
+                        .iter()
+                        .flat_map(|(_, cell)| referenced_ids(Document::trusted(&cell.value), &reference.path)),
+                );
+                let expired = view.expired(reference.target, &ids).await?;
+                self.expired.extend(expired.into_iter().map(|id| (reference.target, id)));
+            }
+        }
+        Ok(())
     }
 
     /// What names records, as JSON.
@@ -196,7 +230,7 @@ impl BulkRead {
             match natural.map(|(field, cell)| (field, Document::trusted(&cell.value).field(field.id))) {
                 Some((field, value)) if !value.is_null() => {
                     name(&field.name, &mut out);
-                    write_value(&self.catalog, field, value, &mut out);
+                    write_value(&self.catalog, &self.expired, field, value, &mut out);
                 }
                 _ => {
                     name("id", &mut out);
@@ -225,7 +259,7 @@ impl BulkRead {
                 (ValueRef::Uuid(id), Some((target, _))) => {
                     out.extend_from_slice(self.keys.get(&(target, id)).map_or(b"null", Vec::as_slice));
                 }
-                (value, _) => write_value(&self.catalog, field, value, out),
+                (value, _) => write_value(&self.catalog, &self.expired, field, value, out),
             }
         }
         if begin == out.len() {
@@ -240,7 +274,7 @@ impl BulkRead {
 
     fn linking_of(&self, record: DocumentId, at: usize) -> LinkCursor {
         let under = relation_prefix(self.database, self.links[at].index, record);
-        LinkCursor { record, at, range: KeyRange::prefix(&under), is_first: true }
+        LinkCursor { record, at, range: KeyRange::prefix(&under), is_open: false, is_first: true }
     }
 
     /// Writes some links of a record, and the end of its line behind the last.
@@ -248,10 +282,12 @@ impl BulkRead {
         let scan = Scan { range: linking.range.clone(), reverse: false, limit: LINKS_MAX };
         let rows = self.transaction.scan_many(Space::Index, &[scan]).await?.pop().unwrap_or_default();
         let target = self.links[linking.at].target;
-        let other = |(key, _): &(Bytes, Cell)| key::document_id(key).map(|id| (target, id));
-        let others = rows.iter().map(other).collect::<Result<Vec<_>, _>>()?;
+        let ids = rows.iter().map(|(key, _)| key::document_id(key)).collect::<Result<Vec<_>, _>>()?;
+        let expired =
+            View::new(&self.node, self.database, &self.catalog, &mut self.transaction).expired(target, &ids).await?;
+        let others: Vec<_> = ids.into_iter().filter(|id| !expired.contains(id)).map(|id| (target, id)).collect();
         let keys = self.keys_of(others.clone()).await?;
-        if linking.is_first {
+        if !std::mem::replace(&mut linking.is_open, true) {
             if out.last() != Some(&b'{') {
                 out.push(b',');
             }
@@ -316,11 +352,11 @@ fn is_named_by_id(catalog: &Catalog, collection: &Collection) -> bool {
 /// A stored value as a line has it.
 pub(super) fn value(catalog: &Catalog, field: &Field, value: ValueRef<'_>) -> serde_json::Value {
     let mut text = Vec::new();
-    write_value(catalog, field, value, &mut text);
+    write_value(catalog, &Expired::new(), field, value, &mut text);
     serde_json::from_slice(&text).expect("what an export writes is JSON")
 }
 
-fn write_value(catalog: &Catalog, field: &Field, value: ValueRef<'_>, out: &mut Vec<u8>) {
+fn write_value(catalog: &Catalog, expired: &Expired, field: &Field, value: ValueRef<'_>, out: &mut Vec<u8>) {
     match (field.kind, value) {
         (FieldKind::Scalar(Scalar::Json), value) if field.list.is_none() => {
             scalar::write_json(Scalar::Json, value, out)
@@ -332,15 +368,15 @@ fn write_value(catalog: &Catalog, field: &Field, value: ValueRef<'_>, out: &mut 
                 if at > 0 {
                     out.push(b',');
                 }
-                write_one(catalog, field, item, out);
+                write_one(catalog, expired, field, item, out);
             }
             out.push(b']');
         }
-        (_, value) => write_one(catalog, field, value, out),
+        (_, value) => write_one(catalog, expired, field, value, out),
     }
 }
 
-fn write_one(catalog: &Catalog, field: &Field, value: ValueRef<'_>, out: &mut Vec<u8>) {
+fn write_one(catalog: &Catalog, expired: &Expired, field: &Field, value: ValueRef<'_>, out: &mut Vec<u8>) {
     match (field.kind, value) {
         (_, ValueRef::Null) => out.extend_from_slice(b"null"),
         (FieldKind::Scalar(scalar), value) => scalar::write_json(scalar, value, out),
@@ -359,12 +395,14 @@ fn write_one(catalog: &Catalog, field: &Field, value: ValueRef<'_>, out: &mut Ve
                     out.push(b',');
                 }
                 name(&field.name, out);
-                write_value(catalog, field, record.field(field.id), out);
+                write_value(catalog, expired, field, record.field(field.id), out);
             }
             out.push(b'}');
         }
         // A reference inside an embedded value.
-        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(id)) => write_id(target, id, out),
+        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(id)) if !expired.contains(&(target, id)) => {
+            write_id(target, id, out)
+        }
         _ => out.extend_from_slice(b"null"),
     }
 }

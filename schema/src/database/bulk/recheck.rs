@@ -1,0 +1,19 @@
+//! Ends a long transfer when its credential is no longer valid.
+
+use crate::database::Database;
+use crate::{Code, Failure, Session};
+
+impl Database {
+    /// Checks that a session is still an admin, between the parts of an import, export or backup. It reads the local
+    /// store, so that an election does not abort a transfer that the leader authorized at its start.
+    ///
+    /// # Errors
+    /// The credential was revoked or has expired; errors of the node.
+    pub async fn recheck_admin(&self, session: &Session) -> Result<(), Failure> {
+        let identity = self.identify_local(session).await.map_err(|refusal| refusal.abort.into_failure())?;
+        if identity.is_admin() {
+            return Ok(());
+        }
+        Err(Failure::new(Code::Forbidden, "The caller is no longer an admin. Start again with an admin key."))
+    }
+}
