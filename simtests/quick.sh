@@ -26,4 +26,8 @@ for workload in append bank register set index pagination unique relation counte
   "$sim" run --reports --profile mix --seeds 8 --time 10s --workload "$workload" --images 20 --budget-s 12
 done
 "$sim" marks --reports --workload access --seeds 12 --time 10s --images 10 --budget-s 30
+for workload in live stream past expiry kv; do
+  "$sim" marks --reports --workload "$workload" --seeds 6 --time 10s --images 10
+done
+"$sim" determinism --workload live --seeds 2 --time 10s --images 0
 "$sim" mutants --max-seeds 100

@@ -45,6 +45,15 @@ pub fn is_of_an_old_snapshot(reply: &Reply) -> bool {
     !reply.errors.is_empty() && reply.errors.iter().all(old)
 }
 
+/// True when the earlier version that an action names was refused. The checkers `stream` and `past` judge that.
+pub fn refuses_version(action: &Action, reply: &Reply) -> bool {
+    // After a forced recovery, a lost version may be beyond the newest commit.
+    let refuses = |(code, message): &(String, String)| {
+        code == "INVALID_CURSOR" || code == "BAD_USER_INPUT" && message.contains("later than the newest commit")
+    };
+    action.note_task().is_some_and(|task| task.past_version().is_some()) && reply.errors.iter().any(refuses)
+}
+
 /// Says what the answer to an action means.
 pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
@@ -58,6 +67,9 @@ pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
                 Classification { end: End::Lost("no version".into()), violation: Some(violation) }
             }
         };
+    }
+    if refuses_version(action, &reply) {
+        return Classification { end: End::Refused(reply), violation: None };
     }
     let schema_says_no = |code: &str| action.depends_on_schema() && SCHEMA_REFUSALS.contains(&code);
     let detail = || format!("{action:?} was answered {:?}", reply.errors);

@@ -68,6 +68,11 @@ pub struct Call {
 }
 
 impl Call {
+    /// The version that it read or committed.
+    pub fn version(&self) -> Option<u64> {
+        if let End::Done { version, .. } = self.end { version } else { None }
+    }
+
     /// The grant that it was issued, if any.
     pub fn issued_grant(&self) -> Option<Grant> {
         match (&self.action, &self.end) {
@@ -77,7 +82,7 @@ impl Call {
     }
 }
 
-/// All calls of a run, in the order in which they were begun.
+/// All calls of a run, in the order in which they were begun. A subscription's message is added when it arrives.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// The calls.
@@ -150,6 +155,11 @@ impl History {
         ReadOptions { stale: true, bound_ms, at_least }
     }
 
+    /// The versions of the acknowledged mutations, in the order of their calls.
+    pub fn commits(&self) -> impl Iterator<Item = u64> {
+        self.calls.iter().filter(|call| call.key.is_some()).filter_map(Call::version)
+    }
+
     /// The grants that were issued, oldest first.
     pub fn grants(&self) -> impl DoubleEndedIterator<Item = Grant> {
         self.calls.iter().filter_map(Call::issued_grant)
@@ -157,11 +167,7 @@ impl History {
 
     /// The newest version acknowledged to these calls.
     pub fn acknowledged(&self, which: impl Fn(&Call) -> bool) -> Option<u64> {
-        let version = |call: &Call| match call.end {
-            End::Done { version, .. } => version,
-            _ => None,
-        };
-        self.calls.iter().filter(|call| which(call)).filter_map(version).max()
+        self.calls.iter().filter(|call| which(call)).filter_map(Call::version).max()
     }
 
     /// Notes how a call ended.

@@ -19,7 +19,7 @@ const ALL: u64 = 1000;
 impl Workload {
     /// True when the workload has a black-box checker.
     pub fn has_black_box_checker(self) -> bool {
-        !matches!(self, Workload::Mixed | Workload::Schema)
+        !matches!(self, Workload::Mixed | Workload::Schema) && !self.has_notes()
     }
 
     /// Reads of all data that a history touched; none for a workload without a black-box checker.
@@ -30,6 +30,7 @@ impl Workload {
         };
         let tasks = match self {
             Workload::Mixed | Workload::Schema => return Vec::new(),
+            Workload::Live | Workload::Stream | Workload::Past | Workload::Expiry | Workload::Kv => return Vec::new(),
             Workload::Index => return read_tables(&[Table::Purse, Table::Pair]),
             Workload::Pagination => return vec![Action::Rows(Operation::of(vec![rows::Part::Walk(one_page())]))],
             Workload::Unique => return read_tables(&[Table::Person]),

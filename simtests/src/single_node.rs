@@ -2,7 +2,7 @@
 
 use crate::audit::{Audited, audit};
 use crate::check::{Violation, muted_checkers, oracles};
-use crate::client::{self, Client, Shared};
+use crate::client::{self, AGE_MICROS, Client, Epilogue, Shared};
 use crate::history::{End, Expectations};
 use crate::machine::{Machine, MachineConfig, StartOutcome};
 use crate::nemesis::NodeFault;
@@ -86,6 +86,7 @@ impl SingleNode {
         }
         timeline::stage("healed");
         self.finish_workload(&handle).await?;
+        let handle = self.run_epilogue(handle).await?;
         timeline::stage("audit");
         self.final_checks(handle).await?;
         self.shared.with_history(|history| oracles::check(history))?;
@@ -241,6 +242,27 @@ impl SingleNode {
             }
         }
         Ok(())
+    }
+
+    /// Runs the workload's [`Epilogue`], if it has one, and returns the node's handle after it.
+    async fn run_epilogue(&mut self, mut handle: NodeHandle) -> Result<NodeHandle, Violation> {
+        let Some(mut epilogue) = Epilogue::new(&self.shared, self.plan.knobs.workload, 1, self.plan.seed) else {
+            return Ok(handle);
+        };
+        timeline::stage("subscribers settle");
+        epilogue.settle().await?;
+        if epilogue.ages() {
+            timeline::stage("history ages");
+            self.shared.record_clock_jump();
+            self.machine.skew(AGE_MICROS, None);
+            self.crash(None);
+            handle = self.start_until_open(None).await?;
+            epilogue.churn().await?;
+            epilogue.revisit().await?;
+        }
+        // The node drops the subscriptions before its tasks are counted.
+        self.wait(&handle, IDLE_POLL_INTERVAL).await?;
+        Ok(handle)
     }
 
     /// Compares the recording with the kernel, then audits after a last power failure and after a clean shutdown.

@@ -73,6 +73,9 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     }
     if plan.has_clock_jumps() {
         shared.expect_snapshots_to_age();
+        if plan.knobs.workload.has_notes() {
+            shared.record_clock_jump();
+        }
     }
     let ended = simulate(plan.clone(), base.clone(), shared.clone());
     let _ = std::fs::remove_dir_all(&base);

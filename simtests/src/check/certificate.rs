@@ -5,6 +5,7 @@
 
 use super::model::State;
 use super::{Violation, real_time, schema_model};
+use crate::answer;
 use crate::history::{Call, End, History};
 use crate::workload::schema_change::Declaration;
 use crate::workload::{Action, Reply};
@@ -44,13 +45,18 @@ impl Replay {
         &self.states[next - 1].1
     }
 
+    /// The versions at which the state changed, ascending.
+    pub fn versions(&self) -> impl Iterator<Item = u64> {
+        self.states.iter().skip(1).map(|(version, _)| *version)
+    }
+
     /// The state just before a version.
     fn before(&self, version: u64) -> &State {
         self.at(version - 1)
     }
 
     /// The states that were current at some version from `least` to `most`.
-    fn between(&self, least: u64, most: u64) -> impl Iterator<Item = &State> {
+    pub fn between(&self, least: u64, most: u64) -> impl Iterator<Item = &State> {
         let first = self.states.partition_point(|(since, _)| *since <= least) - 1;
         self.states[first..].iter().take_while(move |(since, _)| *since <= most).map(|(_, state)| state)
     }
@@ -163,7 +169,7 @@ fn check_refusal(
 ) -> Result<(), Violation> {
     let Some(ended) = call.ended else { return Ok(()) };
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
-    if codes == ["TRANSACTION_CONFLICT"] {
+    if codes == ["TRANSACTION_CONFLICT"] || answer::refuses_version(&call.action, reply) {
         return Ok(());
     }
     let done = history.calls.iter().filter_map(|other| match other.end {

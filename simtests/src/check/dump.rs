@@ -1,6 +1,7 @@
 //! Everything in the database, read through the API at one snapshot, from both sides of every relation.
 
 use super::model::{Item, State, Ticket};
+use super::note_model;
 use super::rows::{self, Tables};
 use super::schema_model::SchemaState;
 use super::task_model::{self, TaskState};
@@ -52,6 +53,7 @@ pub fn document_under(workload: Workload, sdl: &str) -> Cow<'static, str> {
         Workload::Mixed => Cow::Borrowed(DOCUMENT),
         Workload::Append | Workload::Bank | Workload::Register | Workload::Set => Cow::Owned(task_model::document()),
         Workload::Schema => Cow::Owned(Revision::parse(sdl).unwrap_or_default().document()),
+        _ if workload.has_notes() => Cow::Owned(note_model::dump_document()),
         _ => Cow::Owned(rows::document()),
     }
 }
@@ -62,6 +64,10 @@ pub fn document_under(workload: Workload, sdl: &str) -> Cow<'static, str> {
 /// When the two sides of a relation disagree, or something is there twice.
 pub fn state(data: &Value) -> Result<State, String> {
     let mut state = State::default();
+    if data.get("allNotes").is_some() {
+        state.note_dump = Some(data.clone());
+        return Ok(state);
+    }
     if data.get("topics").is_some() {
         state.rows = Tables::parse(data)?;
         return Ok(state);

@@ -11,6 +11,7 @@ pub mod isolation;
 pub mod linear;
 pub mod model;
 pub mod muted_checkers;
+pub mod note_model;
 pub mod oracles;
 pub mod raft;
 pub mod real_time;
@@ -23,24 +24,28 @@ pub mod schema_model;
 #[cfg(madsim)]
 pub mod status;
 pub mod task_model;
+pub mod temporal;
 
 use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 21] = [
+pub const CHECKERS: [&str; 25] = [
     "access",
     "bank",
     "certificate",
     "counter",
     "durability",
     "elle",
+    "expiry",
     "import",
     "index",
     "linear",
+    "live",
     "liveness",
     "pagination",
     "panic",
+    "past",
     "raft",
     "recovery",
     "relation",
@@ -48,6 +53,7 @@ pub const CHECKERS: [&str; 21] = [
     "resources",
     "set",
     "state",
+    "stream",
     "unique",
     "verify",
 ];

@@ -2,11 +2,12 @@
 //!
 //! No planner, no index, no history, no concurrency: too simple to have the bugs that it looks for.
 
+use super::note_model::{self, NoteState};
 use super::rows::{Expected, Tables};
 use super::schema_model::SchemaState;
 use super::task_model::TaskState;
 use crate::workload::task::Task;
-use crate::workload::{Action, BoxLink, ItemChange, NewItem};
+use crate::workload::{Action, BoxLink, ItemChange, NewItem, notes};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,6 +54,10 @@ pub struct State {
     pub rows: Tables,
     /// Of the workload whose schema changes.
     pub schema: SchemaState,
+    /// Of the workloads over notes.
+    pub notes: NoteState,
+    /// In their place, in a state that was read from a node: the response.
+    pub note_dump: Option<Value>,
 }
 
 /// What an operation should be answered.
@@ -62,6 +67,8 @@ pub enum Answer {
     Data(Value),
     /// The expected response to each part of an operation over tables.
     Parts(Vec<Expected>),
+    /// It holds only versions, or a checker in `temporal` judges it.
+    Unspecified,
 }
 
 /// The error codes that are acceptable for a refused operation.
@@ -82,6 +89,7 @@ impl Answer {
         let expected = match (self, action) {
             (Answer::Parts(parts), Action::Rows(operation)) => return Expected::check_all(operation, parts, data),
             (Answer::Data(expected), _) => expected,
+            (Answer::Unspecified, _) => return Ok(()),
             (Answer::Parts(_), _) => unreachable!("only operations over tables have parts"),
         };
         let found = comparable(action, data);
@@ -93,6 +101,9 @@ impl Answer {
 fn comparable(action: &Action, data: &Value) -> Value {
     if let Action::Task(task @ Task::Transact { .. }) = action {
         return task.lists(data).map_or_else(Value::String, |lists| lists.into());
+    }
+    if let Action::Notes(_) = action {
+        return note_model::comparable(&data["result"]);
     }
     let mut data = data.clone();
     if let Value::Object(fields) = &mut data {
@@ -138,6 +149,16 @@ impl State {
                 self.schema = next;
                 Ok(Answer::Data(answer))
             }
+            Action::Notes(notes::Task::Write(writes)) => {
+                let mut next = self.notes.clone();
+                writes.iter().try_for_each(|write| next.write(write, version)).map_err(Refusal)?;
+                self.notes = next;
+                Ok(Answer::Unspecified)
+            }
+            Action::Notes(notes::Task::Read(viewer, query)) => {
+                Ok(self.notes.read(*viewer, *query).map_or(Answer::Unspecified, Answer::Data))
+            }
+            Action::Notes(_) => Ok(Answer::Unspecified),
             Action::Import(_) | Action::Access(_) => unreachable!("these workloads run without the certificate"),
             _ if action.is_mutation() => {
                 let mut next = self.clone();
@@ -400,5 +421,6 @@ impl State {
             .or_else(|| self.tasks.difference(&found.tasks))
             .or_else(|| self.rows.difference(&found.rows))
             .or_else(|| self.schema.difference(&found.schema))
+            .or_else(|| self.notes.difference(found.note_dump.as_ref()?))
     }
 }

@@ -4,7 +4,7 @@
 
 use super::elle::{self, Key, MicroOperation, Outcome, Transaction, Value};
 use super::linear::{self, Verdict};
-use super::{Violation, access, certificate, import, muted_checkers, rows};
+use super::{Violation, access, certificate, import, muted_checkers, rows, temporal};
 use crate::history::{Call, End, History};
 use crate::workload::Action;
 use crate::workload::task::{Part, Task};
@@ -20,7 +20,10 @@ const LINEAR_STEPS_MAX: u64 = 2_000_000;
 /// What the certificate found, else what another found.
 pub fn check(history: &History) -> Result<(), Violation> {
     if !history.is_black_box() {
-        muted_checkers::unless_muted(certificate::check(history).map(|_| ()))?;
+        let replayed = certificate::check(history);
+        for found in replayed.map_or_else(|found| vec![found], |replay| temporal::violations(history, &replay)) {
+            muted_checkers::unless_muted(Err(found))?;
+        }
     }
     for found in black_box_violations(history) {
         muted_checkers::unless_muted(Err(found))?;

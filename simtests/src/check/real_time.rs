@@ -4,6 +4,7 @@
 
 use super::Violation;
 use crate::history::{Call, End, History};
+use crate::workload::notes::Task;
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::sometimes;
 
@@ -54,6 +55,9 @@ pub fn check(history: &History) -> Result<(), Violation> {
     for (call, version) in done(history) {
         // A repetition returns the first answer, which may be older. A later page is read with the first one.
         if repetitions.contains(&call.begun.order) || call.action.pinned_at().is_some() {
+            continue;
+        }
+        if let Some(Task::Recall(..)) = call.action.note_task() {
             continue;
         }
         let acknowledged = in_order.before(call.begun.order);

@@ -2,6 +2,7 @@
 
 mod abandoned_schema_change;
 mod audit;
+mod epilogue;
 mod heal;
 mod images;
 mod inject;
@@ -155,6 +156,7 @@ impl Cluster {
         self.inject_isolated_faults().await?;
         self.abandon_schema_change().await?;
         self.revoke_behind_partition().await?;
+        self.run_epilogue().await?;
         timeline::stage("audit");
         self.audit().await?;
         self.check_resources().await?;

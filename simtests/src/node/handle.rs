@@ -1,10 +1,10 @@
 //! The handle through which clients and checkers call a simulated node.
 
-use super::{ANSWER_TIME_MAX, RETRY};
+use super::{ANSWER_TIME_MAX, Pull, RETRY};
 use crate::check::replica::Dump;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
-use crate::workload::{Action, ReadOptions, Reply, Workload, access};
+use crate::workload::{Action, ReadOptions, Reply, Workload, access, notes};
 use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
@@ -19,6 +19,8 @@ pub(super) enum NodeRequest {
     Execute(Box<Request>, oneshot::Sender<Response>),
     Import(BulkBatch, oneshot::Sender<Reply>),
     Access(access::Task, Box<Request>, oneshot::Sender<Reply>),
+    Notes(notes::Task, Box<Request>, oneshot::Sender<Reply>),
+    Subscribe(notes::Viewer, Box<Request>, mpsc::Receiver<Pull>),
     Verify(oneshot::Sender<Result<VerifyReport, String>>),
     Declare(oneshot::Sender<Result<(), String>>),
     Schema(oneshot::Sender<Result<String, String>>),
@@ -110,7 +112,19 @@ impl NodeHandle {
         if let Action::Access(task) = action {
             return self.ask(|answer| NodeRequest::Access(task.clone(), Box::new(request), answer)).await.map(Ok);
         }
+        if let Action::Notes(task) = action {
+            return self.ask(|answer| NodeRequest::Notes(task.clone(), Box::new(request), answer)).await.map(Ok);
+        }
         self.execute(request).await
+    }
+
+    /// Opens the subscription that begins with this message. It ends when the sender is dropped.
+    pub fn subscribe(&self, message: &notes::Task) -> mpsc::Sender<Pull> {
+        let (pulls, pulled) = mpsc::channel(1);
+        let request = Request { query: message.document(), ..Request::default() };
+        // If the node is gone, the first pull fails.
+        let _ = self.requests.send(NodeRequest::Subscribe(message.viewer(), Box::new(request), pulled));
+        pulls
     }
 
     /// The schema that is declared. `None` when no answer came.

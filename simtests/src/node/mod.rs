@@ -4,8 +4,10 @@
 
 mod access;
 mod handle;
+mod notes;
 
 pub use handle::{AdminResult, NodeHandle};
+pub use notes::Pull;
 
 use crate::check::replica::Dump;
 use crate::plan::Knobs;
@@ -188,65 +190,73 @@ async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot:
     timeline::schema(number, database.served());
     let _ = ready.send(Ok(NodeHandle { number, requests, stopped, drive, declared, token, rebuilt, workload }));
     while let Some(ask) = inbox.recv().await {
-        let database = database.clone();
-        madsim::task::spawn(async move {
-            match ask {
-                NodeRequest::Execute(request, answer) => {
-                    let response = database.execute(*request, &Session::admin()).await;
-                    timeline::schema(number, database.served());
-                    let _ = answer.send(response);
-                }
-                NodeRequest::Import(batch, answer) => {
-                    let _ = answer.send(import(&database, &batch).await);
-                }
-                NodeRequest::Access(task, request, answer) => {
-                    let _ = answer.send(Box::pin(access::run(&database, &task, *request)).await);
-                }
-                NodeRequest::Verify(answer) => {
-                    let _ = answer.send(database.verify().await.map_err(|error| error.to_string()));
-                }
-                NodeRequest::Declare(answer) => {
-                    let _ = answer.send(declare(&database, workload).await);
-                }
-                NodeRequest::Schema(answer) => {
-                    let schema = database.schema().await;
-                    let _ = answer.send(schema.map(|(sdl, _)| sdl).map_err(|error| error.to_string()));
-                }
-                NodeRequest::Revise(declaration, answer) => {
-                    let _ = answer.send(schema_change::declared(change_schema(&database, declaration).await));
-                }
-                NodeRequest::Dump(answer) => {
-                    let _ = answer.send(Dump::of(database.node()).await.map_err(|error| error.to_string()));
-                }
-                NodeRequest::Snapshots(answer) => {
-                    let counted = database.node().begin(Consistency::Stale, now()).await;
-                    let counted = counted.map(|transaction| transaction.snapshots_held());
-                    let _ = answer.send(counted.map_err(|error| error.to_string()));
-                }
-                NodeRequest::QueueDepths(answer) => {
-                    let counted = database.node().queues(now() + ANSWER_TIME_MAX).await;
-                    let _ = answer.send(counted.map_err(|error| error.to_string()));
-                }
-                NodeRequest::Unready(answer) => {
-                    let indexes = database.indexes().await;
-                    let unready = indexes.map(|all| all.iter().filter(|index| !index.ready).count());
-                    let _ = answer.send(unready.map_err(|error| error.to_string()));
-                }
-                NodeRequest::Close(answer) => {
-                    timeline::machine(number, timeline::State::Closing, "");
-                    let _ = answer.send(database.node().close().await.map_err(|error| error.to_string()));
-                }
-                NodeRequest::Remove(number, answer) => {
-                    let removed = database.node().remove_member(number, now() + CHANGE_TIME_MAX).await;
-                    let _ = answer.send(AdminResult::of(removed));
-                }
-                NodeRequest::Transfer(to, answer) => {
-                    let handed = database.node().transfer_leadership(to, now() + CHANGE_TIME_MAX).await;
-                    let _ = answer.send(AdminResult::of(handed));
-                }
-                NodeRequest::Skew(micros) => database.node().runtime().skew(micros),
-            }
-        });
+        madsim::task::spawn(respond(database.clone(), number, workload, ask));
+    }
+}
+
+/// Answers one request to the node on machine `number`.
+async fn respond(database: Database, number: u64, workload: Workload, ask: NodeRequest) {
+    match ask {
+        NodeRequest::Execute(request, answer) => {
+            let response = database.execute(*request, &Session::admin()).await;
+            timeline::schema(number, database.served());
+            let _ = answer.send(response);
+        }
+        NodeRequest::Import(batch, answer) => {
+            let _ = answer.send(import(&database, &batch).await);
+        }
+        NodeRequest::Access(task, request, answer) => {
+            let _ = answer.send(Box::pin(access::run(&database, &task, *request)).await);
+        }
+        NodeRequest::Notes(task, request, answer) => {
+            let _ = answer.send(Box::pin(notes::run(&database, &task, *request)).await);
+        }
+        NodeRequest::Subscribe(viewer, request, pulls) => {
+            Box::pin(notes::serve(&database, viewer, *request, pulls)).await
+        }
+        NodeRequest::Verify(answer) => {
+            let _ = answer.send(database.verify().await.map_err(|error| error.to_string()));
+        }
+        NodeRequest::Declare(answer) => {
+            let _ = answer.send(declare(&database, workload).await);
+        }
+        NodeRequest::Schema(answer) => {
+            let schema = database.schema().await;
+            let _ = answer.send(schema.map(|(sdl, _)| sdl).map_err(|error| error.to_string()));
+        }
+        NodeRequest::Revise(declaration, answer) => {
+            let _ = answer.send(schema_change::declared(change_schema(&database, declaration).await));
+        }
+        NodeRequest::Dump(answer) => {
+            let _ = answer.send(Dump::of(database.node()).await.map_err(|error| error.to_string()));
+        }
+        NodeRequest::Snapshots(answer) => {
+            let counted = database.node().begin(Consistency::Stale, now()).await;
+            let counted = counted.map(|transaction| transaction.snapshots_held());
+            let _ = answer.send(counted.map_err(|error| error.to_string()));
+        }
+        NodeRequest::QueueDepths(answer) => {
+            let counted = database.node().queues(now() + ANSWER_TIME_MAX).await;
+            let _ = answer.send(counted.map_err(|error| error.to_string()));
+        }
+        NodeRequest::Unready(answer) => {
+            let indexes = database.indexes().await;
+            let unready = indexes.map(|all| all.iter().filter(|index| !index.ready).count());
+            let _ = answer.send(unready.map_err(|error| error.to_string()));
+        }
+        NodeRequest::Close(answer) => {
+            timeline::machine(number, timeline::State::Closing, "");
+            let _ = answer.send(database.node().close().await.map_err(|error| error.to_string()));
+        }
+        NodeRequest::Remove(number, answer) => {
+            let removed = database.node().remove_member(number, now() + CHANGE_TIME_MAX).await;
+            let _ = answer.send(AdminResult::of(removed));
+        }
+        NodeRequest::Transfer(to, answer) => {
+            let handed = database.node().transfer_leadership(to, now() + CHANGE_TIME_MAX).await;
+            let _ = answer.send(AdminResult::of(handed));
+        }
+        NodeRequest::Skew(micros) => database.node().runtime().skew(micros),
     }
 }
 

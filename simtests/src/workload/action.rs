@@ -4,6 +4,7 @@
 
 use super::access;
 use super::import;
+use super::notes;
 use super::rows::Operation;
 use super::schema_change;
 use super::task::Task;
@@ -179,6 +180,7 @@ pub enum Action {
     #[serde(rename = "town")]
     Import(import::Task),
     Access(access::Task),
+    Notes(notes::Task),
 }
 
 impl Action {
@@ -189,6 +191,7 @@ impl Action {
             Action::Schema(task) => task.writes(),
             Action::Import(task) => task.writes(),
             Action::Access(task) => task.writes(),
+            Action::Notes(task) => task.writes(),
             _ => self.document().starts_with("mutation"),
         }
     }
@@ -205,6 +208,11 @@ impl Action {
     /// True when the current schema, which the client does not know, may reject it.
     pub fn depends_on_schema(&self) -> bool {
         matches!(self, Action::Schema(_))
+    }
+
+    /// The task of [`notes`] that it is.
+    pub fn note_task(&self) -> Option<&notes::Task> {
+        if let Action::Notes(task) = self { Some(task) } else { None }
     }
 
     /// The declaration that it is.
@@ -232,6 +240,7 @@ impl Action {
             Action::Schema(task) => format!("{} needs {:?}", word(task), task.needs()),
             Action::Import(task) => task.kind(),
             Action::Access(task) => task.kind(),
+            Action::Notes(task) => word(task),
             _ => word(self),
         }
     }
@@ -263,6 +272,7 @@ impl Action {
             Action::Schema(task) => return task.document(),
             Action::Import(task) => return task.document(),
             Action::Access(task) => task.document(),
+            Action::Notes(task) => return Cow::Owned(task.document()),
             Action::CreateItem { .. } => concat!(
                 "mutation($data: ItemCreate!) { createItem(data: $data) { item { ",
                 item_parts!(),
@@ -359,7 +369,7 @@ impl Action {
             Action::Page { kind, first, place } => json!({ "kind": kind, "first": first, "after": place.after }),
             Action::ListByMark { mark } => json!({ "mark": mark }),
             Action::ListByRank { least, most } => json!({ "least": least, "most": most }),
-            Action::CountItems => json!({}),
+            Action::CountItems | Action::Notes(_) => json!({}),
             Action::Task(task) => task.variables(),
             Action::Rows(operation) => operation.variables(),
             Action::Schema(task) => task.variables(),

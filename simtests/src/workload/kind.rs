@@ -1,5 +1,6 @@
 //! Which workload a run has: its schema, and how the steps of its clients are drawn.
 
+use super::notes::{self, Revision, Viewer};
 use super::rows::filter::OrderKey;
 use super::rows::table::Table;
 use super::rows::{self, NewRow, Operation, Query};
@@ -9,6 +10,7 @@ use super::{
 };
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
+use std::sync::LazyLock;
 
 /// Lists in use at the same time: few, for contention.
 const LISTS: u64 = 3;
@@ -32,6 +34,9 @@ const PROBE_SHELF: i64 = 1000;
 const PROBE_VALUE: u64 = 1_000_000;
 /// More than the parts of a transaction.
 const PARTS_MAX: u64 = 10;
+
+/// The schema of `past`.
+static WITH_HISTORY: LazyLock<String> = LazyLock::new(|| Revision { keeps_notes: true, ..Revision::default() }.apply());
 
 /// What clients do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -64,6 +69,16 @@ pub enum Workload {
     Import,
     /// Keys, sessions, roles and rules that are revoked while they are in use.
     Access,
+    /// Live queries under different rights, whose subscribers move between nodes.
+    Live,
+    /// Change streams that are read slowly, cut and resumed.
+    Stream,
+    /// Time travel, histories of records and restores, while the schema changes.
+    Past,
+    /// Records and key-value pairs with short lives.
+    Expiry,
+    /// Key-value pairs as registers and counters, in transactions with documents.
+    Kv,
 }
 
 impl Workload {
@@ -72,8 +87,25 @@ impl Workload {
         <Workload as clap::ValueEnum>::value_variants()
             .iter()
             .copied()
-            .filter(|workload| *workload != Workload::Access)
+            .filter(|workload| *workload != Workload::Access && !workload.has_notes())
             .collect()
+    }
+
+    /// Whether it is one of the workloads in [`notes`].
+    pub fn has_notes(self) -> bool {
+        matches!(self, Workload::Live | Workload::Stream | Workload::Past | Workload::Expiry | Workload::Kv)
+    }
+
+    /// One task of such a workload.
+    pub fn note_task(self, stamp: u64, rng: &mut Rng) -> notes::Task {
+        match self {
+            Workload::Live => notes::draw::live(stamp, rng),
+            Workload::Stream => notes::draw::stream(stamp, rng),
+            Workload::Past => notes::draw::past(stamp, rng),
+            Workload::Expiry => notes::draw::expiry(stamp, rng),
+            Workload::Kv => notes::draw::kv(stamp, rng),
+            _ => unreachable!("{self:?} has no notes"),
+        }
     }
 
     /// Its name on the command line.
@@ -88,6 +120,8 @@ impl Workload {
             Workload::Schema => schema_change::SCHEMA,
             Workload::Import => import::SCHEMA,
             Workload::Access => access::SCHEMA,
+            Workload::Past => &WITH_HISTORY,
+            _ if self.has_notes() => notes::SCHEMA,
             Workload::Append | Workload::Bank | Workload::Register | Workload::Set => include_str!("tasks.graphql"),
             _ => rows::SCHEMA,
         }
@@ -115,6 +149,9 @@ impl Workload {
                 Workload::Schema => Action::Schema(schema_change::draw(client, number, rng)),
                 Workload::Import => Action::Import(import::draw(client, number, rng)),
                 Workload::Access => Action::Access(access::draw(rng)),
+                Workload::Live | Workload::Stream | Workload::Past | Workload::Expiry | Workload::Kv => {
+                    Action::Notes(self.note_task(client * STEPS_MAX + number, rng))
+                }
             };
             // The first client creates the initial data.
             let later = if client > 1 && number == 1 { SET_UP_MICROS } else { 0 };
@@ -125,8 +162,9 @@ impl Workload {
             let often = [Sent::Once, Sent::Once, Sent::Once, Sent::Again, Sent::Twice];
             let repeats = key.is_some() && action.declares().is_none();
             let sent = if repeats { *rng.pick(&often) } else { Sent::Once };
-            let freshness =
-                if self == Workload::Access && key.is_none() { Freshness::draw(rng) } else { Freshness::Newest };
+            let may_be_stale = self == Workload::Access && key.is_none()
+                || matches!(action, Action::Notes(notes::Task::Read(Viewer::Admin, _)));
+            let freshness = if may_be_stale { Freshness::draw(rng) } else { Freshness::Newest };
             Step { pause_micros, at_ms: 0, key, sent, freshness, action }
         };
         let mut steps: Vec<Step> = (1..).zip(all).map(step).collect();
@@ -152,6 +190,7 @@ impl Workload {
             }
             Workload::Import => Action::Import(import::Task::probe(number)),
             Workload::Access => Action::Access(access::Task::Probe),
+            _ if self.has_notes() => Action::Notes(notes::Task::Write(vec![notes::Write::Probe(number)])),
             _ => {
                 let rows = vec![NewRow::new(format!("probe{number}"), [])];
                 Action::Rows(Operation::of(vec![rows::Part::Create { of: Table::Gate, rows }]))
@@ -171,6 +210,8 @@ impl Workload {
             }
             Workload::Import => Action::Import(import::Task::read_probe()),
             Workload::Access => Action::Access(access::Task::List),
+            Workload::Expiry => Action::Notes(notes::Task::Read(Viewer::Admin, notes::Query::CountLeases)),
+            _ if self.has_notes() => Action::Notes(notes::Task::Read(Viewer::Admin, notes::Query::Folders)),
             _ => {
                 let order = vec![OrderKey::up("name")];
                 let some = Query { of: Table::Gate, first: 1, counted: true, order, filter: None, below: None };
@@ -196,7 +237,13 @@ impl Workload {
             Workload::Counter => counter::set_up(),
             _ => Vec::new(),
         };
-        let tasks = tasks.into_iter().map(Action::Task);
+        let subscriptions = match self {
+            Workload::Live => notes::draw::live_set_up(),
+            Workload::Stream => notes::draw::stream_set_up(),
+            Workload::Expiry => notes::draw::expiry_set_up(),
+            _ => Vec::new(),
+        };
+        let tasks = tasks.into_iter().map(Action::Task).chain(subscriptions.into_iter().map(Action::Notes));
         tasks.chain(operations.into_iter().map(Action::Rows)).collect()
     }
 }

@@ -9,6 +9,7 @@ mod freshness;
 pub mod import;
 pub mod index;
 mod kind;
+pub mod notes;
 pub mod pagination;
 mod relation;
 pub mod revision;

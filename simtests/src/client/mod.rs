@@ -2,6 +2,12 @@
 //!
 //! An answer counts only when the power was still on as it arrived.
 
+mod epilogue;
+mod resolve;
+mod subscriber;
+
+pub use epilogue::{AGE_MICROS, Epilogue};
+
 use crate::answer;
 use crate::audit::Answered;
 use crate::check::{Violation, muted_checkers};
@@ -12,11 +18,12 @@ use crate::node::NodeHandle;
 use crate::simfs::interpose;
 use crate::timeline;
 use crate::trace;
-use crate::workload::{Action, ReadOptions, Reply, Sent, Step};
+use crate::workload::{Action, ReadOptions, Reply, Sent, Step, notes};
 use madsim::time::{sleep, timeout};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use subscriber::{Subscriber, Subscribers};
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::sometimes;
 
@@ -49,6 +56,7 @@ struct Inner {
     detached_requests: usize,
     /// Wall clocks jump: a snapshot may be older than what is kept from one call to the next.
     snapshots_age: bool,
+    subscribers: Subscribers,
 }
 
 impl Shared {
@@ -124,6 +132,16 @@ impl Shared {
         self.inner().snapshots_age = true;
     }
 
+    /// Records in the history that clocks may be far off from now on.
+    pub fn record_clock_jump(&self) {
+        self.with_history(|history| {
+            let (stamp, micros) = history.calls.last().map_or((0, 0), |call| (call.begun.stamp, call.begun.micros));
+            let moment = history.moment(stamp, micros);
+            let call = history.begin(0, None, Action::Notes(notes::Task::ClocksJump), moment);
+            history.end(call, moment, End::Lost("a marker, which is sent to no node".into()));
+        });
+    }
+
     /// From now on the versions that answers name are forgotten: only what an outsider sees is checked.
     pub fn forget_versions(&self) {
         sometimes("a run is checked without versions");
@@ -167,9 +185,11 @@ impl Client {
                 sleep(quiet).await;
             }
             sleep(Duration::from_micros(step.pause_micros)).await;
-            if let Action::Access(task) = &mut step.action {
-                self.shared.with_history(|history| task.resolve(history.grants().rev()));
+            if let Action::Notes(notes::Task::Subscribe(subscription)) = step.action {
+                Subscriber::start(self.twin(), subscription, None);
+                continue;
             }
+            self.shared.with_history(|history| resolve::resolve(&mut step.action, history));
             match step.sent {
                 Sent::Once => self.walk(step).await,
                 // A repetition must be answered as the first one was, whether that answer arrived or not.

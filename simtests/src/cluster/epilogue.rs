@@ -1,0 +1,45 @@
+//! Runs the [`Epilogue`] on the healed cluster, and ages the cluster's history for it.
+
+use super::{Cluster, POLL_INTERVAL};
+use crate::check::Violation;
+use crate::client::{AGE_MICROS, Epilogue};
+use crate::timeline;
+use madsim::time::timeout;
+
+impl Cluster {
+    pub(super) async fn run_epilogue(&mut self) -> Result<(), Violation> {
+        let epilogue = Epilogue::new(&self.shared, self.plan.knobs.workload, self.slots.len() as u64, self.plan.seed);
+        let Some(mut epilogue) = epilogue else { return Ok(()) };
+        timeline::stage("subscribers settle");
+        self.poll_during(epilogue.settle()).await?;
+        if !epilogue.ages() {
+            return Ok(());
+        }
+        timeline::stage("history ages");
+        self.shared.record_clock_jump();
+        for slot in &mut self.slots {
+            slot.machine.skew(AGE_MICROS, None);
+        }
+        self.power_cycle().await?;
+        // A follower misses the writes, so that it may get its history from a checkpoint.
+        let can_spare = self.members.len() > 2 && self.atlas.is_clear();
+        let follower = self.members.iter().copied().find(|index| can_spare && Some(*index) != self.leader());
+        if let Some(index) = follower {
+            self.slots[index].kill_until_healed(&self.shared);
+        }
+        self.poll_during(epilogue.churn()).await?;
+        self.heal();
+        self.recover().await?;
+        self.poll_during(epilogue.revisit()).await
+    }
+
+    async fn poll_during(&mut self, work: impl Future<Output = Result<(), Violation>>) -> Result<(), Violation> {
+        let mut work = Box::pin(work);
+        loop {
+            match timeout(POLL_INTERVAL, &mut work).await {
+                Ok(result) => return result,
+                Err(_) => self.poll()?,
+            }
+        }
+    }
+}
