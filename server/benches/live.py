@@ -153,7 +153,7 @@ def idle(server: Server, sizes: argparse.Namespace) -> None:
     for number, connection in enumerate(sockets):
         connection.subscribe(1, WATCH, n=number)
     print(f"{len(sockets)} distinct live queries: {server.resident_mb() - connected:.0f} MB; their sockets: {connected - empty:.0f} MB")
-    before, evaluations = cpu_ns(server.pid), server.metric("evaluations_total")
+    evaluations, before = server.metric("evaluations_total"), cpu_ns(server.pid)
     time.sleep(sizes.idle_seconds)
     print(f"  idle: {(cpu_ns(server.pid) - before) / sizes.idle_seconds / 1e9:.1%} of a core")
     beside = statistics.median(server.commit_cost("Other", sizes.commits) for _ in range(3))

@@ -102,8 +102,10 @@ async fn serve(
     let context = RequestContext::of(service, &request, request_id).expect("the request was routed here");
     let refused = |refusal| refuse(service, &refusal);
     // Boxed, so that an idle socket does not keep the memory of this future.
-    let caller = Box::pin(guard::admit(&context, &request)).await.map_err(refused)?;
+    let mut caller = Box::pin(guard::admit(&context, &request)).await.map_err(refused)?;
     drop(request);
+    // A socket cannot replace its token, so operations after a refresh must not count as token reuse.
+    caller.session = caller.session.established();
     let database = service.database(&caller).map_err(refused)?;
     let _slots = guard::hold(&context, &caller, database).map_err(refused)?;
     Ok(SocketSession::new(&context, &caller, database).run(transport).await)
