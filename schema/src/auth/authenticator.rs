@@ -75,7 +75,7 @@ impl Authenticator {
         let open = matches!(session.claim, Claim::Development(_)) || !Marker::Closed.is_set(transaction);
         let (mut verified_user, mut fresh_until) = (None, None);
         let mut verify = |bearer| {
-            let credential = self.verify(bearer, directory, transaction)?;
+            let credential = self.verify(session, bearer, directory, transaction)?;
             (verified_user, fresh_until) = (credential.user, Some(credential.fresh_until));
             Ok::<_, Refusal>((credential.principal.clone(), credential.owner == CLUSTER))
         };
@@ -124,6 +124,7 @@ impl Authenticator {
 
     fn verify(
         &self,
+        session: &Session,
         bearer: Bearer<'_>,
         directory: Directory<'_>,
         transaction: &mut Transaction,
@@ -140,7 +141,7 @@ impl Authenticator {
                 let verified = Arc::new(match bearer {
                     Bearer::Token(token) => match token.kind {
                         TokenKind::Key => verifier.api_key(digest)?,
-                        TokenKind::Session => verifier.session(digest)?,
+                        TokenKind::Session => verifier.session(digest, session)?,
                         TokenKind::Mail => return Err(Refusal::invalid("a mailed token is not a bearer token")),
                     },
                     Bearer::Jwt(jwt) => verifier.jwt(jwt)?,

@@ -6,7 +6,7 @@ use super::api_key::{ApiKey, RevokedKey};
 use super::cells::CellKind;
 use super::time::{DAY, MINUTE};
 use super::user::{Directory, User};
-use super::{Digest, Jwt, Refusal};
+use super::{Digest, Jwt, Refusal, Session};
 use crate::GlobalId;
 use crate::access::{ADMIN, MONITOR, Principal, USER};
 use crate::meta::{self, CLUSTER, Marker};
@@ -90,13 +90,16 @@ impl Verifier<'_> {
         Err(Refusal::invalid("the key is unknown in this database"))
     }
 
-    pub(super) fn session(&mut self, digest: Digest) -> Result<Credential, Refusal> {
+    pub(super) fn session(&mut self, digest: Digest, claimed: &Session) -> Result<Credential, Refusal> {
         let Directory { database, .. } = self.directory;
         let (token, account) = SessionToken::resolve(self.transaction, database, digest)?
             .filter(|(_, account)| self.directory.has_passwords() && self.directory.covers(account.user.id))
             .ok_or_else(|| Refusal::invalid("the session is unknown or has ended"))?;
         let (user, grace_until) = (account.user.id, token.grace_until.unwrap_or(u64::MAX));
         if self.now >= grace_until {
+            if claimed.is_established {
+                return Err(Refusal::invalid(format!("the token of an open connection of user {user} was replaced")));
+            }
             self.activity.push(Activity::Reused(database, digest));
             return Err(Refusal::invalid(format!(
                 "a replaced token of user {user} was reused, which ends its session"

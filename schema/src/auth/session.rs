@@ -10,6 +10,8 @@ use std::sync::Arc;
 pub struct Session {
     pub(crate) claim: Claim,
     pub(crate) view_as: Option<Arc<ViewAs>>,
+    /// See [`Session::established`].
+    pub(crate) is_established: bool,
     /// Whether a caller other than an admin gets plans, warnings, timings and the reasons of refusals.
     pub diagnostics: bool,
 }
@@ -96,13 +98,19 @@ impl Session {
         Session { view_as: Some(Arc::new(target)), ..self }
     }
 
+    /// The session of an open connection, whose credential was accepted earlier. If a refresh replaces its token, it is
+    /// refused like any other, but that does not count as the reuse that ends the new token too.
+    pub fn established(self) -> Session {
+        Session { is_established: true, ..self }
+    }
+
     /// Whether it has a credential that a commit can revoke.
     pub fn is_revocable(&self) -> bool {
         matches!(self.claim, Claim::Token(_) | Claim::Jwt(_))
     }
 
     fn of(claim: Claim) -> Session {
-        Session { claim, view_as: None, diagnostics: false }
+        Session { claim, view_as: None, is_established: false, diagnostics: false }
     }
 }
 

@@ -61,8 +61,10 @@ impl Database {
     pub async fn subscribe(&self, request: Request, session: &Session) -> Result<Subscription, Response> {
         let preparing = operation::preparing(&request);
         let subscriber = Arc::new(Subscriber::new(self, request, session));
+        let session = session.clone();
         let starting = async move {
-            let started = catch_panic(pin!(start(&subscriber))).await.unwrap_or_else(|panic| Err(panic.into()));
+            let started =
+                catch_panic(pin!(start(&subscriber, &session))).await.unwrap_or_else(|panic| Err(panic.into()));
             started.map_err(|interruption| response::refused(&subscriber.request, false, interruption.failures))
         };
         runtime::offload(preparing, starting.instrument(tracing::Span::current())).await
@@ -127,8 +129,8 @@ impl Active {
     }
 }
 
-async fn start(subscriber: &Arc<Subscriber>) -> Result<Subscription, Interruption> {
-    let Subscriber { database, request, session } = &**subscriber;
+async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscription, Interruption> {
+    let Subscriber { database, request, .. } = &**subscriber;
     let (hub, limits) = (&database.inner.hub, &database.inner.limits);
     let mut reserved = vec![hub.admit_subscription(limits)?, hub.reserve_memory(limits, request.text_bytes())?];
     let (caller, transaction) = database.authorize_newest(session, operation::deadline(limits, request)).await?;

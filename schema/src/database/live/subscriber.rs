@@ -18,7 +18,7 @@ const RECHECK_MAX: Duration = Duration::from_secs(60);
 pub(super) struct Subscriber {
     pub(super) database: Database,
     pub(super) request: Request,
-    pub(super) session: Session,
+    session: Session,
 }
 
 /// A subscriber's rights in one snapshot.
@@ -33,7 +33,7 @@ pub(super) struct Checked {
 impl Subscriber {
     pub(super) fn new(database: &Database, request: Request, session: &Session) -> Subscriber {
         let request = Request { want_version: true, explain: None, idempotency_key: None, ..request };
-        Subscriber { database: database.clone(), request, session: session.clone() }
+        Subscriber { database: database.clone(), request, session: session.clone().established() }
     }
 
     /// Authorizes the subscriber in a recent snapshot that includes `at_least`.

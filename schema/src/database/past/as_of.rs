@@ -22,6 +22,9 @@ pub(in crate::database) async fn begin_as_of(
     deadline: Instant,
 ) -> Result<Begun, Abort> {
     let (mut caller, mut transaction) = authorize(database, session, version, deadline).await?;
+    if version < caller.schema.version {
+        check_existed(database, version, &mut transaction).await?;
+    }
     let today = caller.schema.catalog.version;
     if caller.policy().is_some() {
         caller = database.reach_back(caller, (request, &[]), version, &mut transaction).await?;
@@ -77,6 +80,17 @@ async fn authorize(
     Ok((caller, transaction))
 }
 
+/// Refuses a version before the first schema.
+async fn check_existed(database: &Database, version: Version, transaction: &mut Transaction) -> Result<(), Abort> {
+    match Archived::at(transaction, database.id(), Version(0)).await? {
+        Some(Archived { served, .. }) if version < served.end => {
+            let message = format!("The database had no schema before {}: ask for a later time.", describe(served.end));
+            Err(too_old(message, served.end.max(transaction.oldest_database_version(database.id()))).into())
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The schema that was served at a version before today's.
 async fn schema_at(
     database: &Database,
@@ -87,19 +101,15 @@ async fn schema_at(
     let oldest = transaction.oldest_database_version(database.id());
     let archived = Archived::at(transaction, database.id(), version).await?;
     let refusal = match archived {
-        Some(archived) if archived.served.start > Version(0) => {
+        Some(archived) => {
             let compile = |from: &Version| Ok(CompiledSchema::new(*from, archived.catalog()?, &database.inner.limits));
             return Ok(today.past.archived.get_or_compile(archived.served.start, compile)?);
         }
-        Some(Archived { served, .. }) if served.end >= oldest => too_old(
-            format!("The database had no schema before {}: ask for a later time.", describe(served.end)),
-            served.end,
-        ),
         None if version >= oldest => {
             let since = describe(today.version);
             too_old(format!("The schema of that time was not recorded: ask for {since} or later."), today.version)
         }
-        _ => not_retained("The past of this database", version, oldest),
+        None => not_retained("The past of this database", version, oldest),
     };
     Err(refusal.into())
 }

@@ -23,6 +23,7 @@ async fn the_past_needs_history_of_the_old_and_the_newest_version() {
     assert_eq!(values(&as_of(db, ann, then, others).await), "null 1");
     assert_eq!(values(&as_of(db, &role("auditor"), then, NAMES).await), "4 deleted gained kept lost");
     assert_error(&as_of(db, &role("reader"), then, NAMES).await, "FORBIDDEN", "HISTORY");
+    assert_error(&as_of(db, ann, Version(then.0 - 3_600_000_000), NAMES).await, "INVALID_CURSOR", "no schema before");
     update(db, "User", "ann", r#"team: "green""#).await;
     assert_eq!(values(&as_of(db, ann, then, NAMES).await), "0");
 }

@@ -1,7 +1,7 @@
 //! Subscriptions under access rules, and the end of their credentials.
 
 use super::fixture::*;
-use crate::auth::fixture::{bearer, new_key};
+use crate::auth::fixture::{ANN, USERS, bearer, new_key};
 use std::time::Duration;
 use vivarium_schema::auth::{Expiry, NewKey, Origin, Scope};
 
@@ -75,6 +75,22 @@ async fn an_expiry_ends_idle_subscriptions_without_any_commit() {
     host.travel_to(DAY - Duration::from_secs(1));
     let (query, socket) = tokio::join!(query.end(), db.session_ended(&brief));
     assert_eq!([query, reason(&socket)], [UNAUTHENTICATED; 2]);
+}
+
+#[tokio::test]
+async fn a_refresh_ends_the_connections_of_the_old_token_but_not_the_session() {
+    let host = Host::open(USERS).await;
+    let (db, old, count) = (&host.main, bearer(&host.sign_up(ANN).await.token), "users { totalCount }");
+    let mut query = subscribe_as(db, &old, count, "1").await;
+    let new = bearer(&db.refresh(&old).await.unwrap().token);
+    host.travel_to(Duration::from_secs(31));
+    assert_eq!([query.end().await, reason(&db.session_ended(&old).await)], [UNAUTHENTICATED; 2]);
+    assert_error(&ask(db, &old.clone().established(), "{ __typename }").await, "UNAUTHENTICATED", "");
+    host.databases.clean_up().await.unwrap();
+    assert!(host.accepts(&new).await);
+    assert_error(&refusal(db, &old, count).await, "UNAUTHENTICATED", "");
+    host.databases.clean_up().await.unwrap();
+    assert!(!host.accepts(&new).await, "a new subscription with the old token is a reuse");
 }
 
 #[tokio::test]
