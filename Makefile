@@ -50,7 +50,7 @@ fuzz: ## MINUTES=10: random input for the parsers of imports, backups and operat
 
 bench: ## What keys, documents, commits, folds and reads cost in process; reads need CHINOOK=folder
 	cargo test --release -p vivarium-storage --lib -- --ignored --nocapture costs
-	cargo test --release -p vivarium-consensus --test node -- --ignored --nocapture cost
+	cargo test --release -p vivarium-consensus --lib --test node -- --ignored --nocapture cost
 	cargo run --release -p vivarium-schema --example aggregate_rates
 ifdef CHINOOK
 	cargo run --release -p vivarium-schema --example read_costs -- $(CHINOOK)
