@@ -103,6 +103,23 @@ impl<'a> View<'a> {
         Ok(records)
     }
 
+    /// The fields of a stored record that the caller cannot read.
+    pub(crate) async fn unreadable_fields(
+        &mut self,
+        collection: &Collection,
+        id: DocumentId,
+    ) -> Result<Vec<FieldId>, Abort> {
+        let (Some(policy), mut unreadable) = (self.policy, Vec::new()) else { return Ok(Vec::new()) };
+        for field in &collection.fields {
+            let is_shown = match policy.of(collection.id).masks.iter().find(|(masked, _)| *masked == field.id) {
+                Some((_, rule)) => !self.satisfying(rule, &[id]).await?.is_empty(),
+                None => policy.shows(collection, field),
+            };
+            unreadable.extend((field.hidden || !is_shown).then_some(field.id));
+        }
+        Ok(unreadable)
+    }
+
     async fn mask_fields(&mut self, policy: &CollectionPolicy, records: &mut [Record]) -> Result<(), Abort> {
         // One field's rule may read another masked field, so all are evaluated first.
         let mut shown = Vec::with_capacity(policy.masks.len());

@@ -62,7 +62,8 @@ impl<'a> Restorer<'_, 'a> {
         let collection = self.collection;
         let old = self.old_record(id, place).await?;
         let current = self.working_set.document(collection.id, id).await?;
-        let values = self.values(old.document(), current.as_ref(), place).await?;
+        let closed = if current.is_some() { self.closed_fields(id).await? } else { Vec::new() };
+        let mut values = self.values(old.document(), current.as_ref(), &closed, place).await?;
         let operation = if current.is_some() { AccessOperation::Update } else { AccessOperation::Create };
         if !(if current.is_some() { collection.operations.update } else { collection.operations.create }) {
             let message =
@@ -77,6 +78,15 @@ impl<'a> Restorer<'_, 'a> {
             return Ok(false);
         }
         sometimes("a record is restored");
+        if let Some(cell) = &current {
+            // As in an update, another address is unverified.
+            let account = self.working_set.catalog.account.filter(|account| account.collection == collection.id);
+            let reset = account
+                .filter(|account| account.login.is_some_and(|login| given.contains(&login)))
+                .and_then(|account| account.verified);
+            let kept = closed.into_iter().filter(|field| Some(*field) != reset);
+            values.extend(kept.map(|field| (field, Document::trusted(&cell.value).field(field).to_value())));
+        }
         let fields = self.fields(values).await?;
         let working_set = &mut *self.working_set;
         let mut revision = working_set.revise(collection, id, current.as_ref(), fields, place)?;
@@ -117,27 +127,48 @@ impl<'a> Restorer<'_, 'a> {
         if !found.is_empty() && past.policy().is_some() {
             found = past.unfiltered().visible(collection.id, &[id]).await?;
         }
+        let hint = if past.policy().is_some() { ", or the access rules hide it" } else { "" };
         found.pop().ok_or_else(|| {
             let global = violation::global(collection, id);
-            let message = format!("There was no {} with the id {global} at version {version}.", collection.name);
+            let message = format!("There was no {} with the id {global} at version {version}{hint}.", collection.name);
             place
                 .blame(Failure { message, ..violation::not_found(collection, violation::id_key(collection, id)) })
                 .into()
         })
     }
 
-    /// The old values. A reference whose target is gone becomes null under `SET_NULL`, and is refused otherwise.
+    /// The fields of an existing record that keep their values: the caller cannot write them, or cannot read both versions.
+    async fn closed_fields(&mut self, id: DocumentId) -> Result<Vec<FieldId>, Abort> {
+        let (collection, view) = (self.collection, &mut self.working_set.view);
+        let Some(policy) = view.policy() else { return Ok(Vec::new()) };
+        let mut closed = view.unreadable_fields(collection, id).await?;
+        closed.extend(view.through(&mut self.old).unreadable_fields(collection, id).await?);
+        closed.extend(
+            collection
+                .fields
+                .iter()
+                .filter(|field| !policy.writes(field, AccessOperation::Update))
+                .map(|field| field.id),
+        );
+        Ok(closed)
+    }
+
+    /// The old values of all but the closed fields. A reference whose target is gone becomes null under `SET_NULL`, and is refused otherwise.
     async fn values(
         &mut self,
         old: Document<'_>,
         current: Option<&Cell>,
+        closed: &[FieldId],
         place: &InputPath<'_>,
     ) -> Result<Values, Abort> {
         let (catalog, collection) = (self.working_set.catalog, self.collection);
         let is_restored = |field: &&Field| field.is_stored() && field.computed.is_none() && !field.updated_at;
-        let restored = collection.fields.iter().filter(is_restored);
+        let restored = collection.fields.iter().filter(is_restored).filter(|field| !closed.contains(&field.id));
         let mut values: Values = restored.map(|field| (field.id, old.field(field.id).to_value())).collect();
-        for reference in foreign_keys(catalog).into_iter().filter(|key| key.collection.id == collection.id) {
+        for reference in foreign_keys(catalog)
+            .into_iter()
+            .filter(|key| key.collection.id == collection.id && !closed.contains(&key.path[0]))
+        {
             let kept = current.map(|cell| referenced_ids(Document::trusted(&cell.value), &reference.path));
             for target in referenced_ids(old, &reference.path) {
                 if kept.as_ref().is_some_and(|kept| kept.contains(&target))
