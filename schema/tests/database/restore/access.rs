@@ -24,7 +24,6 @@ async fn a_restore_obeys_the_rules_of_records_and_fields() {
     let cases = [
         (ann, blue, "NOT_FOUND"),
         (eve, blue, "NOT_FOUND"),
-        (ann, approved, "FORBIDDEN"),
         (archivist, plain, "FORBIDDEN"),
         (&role("writer"), plain, "GRAPHQL_VALIDATION_FAILED"),
     ];
@@ -36,4 +35,21 @@ async fn a_restore_obeys_the_rules_of_records_and_fields() {
     assert_error(&restore(db, ann, "Files", &[file], plain).await, "NOT_FOUND", "");
     assert_error(&restore(db, archivist, "Files", &[file], approved).await, "FORBIDDEN", "");
     assert_eq!(values(&restore(db, archivist, "Files", &[file], plain).await), "1");
+}
+
+#[tokio::test]
+async fn fields_that_the_caller_cannot_read_or_write_keep_their_values() {
+    let fields = r#"text: String
+        secret: Int @access(to: [UPDATE])
+        masked: Int @access(to: [UPDATE]) @access(to: [READ], where: { team: { eq: "blue" } })
+        shown: Int @access(to: [UPDATE]) @access(to: [READ], where: { team: { eq: "red" } })"#;
+    let Host { main: db, .. } = &Host::open(&SCHEMA.replace("text: String", fields)).await;
+    let then = create(db, "File", "a", r#"team: "red", approved: true, secret: 1, masked: 1, shown: 1"#).await;
+    let (ann, file) = (&user(db, "ann", "red").await, &id(db, "file", "a").await);
+    for (change, affected) in [("approved: false, secret: 2, masked: 2", "0"), ("shown: 2", "1")] {
+        update(db, "File", "a", change).await;
+        assert_eq!(values(&restore(db, ann, "Files", &[file], then).await), affected);
+        let query = "{ files { nodes { approved secret masked shown } } }";
+        assert_eq!(values(&ask(db, &Session::admin(), query).await), "false 2 2 1");
+    }
 }
