@@ -9,7 +9,9 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use vivarium_storage::runtime;
 
 /// The file while it is written: deleted unless it is finished.
@@ -46,7 +48,7 @@ impl AtomicFile {
         // The lock makes the signal handler wait until the file is registered.
         let mut files = files();
         if !files.are_watched {
-            delete_at_signal()?;
+            delete_at_signal(None)?;
             files.are_watched = true;
         }
         let file =
@@ -92,11 +94,23 @@ impl Drop for AtomicFile {
     }
 }
 
+/// Reports the first signal to the caller, which then has `grace` or until a second signal to finish. Call it before
+/// the first [`AtomicFile::begin`].
+///
+/// # Errors
+/// When signals cannot be handled.
+pub fn defer_signal(grace: Duration) -> Result<Receiver<()>, Failure> {
+    let (sender, receiver) = channel();
+    delete_at_signal(Some((sender, grace)))?;
+    files().are_watched = true;
+    Ok(receiver)
+}
+
 fn files() -> MutexGuard<'static, Files> {
     FILES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn delete_at_signal() -> Result<(), Failure> {
+fn delete_at_signal(deferral: Option<(Sender<()>, Duration)>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(Exit::File, format!("Cannot take signals: {error}.")))?;
     let mut ends = {
@@ -105,6 +119,11 @@ fn delete_at_signal() -> Result<(), Failure> {
     };
     runtime::thread("signals", move || {
         let signal = runtime.block_on(ends.next());
+        if let Some((sender, grace)) = deferral
+            && sender.send(()).is_ok()
+        {
+            let _ = runtime.block_on(async { runtime::timeout(grace, ends.next()).await });
+        }
         // The lock stays held, so no file is created or renamed from here on.
         let files = files();
         for path in &files.paths {

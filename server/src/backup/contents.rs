@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::path::Path;
 use vivarium_schema::auth::KeyInfo;
 use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
-use vivarium_storage::engine::{Chunk, Chunks, catalog_key};
+use vivarium_storage::engine::{Chunk, Chunks, Position, catalog_key};
 use vivarium_storage::{CollectionId, DatabaseId, Space, Version};
 
 /// A backup's summary. Counts come from the data, not from the header.
@@ -26,6 +26,12 @@ pub struct Contents {
     pub version: Version,
     /// The database's name, in a backup of a single database.
     pub database: Option<String>,
+    /// That database's id.
+    #[serde(skip)]
+    pub database_id: Option<u32>,
+    /// The snapshot's position in the source's log.
+    #[serde(skip)]
+    pub position: Position,
     /// The API keys that a restore brings back.
     pub keys: Vec<KeySummary>,
     /// Record counts, sorted by database and collection name.
@@ -170,7 +176,7 @@ impl ContentsBuilder {
     ///
     /// # Errors
     /// When chunks are missing.
-    pub fn end(self) -> Result<Contents, DecodeError> {
+    pub fn end(&self) -> Result<Contents, DecodeError> {
         let Some(position) = self.chunks.position().filter(|_| self.chunks.is_complete()) else {
             return Err(DecodeError::Truncated { bytes: self.bytes });
         };
@@ -191,8 +197,11 @@ impl ContentsBuilder {
         };
         let mut keys: Vec<KeySummary> = self.keys.iter().map(summary).collect();
         keys.sort_by(|one, other| (&one.database, &one.name).cmp(&(&other.database, &other.name)));
+        let database_id = self.head.get("database").parse().ok();
         Ok(Contents {
-            database: self.head.get("database").parse().ok().map(|id| self.database_name(DatabaseId(id))),
+            database_id,
+            position,
+            database: database_id.map(|id| self.database_name(DatabaseId(id))),
             keys,
             made: self.head.get("made").to_owned(),
             release: self.head.get("release").to_owned(),

@@ -4,14 +4,17 @@ use super::DecodeError;
 use crate::terminal::{Exit, Failure};
 use crate::text_file;
 use age::stream::StreamWriter;
-use age::{DecryptError, Decryptor, Encryptor, Identity, IdentityFile, Recipient};
+use age::{DecryptError, Decryptor, EncryptError, Encryptor, Identity, IdentityFile, Recipient};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
 use std::io::{self, BufReader, Cursor, Read, Write};
 use std::path::PathBuf;
 
 const MAGIC: &[u8] = b"age-encryption.org/";
 
 /// The public keys that a backup is encrypted to; there may be none.
-pub struct Recipients(Option<Encryptor>);
+pub struct Recipients(BTreeMap<String, Box<dyn Recipient>>);
 
 /// The private keys to decrypt a backup with.
 pub struct Identities(Vec<Box<dyn Identity + Send + Sync>>);
@@ -43,16 +46,25 @@ impl Recipients {
                 return Err(Failure::new(Exit::Usage, format!("{} contains no recipient.", path.display())));
             }
         }
-        if recipients.is_empty() {
-            return Ok(Recipients(None));
-        }
-        let encryptor = Encryptor::with_recipients(recipients.iter().map(Box::as_ref))
+        let recipients = Recipients(recipients.into_iter().collect());
+        recipients
+            .encryptor()
             .map_err(|error| Failure::new(Exit::Usage, format!("Cannot encrypt to these recipients: {error}")))?;
-        Ok(Recipients(Some(encryptor)))
+        Ok(recipients)
     }
 
-    pub(super) fn sink<W: Write>(self, to: W) -> io::Result<Sink<W>> {
-        match self.0 {
+    /// Identifies the set of keys, if there are any.
+    pub fn digest(&self) -> Option<String> {
+        let digest = self.0.keys().fold(Sha256::new(), |digest, key| digest.chain_update(key)).finalize();
+        (!self.0.is_empty()).then(|| BASE64_STANDARD.encode(digest))
+    }
+
+    fn encryptor(&self) -> Result<Option<Encryptor>, EncryptError> {
+        (!self.0.is_empty()).then(|| Encryptor::with_recipients(self.0.values().map(Box::as_ref))).transpose()
+    }
+
+    pub(super) fn sink<W: Write>(&self, to: W) -> io::Result<Sink<W>> {
+        match self.encryptor().map_err(io::Error::other)? {
             Some(encryptor) => encryptor.wrap_output(to).map(Sink::Encrypted),
             None => Ok(Sink::Plain(to)),
         }
@@ -125,12 +137,12 @@ impl Identities {
 
 /// The error omits the text, which may be a private key that was passed by mistake.
 #[expect(deprecated, reason = "`age-keygen` generates X25519 keys by default")]
-fn parse_recipient(text: &str, source: &str) -> Result<Box<dyn Recipient>, Failure> {
+fn parse_recipient(text: &str, source: &str) -> Result<(String, Box<dyn Recipient>), Failure> {
     if let Ok(recipient) = text.parse::<age::x25519::Recipient>() {
-        return Ok(Box::new(recipient));
+        return Ok((text.to_lowercase(), Box::new(recipient)));
     }
     if let Ok(recipient) = text.parse::<age::pq::Recipient>() {
-        return Ok(Box::new(recipient));
+        return Ok((text.to_lowercase(), Box::new(recipient)));
     }
     let message = format!("{source} is not an age public key (age1...). `age-keygen -y IDENTITY` prints one.");
     Err(Failure::new(Exit::Usage, message))

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Semaphore, mpsc};
-use vivarium_consensus::Node;
+use vivarium_consensus::{LogGap, Node};
 use vivarium_storage::{DatabaseId, runtime};
 
 /// Concurrent backups: each pins its snapshot's files on disk.
@@ -53,18 +53,26 @@ pub enum BackupRefusal {
     Busy,
     /// The node cannot serve a linearizable read now.
     #[error("This node cannot be copied now: {0}. Ask another node, or this one again later.")]
-    Unavailable(vivarium_consensus::Error),
+    Unavailable(#[from] vivarium_consensus::Error),
+    /// A continuous backup asks the wrong server, or with a key of another scope.
+    #[error(
+        "The backup was begun for another cluster or database. Use the same server, --database and kind of key, or a new folder."
+    )]
+    OtherSource,
+    /// The log does not continue a continuous backup.
+    #[error("The backup cannot be continued: {0}.")]
+    Gap(#[from] LogGap),
 }
 
 /// Streams a backup of every commit acknowledged so far. An error truncates the stream, which the decoder detects.
-/// `only` selects one database; `is_stopping` reports a server shutdown.
+/// `only` selects one database; `may_continue` is called before each piece, may block, and returns a reason to abort.
 ///
 /// # Errors
 /// [`BackupRefusal`].
 pub async fn send(
     node: &Node,
     only: Option<DatabaseId>,
-    is_stopping: impl Fn() -> bool + Send + 'static,
+    may_continue: impl Fn() -> Result<(), String> + Send + 'static,
 ) -> Result<impl Stream<Item = io::Result<Bytes>> + Send + 'static, BackupRefusal> {
     let turns = if only.is_some() { &SINGLE_DATABASE_TURNS } else { &TURNS };
     let turn = turns.try_acquire().map_err(|_| BackupRefusal::Busy)?;
@@ -76,7 +84,7 @@ pub async fn send(
     let backup_sender = BackupSender {
         sender,
         node: node.clone(),
-        is_stopping: Box::new(is_stopping),
+        may_continue: Box::new(may_continue),
         timeouts: TIMEOUTS,
         runtime: Handle::current(),
     };
@@ -117,7 +125,7 @@ fn lower_priority() {
 struct BackupSender {
     sender: mpsc::Sender<Bytes>,
     node: Node,
-    is_stopping: Box<dyn Fn() -> bool + Send>,
+    may_continue: Box<dyn Fn() -> Result<(), String> + Send>,
     timeouts: Timeouts,
     runtime: Handle,
 }
@@ -152,11 +160,9 @@ impl BackupSender {
     }
     /// Fails when the snapshot must be released.
     fn check(&self) -> Result<(), String> {
-        if (self.is_stopping)() {
-            return Err("the server stops".to_owned());
-        }
         // A reopening node waits until all snapshots of its old store are dropped.
-        self.node.store().map(drop).map_err(|error| error.to_string())
+        self.node.store().map_err(|error| error.to_string())?;
+        (self.may_continue)()
     }
 }
 
@@ -199,7 +205,7 @@ mod tests {
         let backup_sender = BackupSender {
             sender,
             node: node.clone(),
-            is_stopping: Box::new(move || is_stopping),
+            may_continue: Box::new(move || if is_stopping { Err("the server stops".to_owned()) } else { Ok(()) }),
             timeouts,
             runtime: Handle::current(),
         };
@@ -229,9 +235,9 @@ mod tests {
     async fn a_backup_that_breaks_off_ends_in_an_error_and_more_than_two_are_refused() {
         let dir = tempfile::tempdir().unwrap();
         let node = node(dir.path()).await;
-        let mut first = Box::pin(send(&node, None, || false).await.unwrap());
-        let second = send(&node, None, || true).await.unwrap();
-        assert!(matches!(send(&node, None, || false).await, Err(BackupRefusal::Busy)));
+        let mut first = Box::pin(send(&node, None, || Ok(())).await.unwrap());
+        let second = send(&node, None, || Err("the server stops".to_owned())).await.unwrap();
+        assert!(matches!(send(&node, None, || Ok(())).await, Err(BackupRefusal::Busy)));
         let pieces: Vec<_> = second.collect().await;
         assert!(pieces.last().is_some_and(Result::is_err), "the client sees the truncation");
         while let Some(piece) = first.next().await {

@@ -19,7 +19,7 @@ impl BackupWriter {
     ///
     /// # Errors
     /// When the file cannot be created, or standard output is a terminal.
-    pub fn open(out: Option<&Path>, recipients: Recipients) -> Result<BackupWriter, Failure> {
+    pub fn open(out: Option<&Path>, recipients: &Recipients) -> Result<BackupWriter, Failure> {
         let (name, (to, file)) = match out {
             Some(path) if path != Path::new("-") => (path, open_file(path)?),
             None if io::stdout().is_terminal() => {

@@ -1,13 +1,15 @@
 //! `vivarium restore`.
 
-use super::backup::{BackupInput, offline_settings, runtime, unusable};
-use crate::backup::{Contents, ContentsBuilder, DecodeError, Decoder};
+use super::backup::recovery_point::{self, LATEST};
+use super::backup::{BackupInput, offline_settings, open, runtime, unusable};
+use crate::backup::archive::Commits;
+use crate::backup::{Contents, DecodeError, Decoder, Header, Identities};
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
-use std::io::Read;
+use std::iter;
 use std::path::{Path, PathBuf};
-use vivarium_consensus::{Error, restore};
-use vivarium_storage::{Error as Storage, Result as StorageResult};
+use vivarium_consensus::{Error, LoggedCommit, Node, restore_and_replay};
+use vivarium_storage::{Error as Storage, Result as StorageResult, Version};
 
 /// Restore a backup into a new data folder.
 #[derive(Args)]
@@ -17,6 +19,9 @@ pub struct Restore {
     /// The data folder to create: a new path or an empty folder
     #[arg(long, value_name = "DIR", default_value = super::serve::DATA_DEFAULT)]
     data: PathBuf,
+    /// Restore a continuous backup as of this time (2026-12-01T09:00:00Z) or commit version [default: its end]
+    #[arg(long, value_name = "TIME", value_parser = recovery_point::parse)]
+    at: Option<Version>,
     /// Print nothing on success
     #[arg(long)]
     quiet: bool,
@@ -28,19 +33,20 @@ impl Restore {
     /// # Errors
     /// A backup that is not whole; a folder that holds anything; a full disk. Then there is no data folder.
     pub fn run(self) -> Result<(), Failure> {
-        let failed = |fault: &DecodeError| {
-            let Failure { exit, message } = unusable(&self.input.file, fault);
-            Failure::new(exit, format!("{message} Nothing was restored."))
-        };
-        let (head, decoder) = Decoder::begin(self.input.open()?).map_err(|fault| failed(&fault))?;
-        let reading = Some(Contents::begin(head, decoder.raw().len()));
-        let mut chunks = Chunks { decoder, reading, fault: None };
-        let restored = runtime()?.block_on(restore(&offline_settings(&self.data)?.node(), &mut chunks));
-        if let Some(fault) = &chunks.fault {
-            return Err(failed(fault));
+        let (path, identities) = (&self.input.file, Identities::load(&self.input.identity)?);
+        if self.at.is_some() && !path.is_dir() {
+            let message =
+                format!("--at needs the folder of `vivarium backup --follow`, and {} is not a folder.", path.display());
+            return Err(Failure::new(Exit::Usage, message));
         }
-        restored.map_err(|error| folder_failure(&self.data, &error))?;
-        let contents = chunks.reading.take().expect("it is there until here").end().map_err(|fault| failed(&fault))?;
+        let contents = if path.is_dir() {
+            self.restore_continuous(&identities)?
+        } else {
+            if !self.quiet {
+                recovery_point::suggest_folder(path);
+            }
+            self.restore(path, &identities, |_| Ok(()), iter::empty())?
+        };
         if self.quiet {
             return Ok(());
         }
@@ -52,6 +58,54 @@ impl Restore {
         ));
         describe_access(&contents, &self.data);
         Ok(())
+    }
+
+    fn restore_continuous(&self, identities: &Identities) -> Result<Contents, Failure> {
+        let generation = recovery_point::locate(&self.input.file, self.at)?;
+        let (head, mut log) = (recovery_point::open_log(&generation)?, recovery_point::open_log(&generation)?);
+        let check = |snapshot: &Contents| recovery_point::check_pair(&generation, snapshot, &head);
+        let commits = Commits::new(&mut log, identities, self.at.unwrap_or(LATEST));
+        let commits = commits.map(|commit| commit.map_err(|fault| unusable(&generation.log(), &fault)));
+        let snapshot = self.restore(&generation.snapshot(), identities, check, commits)?;
+        if self.at.is_none() {
+            recovery_point::warn_if_cut(&generation, &log);
+        }
+        let version = self.at.unwrap_or(log.through());
+        // The log may have changed the snapshot's counts and keys.
+        Ok(Contents { version, database: snapshot.database, ..summarize(&self.data)? })
+    }
+
+    /// Restores a snapshot that passes `check`, and replays commits on it. Returns the snapshot's contents.
+    fn restore(
+        &self,
+        path: &Path,
+        identities: &Identities,
+        check: impl Fn(&Contents) -> Result<(), Failure> + Sync,
+        commits: impl Iterator<Item = Result<LoggedCommit, Failure>> + Send,
+    ) -> Result<Contents, Failure> {
+        let aborted = |Failure { exit, message }| Failure::new(exit, format!("{message} Nothing was restored."));
+        let failed = |fault: DecodeError| unusable(path, &fault);
+        let (head, mut decoder) = Decoder::begin(open(path, identities)?).map_err(failed).map_err(aborted)?;
+        let mut reading = Contents::begin(head, decoder.raw().len());
+        let mut next_chunk = || {
+            let chunk = decoder.next_chunk().map_err(failed)?;
+            match &chunk {
+                Some(chunk) => reading.take(chunk, decoder.raw().len()).map_err(failed)?,
+                None => check(&reading.end().map_err(failed)?)?,
+            }
+            Ok(chunk)
+        };
+        let (mut snapshot_failure, mut log_failure) = (None, None);
+        let restored = runtime()?.block_on(restore_and_replay(
+            &offline_settings(&self.data)?.node(),
+            &mut divert(iter::from_fn(|| next_chunk().transpose()), &mut snapshot_failure),
+            &mut divert(commits, &mut log_failure),
+        ));
+        if let Some(failure) = snapshot_failure.or(log_failure) {
+            return Err(aborted(failure));
+        }
+        restored.map_err(|error| folder_failure(&self.data, &error))?;
+        reading.end().map_err(failed)
     }
 }
 
@@ -74,34 +128,31 @@ fn describe_access(contents: &Contents, dir: &Path) {
     ));
 }
 
-/// The chunks of a backup, counted on their way into the folder.
-struct Chunks<R> {
-    decoder: Decoder<R>,
-    reading: Option<ContentsBuilder>,
-    fault: Option<DecodeError>,
-}
-
-impl<R: Read> Chunks<R> {
-    fn chunk(&mut self) -> Result<Option<Vec<u8>>, DecodeError> {
-        let chunk = self.decoder.next_chunk()?;
-        if let (Some(chunk), Some(reading)) = (&chunk, &mut self.reading) {
-            reading.take(chunk, self.decoder.raw().len())?;
-        }
-        Ok(chunk)
-    }
-}
-
-impl<R: Read> Iterator for Chunks<R> {
-    type Item = StorageResult<Vec<u8>>;
-    fn next(&mut self) -> Option<StorageResult<Vec<u8>>> {
-        self.chunk().transpose().map(|chunk| {
-            chunk.map_err(|fault| {
-                let error = Storage::Corrupt { what: "backup", path: PathBuf::new(), detail: fault.to_string() };
-                self.fault = Some(fault);
-                error
-            })
+/// Keeps a failure of the input in `slot`, and aborts the restore with a storage error in its place.
+fn divert<T>(
+    items: impl Iterator<Item = Result<T, Failure>>,
+    slot: &mut Option<Failure>,
+) -> impl Iterator<Item = StorageResult<T>> {
+    items.map(move |item| {
+        item.map_err(|failure| Storage::Corrupt {
+            what: "backup",
+            path: PathBuf::new(),
+            detail: slot.insert(failure).message.clone(),
         })
+    })
+}
+
+/// The contents of a data folder.
+fn summarize(dir: &Path) -> Result<Contents, Failure> {
+    let failed = |error: Error| crate::serve::folder_failure(dir, &error);
+    let runtime = runtime()?;
+    let node = runtime.block_on(Node::open(offline_settings(dir)?.node())).map_err(failed)?;
+    let mut reading = Contents::begin(Header::default(), 0);
+    for chunk in node.store().map_err(failed)?.snapshot().export_newest() {
+        reading.take(&chunk.map_err(|error| failed(error.into()))?, 0).map_err(|fault| unusable(dir, &fault))?;
     }
+    runtime.block_on(node.close()).map_err(failed)?;
+    reading.end().map_err(|fault| unusable(dir, &fault))
 }
 
 /// Converts an error of the target folder to a failure with advice.

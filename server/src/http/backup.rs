@@ -1,14 +1,21 @@
-//! `/admin/backup`: one database or all as a stream, see docs/backups.md.
+//! `/admin/backup` and `/admin/backup/log`: a snapshot of one database or all, and the commits after it. See docs/backups.md.
 
 use super::accept::ResponseMediaType;
-use super::response::{REQUEST_ID, Refusal, respond, retry_after};
+use super::response::{Refusal, respond, retry_after};
 use super::service::HttpService;
 use crate::auth::{Caller, Privilege};
-use crate::backup::{self, BackupRefusal};
+use crate::backup::{self, BackupRefusal, LogRequest};
+use bytes::Bytes;
+use futures_util::{Stream, TryStreamExt};
 use poem::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Body, Request, Response};
+use serde::Deserialize;
+use std::io;
 use std::time::Duration;
+use tokio::runtime::Handle;
+use vivarium_consensus::LogHolder;
 use vivarium_schema::Code;
+use vivarium_storage::DatabaseId;
 
 const MEDIA: &str = "application/vnd.vivarium.backup";
 /// Browsers report a request's origin in this header; other clients omit it.
@@ -16,50 +23,99 @@ const SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// About as long as a small backup takes.
 const RETRY: Duration = Duration::from_secs(30);
 
+#[derive(Deserialize)]
+struct SnapshotRequest {
+    /// Set by a continuous backup, which will need the log after the snapshot.
+    holder: Option<u64>,
+}
+
 /// Answers with a backup of all that was acknowledged until now.
-pub async fn handle(service: &HttpService, caller: &Caller, request: &Request, request_id: &str) -> Response {
-    let is_full = caller.has(Privilege::ClusterAdmin) && !request.uri().path().starts_with("/db/");
-    let only = match service.database(caller) {
-        Ok(database) => (!is_full).then(|| database.id()),
-        Err(refusal) => return refusal.into_response(ResponseMediaType::Json, request_id),
+pub async fn snapshot(
+    service: &HttpService,
+    caller: &Caller,
+    request: &Request,
+    request_id: &str,
+) -> Result<Response, Refusal> {
+    let only = scope(service, caller, request)?;
+    let SnapshotRequest { holder } = request.params().map_err(bad_parameters)?;
+    if request.method() == Method::HEAD {
+        return Ok(attachment(Body::empty(), request_id));
+    }
+    let node = service.state().node().clone();
+    let hold = move || holder.map_or(Ok(()), |id| node.hold_log(LogHolder { database: only, id }));
+    hold().map_err(|error| refusal(&error.into()))?;
+    let (server, runtime) = (service.clone(), Handle::current());
+    let (database, session) = (service.database(caller)?.clone(), caller.session.clone());
+    let may_continue = move || {
+        if server.is_stopping() {
+            return Err("the server stops".to_owned());
+        }
+        hold().map_err(|error| error.to_string())?;
+        runtime.block_on(database.recheck_admin(&session)).map_err(|failure| failure.message)
     };
+    let stream = backup::send(service.state().node(), only, may_continue).await.map_err(|error| refusal(&error))?;
+    Ok(attachment(fallible_body(stream), request_id))
+}
+
+/// Answers with the next frame of a continuous backup.
+pub async fn log(
+    service: &HttpService,
+    caller: &Caller,
+    request: &Request,
+    request_id: &str,
+) -> Result<Response, Refusal> {
+    let only = scope(service, caller, request)?;
+    let asked: LogRequest = request.params().map_err(bad_parameters)?;
+    let _slot = service.admission().admit().await?;
+    let frame = asked.answer(service.state().node(), only).await.map_err(|error| refusal(&error))?;
+    Ok(attachment(frame.encode().into(), request_id))
+}
+
+/// The only database that the backup may contain; `None` for all.
+fn scope(service: &HttpService, caller: &Caller, request: &Request) -> Result<Option<DatabaseId>, Refusal> {
+    let database = service.database(caller)?.id();
     let site = request.headers().get(SITE).map(HeaderValue::as_bytes);
     if !matches!(site, None | Some(b"same-origin" | b"none")) {
         // A cross-site page cannot read the response, but could trigger backups repeatedly.
-        let refusal = Refusal::new(StatusCode::FORBIDDEN, Code::Forbidden, "A page of another site asks for a backup.");
-        return refusal.into_response(ResponseMediaType::Json, request_id);
+        return Err(Refusal::new(StatusCode::FORBIDDEN, Code::Forbidden, "A page of another site asks for a backup."));
     }
-    if request.method() == Method::HEAD {
-        return with_headers(respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id));
-    }
-    let stopping = service.clone();
-    match backup::send(service.state().node(), only, move || stopping.is_stopping()).await {
-        Ok(stream) => {
-            let mut response = Response::builder().status(StatusCode::OK).body(Body::from_bytes_stream(stream));
-            if let Ok(id) = HeaderValue::from_str(request_id) {
-                response.headers_mut().insert(REQUEST_ID, id);
-            }
-            with_headers(response)
-        }
-        Err(refused) => {
-            let status = match refused {
-                BackupRefusal::Busy => StatusCode::TOO_MANY_REQUESTS,
-                BackupRefusal::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
-            };
-            let code = if status == StatusCode::TOO_MANY_REQUESTS { Code::RateLimited } else { Code::Unavailable };
-            let refusal = Refusal::new(status, code, refused.to_string());
-            refusal
-                .with_header(header::RETRY_AFTER, retry_after(RETRY))
-                .into_response(ResponseMediaType::Json, request_id)
-        }
+    let is_full = caller.has(Privilege::ClusterAdmin) && !request.uri().path().starts_with("/db/");
+    Ok((!is_full).then_some(database))
+}
+
+fn bad_parameters(error: impl std::fmt::Display) -> Refusal {
+    Refusal::bad_request(format!("The query string is invalid: {error}."))
+}
+
+fn refusal(error: &BackupRefusal) -> Refusal {
+    let refuse = |status, code| Refusal::new(status, code, error.to_string());
+    let postpone = |status, code| refuse(status, code).with_header(header::RETRY_AFTER, retry_after(RETRY));
+    match error {
+        BackupRefusal::Busy => postpone(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited),
+        BackupRefusal::Unavailable(_) => postpone(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable),
+        BackupRefusal::OtherSource => refuse(StatusCode::CONFLICT, Code::BadUserInput),
+        BackupRefusal::Gap(_) => refuse(StatusCode::GONE, Code::InvalidCursor),
     }
 }
 
-fn with_headers(mut response: Response) -> Response {
+fn attachment(body: Body, request_id: &str) -> Response {
+    let mut response = respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id);
+    response.set_body(body);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(MEDIA));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.insert(header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=\"vivarium.backup\""));
     response
+}
+
+/// A body that aborts the connection at the stream's first error, by unwinding its task without the panic hook.
+///
+/// Yielding the error is not enough: poem polls a failed connection again, hyper then writes the final chunk, and the
+/// truncated response looks complete.
+pub fn fallible_body<T: Into<Bytes> + 'static>(parts: impl Stream<Item = io::Result<T>> + Send + 'static) -> Body {
+    Body::from_bytes_stream(parts.map_err(|error| -> io::Error {
+        tracing::warn!(%error, "a download was aborted");
+        std::panic::resume_unwind(Box::new(error))
+    }))
 }

@@ -14,7 +14,7 @@ use crate::import::{preview, upload};
 use bytes::Bytes;
 use futures_util::stream;
 use poem::http::{HeaderValue, Method, StatusCode, header};
-use poem::{Body, Request, Response};
+use poem::{Request, Response};
 use serde::Deserialize;
 use std::time::Duration;
 use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions};
@@ -67,7 +67,7 @@ pub async fn export(
     if let Ok(version) = HeaderValue::from_str(&format!("{:016}", version.0)) {
         response.headers_mut().insert(response::VERSION, version);
     }
-    response.set_body(Body::from_bytes_stream(parts));
+    response.set_body(super::backup::fallible_body(parts));
     Ok(response)
 }
 

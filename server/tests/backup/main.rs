@@ -2,7 +2,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+#[path = "../harness/mod.rs"]
 mod harness;
+#[expect(dead_code, reason = "these tests use a part of it")]
+#[path = "../administration/instance.rs"]
+mod instance;
+
+mod continuous;
+mod revocation;
 
 use harness::cluster::{Cluster, Load, free_address, until};
 use harness::disk::SmallDisk;

@@ -1,5 +1,10 @@
 //! `vivarium backup` and `vivarium backup verify`.
 
+mod coverage;
+mod follow;
+pub(super) mod recovery_point;
+
+use super::quantity::{self, Limit};
 use super::server_args::ServerArgs;
 use crate::backup::{BackupStream, BackupWriter, Contents, DecodeError, Decoder, Identities, Recipients};
 use crate::config::{Flags, Settings};
@@ -7,9 +12,12 @@ use crate::decompress::decompress;
 use crate::serve::folder_failure;
 use crate::terminal::{Exit, Failure, output};
 use clap::{Args, Subcommand};
+use coverage::Coverage;
+use follow::Follow;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tempfile::TempDir;
 use vivarium_consensus::{Error, Node, recover};
 use vivarium_schema::database::Databases;
@@ -27,7 +35,7 @@ pub struct Backup {
     /// Back up this data folder instead of a running server
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// The output file; `-` for standard output [default: standard output, unless it is a terminal]
+    /// The output file, or with --follow the folder; `-` for standard output [default: standard output, unless it is a terminal]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Encrypt the backup to this age public key; may be repeated
@@ -36,6 +44,15 @@ pub struct Backup {
     /// Encrypt the backup to the age public keys in this file, one per line; may be repeated
     #[arg(long, value_name = "FILE")]
     recipients_file: Vec<PathBuf>,
+    /// Keep running, and append every later commit. --out names a folder; a backup in it is resumed
+    #[arg(long, requires = "out", conflicts_with = "data")]
+    follow: bool,
+    /// With --follow: take a new snapshot this often, such as 12h or 7d [default: never]
+    #[arg(long, value_name = "DURATION", requires = "follow", value_parser = quantity::seconds)]
+    snapshot_every: Option<Limit>,
+    /// With --follow: other nodes of the cluster, tried in turn after a break
+    #[arg(long, value_name = "URL,...", requires = "follow", value_delimiter = ',')]
+    fallback: Vec<String>,
     /// Print nothing on success
     #[arg(long)]
     quiet: bool,
@@ -63,11 +80,11 @@ struct Verify {
 /// The arguments that name a backup to read.
 #[derive(Args)]
 pub(super) struct BackupInput {
-    /// The backup; `-` for standard input
+    /// The backup file, or the folder of a continuous backup; `-` for standard input
     pub file: PathBuf,
     /// Decrypt the backup with this age identity file; may be repeated
     #[arg(long, value_name = "FILE")]
-    identity: Vec<PathBuf>,
+    pub identity: Vec<PathBuf>,
 }
 
 /// The size of each cache: small, because everything is read only once.
@@ -85,8 +102,16 @@ impl Backup {
             return verify.run();
         }
         let recipients = Recipients::load(&self.recipient, &self.recipients_file)?;
-        let writer = BackupWriter::open(self.out.as_deref(), recipients)?;
-        let made = match &self.data {
+        if let Some(dir) = self.out.clone().filter(|_| self.follow) {
+            let mut clients = vec![self.server.client()?];
+            for url in &self.fallback {
+                clients.push(self.server.client_at(url, clients[0].database())?);
+            }
+            let snapshot_interval = self.snapshot_every.and_then(|Limit(seconds)| seconds).map(Duration::from_secs);
+            return Follow { dir, clients, recipients, snapshot_interval, quiet: self.quiet }.run();
+        }
+        let writer = BackupWriter::open(self.out.as_deref(), &recipients)?;
+        let (_, made) = match &self.data {
             Some(folder) => back_up_folder(folder, self.server.database.as_deref(), writer)?,
             None => {
                 let client = self.server.client()?;
@@ -114,8 +139,8 @@ fn suggest_offline_backup(mut failure: Failure) -> Failure {
     failure
 }
 
-/// Opens a folder as a server would, and copies it. Returns what was copied, as a sentence.
-fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -> Result<String, Failure> {
+/// Opens a folder as a server would, and copies it.
+fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -> Result<(Contents, String), Failure> {
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
     if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
@@ -154,7 +179,12 @@ fn find_database(node: &Node, settings: &Settings, name: &str) -> Result<Databas
     found.map(|info| info.id).ok_or_else(|| Failure::new(Exit::Usage, format!("The folder has no database {name}.")))
 }
 
-fn back_up_node(node: &Node, folder: &Path, only: Option<DatabaseId>, writer: BackupWriter) -> Result<String, Failure> {
+fn back_up_node(
+    node: &Node,
+    folder: &Path,
+    only: Option<DatabaseId>,
+    writer: BackupWriter,
+) -> Result<(Contents, String), Failure> {
     let snapshot = node.store().map_err(|error| folder_failure(folder, &error))?.snapshot();
     let copy = BackupStream::begin(node, snapshot, only);
     let copy = copy.map_err(|error| Failure::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
@@ -183,18 +213,19 @@ async fn recover_shadow(dir: &Path) -> Result<(TempDir, DataFolder), Failure> {
     Ok((copy, folder))
 }
 
-/// Verifies and saves a backup as it arrives. Returns a one-sentence summary.
+/// Verifies and saves a backup as it arrives. Returns its contents and a one-sentence summary.
 fn save(
     copy: impl Read,
     mut writer: BackupWriter,
     failure: impl Fn(DecodeError, &str) -> Failure,
-) -> Result<String, Failure> {
+) -> Result<(Contents, String), Failure> {
     let failure_note = writer.failure_note();
     let contents = read(copy, |raw| writer.take(raw), |fault| failure(fault, failure_note))?;
     let name = writer.name().to_owned();
     let encrypted = if writer.is_encrypted() { ", encrypted with age" } else { "" };
     writer.end()?;
-    Ok(format!("{}, {} bytes to {name}{encrypted}.", contents.summary(), contents.bytes))
+    let summary = format!("{}, {} bytes to {name}{encrypted}.", contents.summary(), contents.bytes);
+    Ok((contents, summary))
 }
 
 /// Reads a whole backup and passes its raw bytes to a callback.
@@ -215,7 +246,18 @@ fn read(
 
 impl Verify {
     fn run(self) -> Result<(), Failure> {
-        let contents = read(self.input.open()?, |_| Ok(()), |fault| unusable(&self.input.file, &fault))?;
+        let identities = Identities::load(&self.input.identity)?;
+        if self.input.file.is_dir() {
+            let coverage = Coverage::verify(&self.input.file, &identities)?;
+            if self.json {
+                output::json(&coverage)?;
+            } else if !self.quiet {
+                output::data(&coverage.table())?;
+            }
+            return coverage.check_gaps();
+        }
+        let contents =
+            read(open(&self.input.file, &identities)?, |_| Ok(()), |fault| unusable(&self.input.file, &fault))?;
         if self.quiet {
             return Ok(());
         }
@@ -254,17 +296,13 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
     runtime.map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))
 }
 
-impl BackupInput {
-    /// Opens the backup, decrypting and decompressing it as needed.
-    pub fn open(&self) -> Result<Box<dyn Read + Send>, Failure> {
-        let path = &self.file;
-        let identities = Identities::load(&self.identity)?;
-        let failed = |error: io::Error| Failure::file("read", path, &error);
-        let bytes: Box<dyn Read + Send> =
-            if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(failed)?) };
-        let plain = identities.decrypt(bytes).map_err(|fault| unusable(path, &fault))?;
-        decompress(plain).map_err(|error| unusable(path, &DecodeError::of_read(error, 0, 0)))
-    }
+/// Opens a backup file, decrypting and decompressing it as needed.
+pub(super) fn open(path: &Path, identities: &Identities) -> Result<Box<dyn Read + Send>, Failure> {
+    let failed = |error: io::Error| Failure::file("read", path, &error);
+    let bytes: Box<dyn Read + Send> =
+        if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(failed)?) };
+    let plain = identities.decrypt(bytes).map_err(|fault| unusable(path, &fault))?;
+    decompress(plain).map_err(|error| unusable(path, &DecodeError::of_read(error, 0, 0)))
 }
 
 /// The failure for a file that is not an intact backup.

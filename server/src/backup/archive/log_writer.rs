@@ -1,0 +1,103 @@
+//! Appends frames to the log of a generation.
+//!
+//! Invariant: a position is sent to the server, which then may purge up to it, only when all commits before it are synced.
+
+use super::log_reader::{LogReader, MAGIC, Manifest};
+use crate::atomic_file::AtomicFile;
+use crate::backup::frame::{Frame, FrameHeader};
+use crate::backup::{LogRequest, Recipients};
+use crate::terminal::{Exit, Failure};
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use vivarium_storage::Version;
+use vivarium_storage::engine::Position;
+
+/// How often the log of an idle database records that it is still complete.
+const HEARTBEAT_MICROS: u64 = 5_000_000;
+
+/// A log that is open for appending.
+pub struct LogWriter {
+    manifest: Manifest,
+    last: FrameHeader,
+    path: PathBuf,
+    file: File,
+}
+
+impl LogWriter {
+    /// Atomically creates the log of a snapshot at `start`.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub fn create(path: &Path, manifest: Manifest, start: Position) -> Result<LogWriter, Failure> {
+        let header = FrameHeader { after: start.index, end: start, through: start.version, has_more: true };
+        let body = serde_json::to_vec(&manifest).expect("a manifest has a JSON form");
+        let bytes = [&MAGIC[..], &Frame { header, body }.encode()].concat();
+        let file = AtomicFile::begin(path, 0o600)?;
+        let written = file.file().write_all(&bytes);
+        written.and_then(|()| file.finish()).map_err(|error| Failure::file("write", path, &error))?;
+        LogWriter::open(path, manifest, header, bytes.len() as u64)
+    }
+
+    /// Continues a log that was read to its end, and cuts off a torn write.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub fn resume(path: &Path, read: LogReader) -> Result<LogWriter, Failure> {
+        LogWriter::open(path, read.manifest, read.last, read.offset)
+    }
+
+    fn open(path: &Path, manifest: Manifest, last: FrameHeader, length: u64) -> Result<LogWriter, Failure> {
+        let failed = |error: io::Error| Failure::file("write", path, &error);
+        let file = OpenOptions::new().append(true).open(path).map_err(failed)?;
+        file.set_len(length).and_then(|()| file.sync_all()).map_err(failed)?;
+        Ok(LogWriter { manifest, last, path: path.into(), file })
+    }
+
+    /// The header of the last frame.
+    pub fn last(&self) -> FrameHeader {
+        self.last
+    }
+
+    /// The request for the next frame.
+    pub fn request(&self) -> LogRequest {
+        let Manifest { cluster, database, holder, .. } = self.manifest.clone();
+        let Position { index, term, version: Version(version) } = self.last.end;
+        LogRequest { cluster, database, holder, index, term, version }
+    }
+
+    /// Encrypts, appends and syncs the answer to [`LogWriter::request`].
+    ///
+    /// # Errors
+    /// An I/O error, or a frame that does not continue the log. The writer must not be used afterwards.
+    pub fn append(&mut self, mut frame: Frame, recipients: &Recipients) -> Result<(), Failure> {
+        if frame.header.after != self.last.end.index {
+            return Err(Failure::new(
+                Exit::File,
+                format!("The server's answer does not continue {}.", self.path.display()),
+            ));
+        }
+        // The clocks of two nodes may differ.
+        frame.header.through = frame.header.through.max(self.last.through);
+        let is_idle = frame.header.end == self.last.end && !self.last.has_more;
+        if is_idle && frame.header.through.0 - self.last.through.0 < HEARTBEAT_MICROS {
+            return Ok(());
+        }
+        self.write(frame, recipients).map_err(|error| Failure::file("write", &self.path, &error))
+    }
+
+    fn write(&mut self, mut frame: Frame, recipients: &Recipients) -> io::Result<()> {
+        // Writes to a deleted file would succeed.
+        std::fs::metadata(&self.path)?;
+        if !frame.body.is_empty() {
+            let plain = std::mem::take(&mut frame.body);
+            let mut sink = recipients.sink(&mut frame.body)?;
+            sink.write_all(&plain)?;
+            sink.finish()?;
+        }
+        self.file.write_all(&frame.encode())?;
+        self.file.sync_data()?;
+        self.last = frame.header;
+        Ok(())
+    }
+}

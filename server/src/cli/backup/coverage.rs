@@ -1,0 +1,98 @@
+//! Verifies a continuous backup, and lists the periods that it covers.
+
+use super::recovery_point::{LATEST, check_pair, generations, open_log, timestamp, unusable_log, warn_if_cut};
+use super::{open, read, unusable};
+use crate::backup::archive::{Commits, Generation};
+use crate::backup::{Contents, Identities};
+use crate::terminal::{self, Exit, Failure};
+use serde::{Serialize, Serializer};
+use std::path::Path;
+use vivarium_storage::Version;
+
+/// What can be restored from a folder.
+#[derive(Serialize)]
+pub struct Coverage {
+    generations: Vec<Verified>,
+    gaps: Vec<Period>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Verified {
+    log: String,
+    #[serde(flatten)]
+    period: Period,
+    commits: u64,
+    /// Of a last frame that is torn, or still being written.
+    incomplete_bytes: u64,
+    snapshot: Contents,
+}
+
+#[derive(Serialize)]
+struct Period {
+    #[serde(serialize_with = "as_timestamp")]
+    from: Version,
+    #[serde(serialize_with = "as_timestamp")]
+    to: Version,
+}
+
+impl Coverage {
+    /// Reads every snapshot and every commit.
+    ///
+    /// # Errors
+    /// The first file that is unusable.
+    pub fn verify(dir: &Path, identities: &Identities) -> Result<Coverage, Failure> {
+        let generations: Vec<_> =
+            generations(dir)?.iter().map(|each| verify(each, identities)).collect::<Result<_, _>>()?;
+        let between = generations.windows(2).map(|pair| Period { from: pair[0].period.to, to: pair[1].period.from });
+        Ok(Coverage { gaps: between.filter(|gap| gap.from < gap.to).collect(), generations })
+    }
+
+    /// A line for each generation.
+    pub fn table(&self) -> String {
+        let row = |Verified { log, period, commits, incomplete_bytes, .. }: &Verified| {
+            [
+                log.clone(),
+                timestamp(period.from),
+                timestamp(period.to),
+                commits.to_string(),
+                incomplete_bytes.to_string(),
+            ]
+        };
+        terminal::table(["log", "from", "to", "commits", "incomplete bytes"], self.generations.iter().map(row))
+    }
+
+    /// Fails if there is a gap.
+    pub fn check_gaps(&self) -> Result<(), Failure> {
+        if self.gaps.is_empty() {
+            return Ok(());
+        }
+        let describe =
+            |gap: &Period| format!("The backup has a gap between {} and {}.\n", timestamp(gap.from), timestamp(gap.to));
+        let gaps: String = self.gaps.iter().map(describe).collect();
+        let advice =
+            "All other moments can be restored. To clear this error, move the earlier generations to another folder.";
+        Err(Failure::new(Exit::Found, gaps + advice))
+    }
+}
+
+fn verify(generation: &Generation, identities: &Identities) -> Result<Verified, Failure> {
+    let path = generation.snapshot();
+    let snapshot = read(open(&path, identities)?, |_| Ok(()), |fault| unusable(&path, &fault))?;
+    let mut log = open_log(generation)?;
+    check_pair(generation, &snapshot, &log)?;
+    let counted = Commits::new(&mut log, identities, LATEST).try_fold(0, |count, commit| commit.map(|_| count + 1));
+    let commits = counted.map_err(|fault| unusable_log(generation, &log, &fault))?;
+    warn_if_cut(generation, &log);
+    Ok(Verified {
+        log: generation.log().display().to_string(),
+        commits,
+        period: Period { from: log.start.version, to: log.through() },
+        incomplete_bytes: log.remaining_bytes(),
+        snapshot,
+    })
+}
+
+fn as_timestamp<S: Serializer>(version: &Version, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&timestamp(*version))
+}

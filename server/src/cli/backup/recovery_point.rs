@@ -1,0 +1,134 @@
+//! The moment that a continuous backup is restored to, and the generation that covers it.
+
+use super::unusable;
+use crate::backup::archive::{Generation, LogReader};
+use crate::backup::{Contents, DecodeError};
+use crate::terminal::{Exit, Failure, output};
+use jiff::Timestamp;
+use std::path::Path;
+use vivarium_storage::{Version, runtime};
+
+/// Later than every commit.
+pub const LATEST: Version = Version(u64::MAX);
+
+/// Parses an RFC 3339 time, one that ends in ` UTC`, or a commit version.
+pub fn parse(text: &str) -> Result<Version, &'static str> {
+    let time = || u64::try_from(text.replace(" UTC", "Z").parse::<Timestamp>().ok()?.as_microsecond()).ok();
+    text.parse()
+        .ok()
+        .or_else(time)
+        .map(Version)
+        .ok_or("expected a time with its offset, such as 2026-12-01T09:00:00Z, or a commit version")
+}
+
+/// A version as a time that [`parse`] reads back exactly.
+pub fn timestamp(version: Version) -> String {
+    format!("{:.6}", Timestamp::from_microsecond(runtime::micros(version)).unwrap_or(Timestamp::MAX))
+}
+
+/// The generations of a folder, oldest first; at least one.
+pub fn generations(dir: &Path) -> Result<Vec<Generation>, Failure> {
+    let generations = Generation::list(dir)?;
+    if generations.is_empty() {
+        let message = format!(
+            "{} is a folder without a continuous backup. Name a backup file, or the folder of `backup --follow`.",
+            dir.display()
+        );
+        return Err(Failure::new(Exit::File, message));
+    }
+    Ok(generations)
+}
+
+/// Opens the log of a generation.
+pub fn open_log(generation: &Generation) -> Result<LogReader, Failure> {
+    LogReader::open(&generation.log()).map_err(|fault| unusable(&generation.log(), &fault))
+}
+
+/// The newest generation that covers `at`; without it, the one that reaches furthest.
+///
+/// # Errors
+/// When the moment is before the first snapshot, in a gap, or after the end.
+pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, Failure> {
+    let (mut generations, target) = (generations(dir)?, at.unwrap_or(LATEST));
+    let uncovered = |reason: String| {
+        let message = format!(
+            "{} does not cover {} (commit version {}): {reason}. Nothing was restored.",
+            dir.display(),
+            timestamp(target),
+            target.0
+        );
+        Failure::new(Exit::Found, message)
+    };
+    let mut next_start = None;
+    while let Some(mut generation) = generations.pop() {
+        let mut log = open_log(&generation)?;
+        if log.start.version > target {
+            next_start = Some(timestamp(log.start.version));
+            continue;
+        }
+        log.skip_to(target).map_err(|fault| unusable_log(&generation, &log, &fault))?;
+        // Logs overlap, so one that was stopped while catching up may end before its predecessor.
+        if log.through() < target
+            && log.is_behind()
+            && let Some(previous) = generations.pop()
+            && let Ok(mut longer) = open_log(&previous)
+            && longer.skip_to(target).is_ok()
+            && longer.through() > log.through()
+            && previous.snapshot().exists()
+        {
+            (generation, log) = (previous, longer);
+        }
+        let end = timestamp(log.through());
+        return match next_start {
+            _ if at.is_none_or(|at| log.through() >= at) => Ok(generation),
+            Some(next) => Err(uncovered(format!("it has a gap between {end} and {next}. Choose one of these times"))),
+            None => Err(uncovered(format!("it ends at {end}. Omit --at to restore all of it"))),
+        };
+    }
+    Err(uncovered(format!("it begins at {}", next_start.unwrap_or_default())))
+}
+
+/// The failure for a log that was read up to a fault.
+pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeError) -> Failure {
+    let mut failure = unusable(&generation.log(), fault);
+    if matches!(fault, DecodeError::Damaged { .. }) {
+        failure.message +=
+            &format!(" `restore --at {}` restores the commits before the damage.", timestamp(log.last_version()));
+    }
+    failure
+}
+
+/// Warns if a log that was read to its end stops inside a frame.
+pub fn warn_if_cut(generation: &Generation, log: &LogReader) {
+    if log.remaining_bytes() > 0 {
+        output::print_info(&format!(
+            "Warning: {} ends inside a frame: a write was interrupted, or this copy is cut short. It reaches {}; any later commits are missing.",
+            generation.log().display(),
+            timestamp(log.through())
+        ));
+    }
+}
+
+/// Points to the folder if `path` is a file of a continuous backup.
+pub fn suggest_folder(path: &Path) {
+    if LogReader::open(&path.with_extension("log")).is_ok() {
+        let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        output::print_info(&format!(
+            "{} is part of a continuous backup. To get the snapshot and the commits after it, name the folder {}.",
+            path.display(),
+            dir.display()
+        ));
+    }
+}
+
+/// Fails unless the log continues this snapshot.
+pub fn check_pair(generation: &Generation, snapshot: &Contents, log: &LogReader) -> Result<(), Failure> {
+    if log.manifest.has_source_of(snapshot) && log.start == snapshot.position {
+        return Ok(());
+    }
+    let (log, snapshot) = (generation.log(), generation.snapshot());
+    Err(Failure::new(
+        Exit::Found,
+        format!("{} does not continue {}: one of them is from another backup.", log.display(), snapshot.display()),
+    ))
+}
