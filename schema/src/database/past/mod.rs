@@ -105,8 +105,13 @@ impl PreparedOperation {
             _ => None,
         }));
         let caller = database.reach_back(self.caller.clone(), (request, &restored), oldest, transaction).await?;
-        // Writes need all indexes.
-        if self.plan.mutation || Arc::ptr_eq(&caller.schema, &self.caller.schema) {
+        let has_all_indexes = Arc::ptr_eq(&caller.schema, &self.caller.schema);
+        // Writes need all indexes, and one that is younger than the data would leave old relatives out.
+        if self.plan.mutation && !has_all_indexes && self.plan.past_slots.iter().any(|slots| !slots.is_empty()) {
+            let message = "After a schema change, a mutation cannot list the relatives of old versions: read the history in a query.";
+            return Err(Failure::new(Code::BadUserInput, message).into());
+        }
+        if self.plan.mutation || has_all_indexes {
             self.caller.upgrades = caller.upgrades;
             return Ok(self);
         }

@@ -91,3 +91,24 @@ async fn a_diff_says_which_buckets_it_opens_and_closes() {
     let changes: Vec<_> = db.diff_schema(&schema("public")).await.unwrap().iter().map(ToString::to_string).collect();
     assert_eq!(changes, ["bucket carts: Closes READ to user.", "bucket carts: Opens READ to public."]);
 }
+
+#[test]
+fn old_relatives_are_never_read_through_a_younger_index() {
+    let schema = |index| {
+        format!(
+            r#"type Shelf @collection @history {{ id: ID! name: String! @unique books: [Book!]! @relation(inverse: "shelf") }}
+            type Book @collection @history {index} {{ id: ID! name: String! shelf: Shelf @relation(inverse: "books") }}"#
+        )
+    };
+    crate::fixtures::server::run(async {
+        let server = Server::open(&schema("")).await;
+        let (database, admin) = (&server.database, &Session::admin());
+        create(database, "Shelf", "a", r#"books: { create: [{ name: "b" }] }"#).await;
+        apply(database, &schema(r#"@index(fields: ["shelf", "name"])"#)).await;
+        let history =
+            r#"{ shelfHistory(by: { name: "a" }) { shelf { books(orderBy: { name: ASC }) { nodes { name } } } } }"#;
+        assert_eq!(values(&ask(database, admin, history).await), "b");
+        let mutation = format!(r#"mutation {{ createShelf(data: {{ name: "c" }}) {{ query {history} }} }}"#);
+        assert_error(&ask(database, admin, &mutation).await, "BAD_USER_INPUT", "in a query");
+    });
+}
