@@ -40,6 +40,8 @@ async fn a_scan_pages_in_byte_order_within_its_bucket() {
     assert_eq!(cart.pages("c", 1).await.unwrap(), "");
 }
 
+// The simulator's runtime has no `JoinSet`; its kv workload covers this case.
+#[cfg(not(madsim))]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_increments_count_once_for_each_idempotency_key() {
     let (_host, cart) = open().await;
