@@ -62,7 +62,8 @@ impl<'a> Restorer<'_, 'a> {
         let collection = self.collection;
         let old = self.old_record(id, place).await?;
         let current = self.working_set.document(collection.id, id).await?;
-        let closed = if current.is_some() { self.closed_fields(id).await? } else { Vec::new() };
+        let unreadable = self.working_set.view.through(&mut self.old).unreadable_fields(collection, id).await?;
+        let closed = if current.is_some() { self.closed_fields(id, &unreadable).await? } else { Vec::new() };
         let mut values = self.values(old.document(), current.as_ref(), &closed, place).await?;
         let operation = if current.is_some() { AccessOperation::Update } else { AccessOperation::Create };
         if !(if current.is_some() { collection.operations.update } else { collection.operations.create }) {
@@ -70,7 +71,7 @@ impl<'a> Restorer<'_, 'a> {
                 format!("Restoring this {} needs {} in @collection(operations:).", collection.name, operation.name());
             return Err(place.fail(Code::BadUserInput, message).into());
         }
-        let mut given = self.given_fields(&values, current.as_ref());
+        let mut given = self.given_fields(&values, current.as_ref(), &unreadable);
         let is_changed = current.is_none() || !given.is_empty();
         let missing = self.missing_links(id, operation, &mut given, place).await?;
         let permit = self.working_set.permit(operation, (collection.id, id), &given, place).await?;
@@ -138,11 +139,11 @@ impl<'a> Restorer<'_, 'a> {
     }
 
     /// The fields of an existing record that keep their values: the caller cannot write them, or cannot read both versions.
-    async fn closed_fields(&mut self, id: DocumentId) -> Result<Vec<FieldId>, Abort> {
+    async fn closed_fields(&mut self, id: DocumentId, unreadable_then: &[FieldId]) -> Result<Vec<FieldId>, Abort> {
         let (collection, view) = (self.collection, &mut self.working_set.view);
         let Some(policy) = view.policy() else { return Ok(Vec::new()) };
         let mut closed = view.unreadable_fields(collection, id).await?;
-        closed.extend(view.through(&mut self.old).unreadable_fields(collection, id).await?);
+        closed.extend(unreadable_then);
         closed.extend(
             collection
                 .fields
@@ -203,8 +204,8 @@ impl<'a> Restorer<'_, 'a> {
     }
 
     /// The fields that count as written by the caller. A deleted record gets its server-managed fields back without a rule, except
-    /// for a user's, which decide its rights.
-    fn given_fields(&self, values: &Values, current: Option<&Cell>) -> Vec<FieldId> {
+    /// for a user's, which decide its rights. Its `unreadable` fields count even if null, or a refusal would reveal that one is set.
+    fn given_fields(&self, values: &Values, current: Option<&Cell>, unreadable: &[FieldId]) -> Vec<FieldId> {
         let is_user = self.working_set.catalog.users().is_some_and(|users| users.id == self.collection.id);
         let is_managed = |field: &Field| (field.read_only || field.auto_increment.is_some()) && field.rules.is_empty();
         let is_given = |field: &&Field| match (values.get(&field.id), current) {
@@ -212,7 +213,9 @@ impl<'a> Restorer<'_, 'a> {
             (Some(value), Some(cell)) => {
                 !compute::is_kept(&Document::trusted(&cell.value).field(field.id).to_value(), value)
             }
-            (Some(value), None) => !value.is_null() && (is_user || !is_managed(field)),
+            (Some(value), None) => {
+                (!value.is_null() || unreadable.contains(&field.id)) && (is_user || !is_managed(field))
+            }
         };
         self.collection.fields.iter().filter(is_given).map(|field| field.id).collect()
     }

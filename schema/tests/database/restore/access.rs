@@ -53,3 +53,15 @@ async fn fields_that_the_caller_cannot_read_or_write_keep_their_values() {
         assert_eq!(values(&ask(db, &Session::admin(), query).await), "false 2 2 1");
     }
 }
+
+#[tokio::test]
+async fn a_refused_restore_does_not_reveal_whether_an_unreadable_field_is_set() {
+    let fields = r#"flag: Int @access(to: [READ, CREATE], role: "auditor")"#;
+    let Host { main: db, .. } = &Host::open(&SCHEMA.replace("text: String", fields)).await;
+    for flag in ["flag: 1", "flag: null"] {
+        let then = create(db, "File", "a", flag).await;
+        let file = &id(db, "file", "a").await;
+        delete(db, "File", "a").await;
+        assert_error(&restore(db, &role("archivist"), "Files", &[file], then).await, "FORBIDDEN", "");
+    }
+}
