@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Result};
-use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space, runtime};
+use vivarium_storage::runtime::{self, BoxFuture};
+use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space};
 
 /// Numbers reserved at once: one small commit for so many creates, and the most that a restart loses of each sequence.
 const BLOCK: i64 = 100;
@@ -104,15 +105,23 @@ impl Sequences {
     }
 
     /// Moves the stored next number past a block, in a transaction of its own, and returns the block.
-    async fn reserve(&self, collection: CollectionId, field: FieldId, start: i64, size: i64) -> Result<Range<i64>> {
-        let deadline = runtime::now() + RESERVE_TIMEOUT;
-        loop {
-            match self.try_reserve(collection, field, start, size, deadline).await {
-                // At worst a block was reserved and stays unused, which leaves a gap.
-                Err(Error::Conflict | Error::UnknownOutcome) if runtime::now() < deadline => {}
-                other => return other,
+    fn reserve(
+        &self,
+        collection: CollectionId,
+        field: FieldId,
+        start: i64,
+        size: i64,
+    ) -> BoxFuture<'_, Result<Range<i64>>> {
+        Box::pin(async move {
+            let deadline = runtime::now() + RESERVE_TIMEOUT;
+            loop {
+                match self.try_reserve(collection, field, start, size, deadline).await {
+                    // At worst a block was reserved and stays unused, which leaves a gap.
+                    Err(Error::Conflict | Error::UnknownOutcome) if runtime::now() < deadline => {}
+                    other => return other,
+                }
             }
-        }
+        })
     }
 
     async fn try_reserve(

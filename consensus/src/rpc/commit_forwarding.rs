@@ -9,7 +9,7 @@ use crate::state_machine::Outcome;
 use crate::{Error, Result};
 use std::time::Duration;
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, Instant, now, sometimes};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, now, sometimes};
 
 /// How long a rejected operation waits for the conflicting commit to be applied before it retries.
 const CONFLICT_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -19,22 +19,24 @@ impl LeaderClient {
     ///
     /// # Errors
     /// As [`crate::Transaction::commit`].
-    pub async fn commit(&self, commit: CommitRequest, deadline: Instant) -> Result<Outcome> {
-        let contender = commit.contender;
-        let outcome = match self.wait_if_contended(&commit, deadline).await {
-            Ok(()) => self.route_commit(commit, deadline).await,
-            Err(conflict) => return Err(conflict),
-        };
-        match outcome {
-            Ok(outcome) => {
-                contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
-                Ok(outcome)
+    pub fn commit(&self, commit: CommitRequest, deadline: Instant) -> BoxFuture<'_, Result<Outcome>> {
+        Box::pin(async move {
+            let contender = commit.contender;
+            let outcome = match self.wait_if_contended(&commit, deadline).await {
+                Ok(()) => self.route_commit(commit, deadline).await,
+                Err(conflict) => return Err(conflict),
+            };
+            match outcome {
+                Ok(outcome) => {
+                    contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
+                    Ok(outcome)
+                }
+                Err(Rejection::Failed(error)) => Err(error),
+                Err(Rejection::Conflict(conflict, mode)) => {
+                    Err(self.await_retry(contender, conflict, mode, deadline).await)
+                }
             }
-            Err(Rejection::Failed(error)) => Err(error),
-            Err(Rejection::Conflict(conflict, mode)) => {
-                Err(self.await_retry(contender, conflict, mode, deadline).await)
-            }
-        }
+        })
     }
 
     /// Commits on behalf of another node, which orders its own operations in its own retry queues.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, Instant, mutant, now};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant, now};
 
 /// How long a request waits for a leader before it fails with a retry hint.
 pub(super) const LEADER_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -88,29 +88,37 @@ impl LeaderClient {
     }
 
     /// Obtains a read index from the leader and waits until it is applied locally.
-    pub async fn wait_for_read_index(&self, deadline: Instant) -> Result<()> {
-        self.progress.check()?;
-        let asked = runtime::now();
-        let (answer, index) = oneshot::channel();
-        self.submit(DriverMessage::ReadIndex(answer))?;
-        let index = self.await_driver(index, deadline).await?;
-        // A planted bug: a strong read gives up waiting for a slow store.
-        if mutant("slow-01") {
-            return self.progress.wait_for_index(index, runtime::now() + Duration::from_millis(100)).await.or(Ok(()));
-        }
-        self.progress.wait_for_index(index, deadline).await?;
-        self.progress.caught_up(asked);
-        Ok(())
+    pub fn wait_for_read_index(&self, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.progress.check()?;
+            let asked = runtime::now();
+            let (answer, index) = oneshot::channel();
+            self.submit(DriverMessage::ReadIndex(answer))?;
+            let index = self.await_driver(index, deadline).await?;
+            // A planted bug: a strong read gives up waiting for a slow store.
+            if mutant("slow-01") {
+                return self
+                    .progress
+                    .wait_for_index(index, runtime::now() + Duration::from_millis(100))
+                    .await
+                    .or(Ok(()));
+            }
+            self.progress.wait_for_index(index, deadline).await?;
+            self.progress.caught_up(asked);
+            Ok(())
+        })
     }
 
     /// See [`crate::Node::close_version`].
-    pub async fn reach_version(&self, version: Version, deadline: Instant) -> Result<()> {
-        self.progress.check()?;
-        if version > self.progress.version() {
-            self.call_leader(&Request::CloseVersion(version), deadline).await?;
-            self.progress.wait_for_version(version, deadline).await?;
-        }
-        Ok(())
+    pub fn reach_version(&self, version: Version, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.progress.check()?;
+            if version > self.progress.version() {
+                self.call_leader(&Request::CloseVersion(version), deadline).await?;
+                self.progress.wait_for_version(version, deadline).await?;
+            }
+            Ok(())
+        })
     }
 
     async fn await_driver<T>(&self, answer: oneshot::Receiver<Result<T>>, deadline: Instant) -> Result<T> {
@@ -125,30 +133,36 @@ impl LeaderClient {
     ///
     /// # Errors
     /// `Unavailable` while there is no leader; the leader's error.
-    pub async fn call_leader(&self, request: &Request, deadline: Instant) -> Result<Response> {
-        let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
-        loop {
-            let failure = match self.location() {
-                LeaderLocation::Local => return self.execute_locally(request, deadline).await,
-                LeaderLocation::Unknown => Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER },
-                LeaderLocation::Remote(leader) => {
-                    match self
-                        .call_remote_leader(leader, request.encode(deadline.saturating_duration_since(now())), deadline)
-                        .await
-                    {
-                        Ok(response) => return Ok(response),
-                        Err(CallError::OutcomeUnknown) => Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER },
-                        Err(CallError::NotExecuted(error @ Error::Unavailable { .. })) => error,
-                        Err(CallError::NotExecuted(error)) => return Err(error),
+    pub fn call_leader<'f>(&'f self, request: &'f Request, deadline: Instant) -> BoxFuture<'f, Result<Response>> {
+        Box::pin(async move {
+            let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
+            loop {
+                let failure = match self.location() {
+                    LeaderLocation::Local => return self.execute_locally(request, deadline).await,
+                    LeaderLocation::Unknown => Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER },
+                    LeaderLocation::Remote(leader) => {
+                        match self
+                            .call_remote_leader(
+                                leader,
+                                request.encode(deadline.saturating_duration_since(now())),
+                                deadline,
+                            )
+                            .await
+                        {
+                            Ok(response) => return Ok(response),
+                            Err(CallError::OutcomeUnknown) => Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER },
+                            Err(CallError::NotExecuted(error @ Error::Unavailable { .. })) => error,
+                            Err(CallError::NotExecuted(error)) => return Err(error),
+                        }
                     }
+                };
+                if now() + LEADER_POLL_INTERVAL >= leader_deadline {
+                    return Err(failure);
                 }
-            };
-            if now() + LEADER_POLL_INTERVAL >= leader_deadline {
-                return Err(failure);
+                self.progress.check()?;
+                runtime::sleep(LEADER_POLL_INTERVAL).await;
             }
-            self.progress.check()?;
-            runtime::sleep(LEADER_POLL_INTERVAL).await;
-        }
+        })
     }
 
     /// See [`crate::Node::transfer_leadership`].

@@ -9,7 +9,7 @@ use vivarium_consensus::{
     self as consensus, CommitOptions, Error, IdempotencyKey, ReadLimit, RetryTicket, Transaction,
 };
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// Sets these idempotency keys apart from those of mutations, whose stored answers have another format.
 const KEY_SUFFIX: u8 = b'k';
@@ -19,17 +19,19 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED`, `FORBIDDEN`, `BAD_USER_INPUT`, `PAGE_TOO_LARGE`, `PRECONDITION_FAILED`; those of the node.
-    pub async fn kv(&self, request: &Request, session: &Session) -> Result<Response, Abort> {
-        let latest = self.default_deadline();
-        let asked = request.timeout.and_then(|timeout| runtime::now().checked_add(timeout));
-        let deadline = asked.map_or(latest, |asked| asked.min(latest));
-        let mut call = Call { database: self, request, deadline, ticket: RetryTicket::default() };
-        loop {
-            match call.attempt(session).await {
-                Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if runtime::now() < deadline => {}
-                result => return result,
+    pub fn kv<'f>(&'f self, request: &'f Request, session: &'f Session) -> BoxFuture<'f, Result<Response, Abort>> {
+        Box::pin(async move {
+            let latest = self.default_deadline();
+            let asked = request.timeout.and_then(|timeout| runtime::now().checked_add(timeout));
+            let deadline = asked.map_or(latest, |asked| asked.min(latest));
+            let mut call = Call { database: self, request, deadline, ticket: RetryTicket::default() };
+            loop {
+                match call.attempt(session).await {
+                    Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if runtime::now() < deadline => {}
+                    result => return result,
+                }
             }
-        }
+        })
     }
 }
 

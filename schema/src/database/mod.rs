@@ -40,11 +40,9 @@ use index_usage::IndexUsage;
 use registry::Registration;
 use schema_change::ActiveChanges;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
-use tracing::Instrument;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
@@ -143,14 +141,8 @@ impl Database {
 
     /// Answers one GraphQL request. Never fails: what goes wrong is in the answer.
     pub async fn execute(&self, request: Request, session: &Session) -> Response {
-        let session = session.clone();
-        let (database, preparing) = (self.clone(), operation::preparing(&request));
-        // What it logs belongs to the request, whatever thread it is on.
-        let span = tracing::Span::current();
-        runtime::offload(preparing, async move {
-            pin!(operation::execute(&database, &request, &session)).instrument(span).await
-        })
-        .await
+        runtime::offload(operation::preparing(&request), operation::execute(self.clone(), request, session.clone()))
+            .await
     }
 
     /// The plan of an operation without running it, as text for people.
@@ -158,9 +150,8 @@ impl Database {
     /// # Errors
     /// The failures that the operation would have been refused with, as a response.
     pub async fn explain(&self, request: Request, session: &Session) -> Result<String, Response> {
-        let session = session.clone();
-        let (database, preparing) = (self.clone(), operation::preparing(&request));
-        runtime::offload(preparing, async move { operation::explain(&database, &request, &session).await }).await
+        runtime::offload(operation::preparing(&request), operation::explain(self.clone(), request, session.clone()))
+            .await
     }
 
     /// The generated SDL and the schema version that it belongs to (an ETag).

@@ -18,9 +18,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::Duration;
+use tracing::Instrument;
 use vivarium_consensus::{Error, ReadLimit, Transaction};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, Instant, mutant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 
 /// Parsing, validating and planning a byte of a document, or reading one of variables.
 const PREPARING_A_BYTE: Duration = Duration::from_nanos(50);
@@ -34,19 +35,27 @@ pub(super) fn preparing(request: &Request) -> Duration {
 }
 
 /// Answers a request. A panic is caught and reported as an error.
-pub(super) async fn execute(database: &Database, request: &Request, session: &Session) -> Response {
-    match catch_panic(pin!(run(database, request, session))).await {
-        Ok(response) => response,
-        Err(failure) => response::refused(request, is_mutation(&request.query), vec![failure]),
-    }
+pub(super) fn execute(database: Database, request: Request, session: Session) -> BoxFuture<'static, Response> {
+    // What it logs belongs to the request, whatever thread it is on.
+    let span = tracing::Span::current();
+    Box::pin(async move {
+        let answered = catch_panic(pin!(run(&database, &request, &session))).instrument(span).await;
+        answered.unwrap_or_else(|failure| response::refused(&request, is_mutation(&request.query), vec![failure]))
+    })
 }
 
 /// The plan of an operation as text.
-pub(super) async fn explain(database: &Database, request: &Request, session: &Session) -> Result<String, Response> {
-    let deadline = deadline(&database.inner.limits, request);
-    let request = &Request { explain: Some(Explain::Plan), ..request.clone() };
-    let (ready, _) = begin(database, request, session, deadline).await?;
-    Ok(ready.explained().to_string())
+pub(super) fn explain(
+    database: Database,
+    request: Request,
+    session: Session,
+) -> BoxFuture<'static, Result<String, Response>> {
+    Box::pin(async move {
+        let deadline = deadline(&database.inner.limits, &request);
+        let request = Request { explain: Some(Explain::Plan), ..request };
+        let (ready, _) = begin(&database, &request, &session, deadline).await?;
+        Ok(ready.explained().to_string())
+    })
 }
 
 async fn run(database: &Database, request: &Request, session: &Session) -> Response {

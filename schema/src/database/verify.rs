@@ -14,9 +14,10 @@ use std::time::Duration;
 use vivarium_consensus::{Consistency, Error as NodeError, Node, Transaction};
 use vivarium_storage::engine::{Bytes, Scan, catalog_key};
 use vivarium_storage::key::{self, Direction};
+use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, Error as StorageError, IndexId, Key, KeyRange, Space, Value,
-    ValueRef, runtime,
+    ValueRef,
 };
 
 /// What verification found.
@@ -113,21 +114,23 @@ fn fields(catalog: &Catalog, collection: &Collection, index: &Index) -> Vec<Stri
 ///
 /// # Errors
 /// Node errors.
-pub async fn verify(node: &Node, database: DatabaseId) -> Result<VerifyReport, Error> {
-    let mut transaction = begin(node, Consistency::Stale).await?;
-    let catalog = catalog(&mut transaction, database).await?;
-    let mut check = Verification { catalog: &catalog, database, transaction, report: VerifyReport::default() };
-    for collection in &catalog.collections {
-        check.documents(collection).await?;
-        for index in collection.indexes.iter().filter(|index| index.ready) {
-            check.entries(collection, index).await?;
+pub fn verify(node: &Node, database: DatabaseId) -> BoxFuture<'_, Result<VerifyReport, Error>> {
+    Box::pin(async move {
+        let mut transaction = begin(node, Consistency::Stale).await?;
+        let catalog = catalog(&mut transaction, database).await?;
+        let mut check = Verification { catalog: &catalog, database, transaction, report: VerifyReport::default() };
+        for collection in &catalog.collections {
+            check.documents(collection).await?;
+            for index in collection.indexes.iter().filter(|index| index.ready) {
+                check.entries(collection, index).await?;
+            }
         }
-    }
-    for side in link_sides(&catalog) {
-        check.links(&side).await?;
-    }
-    check.buckets().await?;
-    Ok(check.report)
+        for side in link_sides(&catalog) {
+            check.links(&side).await?;
+        }
+        check.buckets().await?;
+        Ok(check.report)
+    })
 }
 
 async fn begin(node: &Node, consistency: Consistency) -> Result<Transaction, Error> {

@@ -8,9 +8,7 @@ use crate::query::read::page::Pages;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Page, Reader, Selection};
 use crate::view::{IndexRef, Record};
-use std::future::Future;
-use std::pin::Pin;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DocumentId, FieldId, ValueRef};
 
 /// Records of one selection, and what was read below them.
@@ -58,7 +56,7 @@ pub(crate) struct Resolver<'a> {
     pub(super) bound: &'a Bound,
 }
 
-type Reading<'f, T> = Pin<Box<dyn Future<Output = Result<T, Abort>> + Send + 'f>>;
+type Reading<'f, T> = BoxFuture<'f, Result<T, Abort>>;
 
 impl<'a> Resolver<'a> {
     pub(crate) fn new(reader: Reader<'a>, bound: &'a Bound) -> Resolver<'a> {

@@ -8,15 +8,13 @@ use super::{Policy, Record, View};
 use crate::Abort;
 use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::filter::Filter;
-use std::future::Future;
-use std::pin::Pin;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DocumentId, FieldId, ValueRef};
 
 /// Documents that are held in memory at once to evaluate a rule.
 pub(super) const BATCH: usize = 1_000;
 
-pub(super) type Evaluation<'f, T> = Pin<Box<dyn Future<Output = Result<T, Abort>> + Send + 'f>>;
+pub(super) type Evaluation<'f, T> = BoxFuture<'f, Result<T, Abort>>;
 
 impl<'a> View<'a> {
     /// The same view for a caller with this policy.

@@ -15,7 +15,7 @@ use crate::view::relation_prefix;
 use crate::view::{IndexRef, LinkIndexes};
 use crate::{Abort, Code, Failure};
 use std::collections::BTreeSet;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
 /// The most relatives that `set` and `deleteMany` look at.
@@ -269,37 +269,41 @@ async fn change_one(
     Ok(())
 }
 
-async fn change_many(
-    working_set: &mut WorkingSet<'_>,
-    side: &Side<'_>,
+fn change_many<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    side: &'f Side<'_>,
     id: DocumentId,
-    many: &Many,
-    at: At<'_, '_>,
-) -> Result<ChangeEffect, Abort> {
-    let mut touched = ChangeEffect::Links;
-    let wanted = ResolvedTargets::of(working_set, many)?;
-    if !many.update.is_empty() || !many.delete.is_empty() || many.delete_many.is_some() {
-        change_related(working_set, side, id, &wanted, at).await?;
-        ensure_not_deleted(working_set, at.0, id, at.2).await?;
-        wanted.ensure_targets_exist(working_set).await?;
-        touched = ChangeEffect::Records;
-    }
-    match side {
-        Side::Holders(inverse_side) => {
-            change_holders(working_set, inverse_side, id, &wanted, at).await?;
+    many: &'f Many,
+    at: At<'f, 'f>,
+) -> BoxFuture<'f, Result<ChangeEffect, Abort>> {
+    Box::pin(async move {
+        let mut touched = ChangeEffect::Links;
+        let wanted = ResolvedTargets::of(working_set, many)?;
+        if !many.update.is_empty() || !many.delete.is_empty() || many.delete_many.is_some() {
+            change_related(working_set, side, id, &wanted, at).await?;
+            ensure_not_deleted(working_set, at.0, id, at.2).await?;
+            wanted.ensure_targets_exist(working_set).await?;
             touched = ChangeEffect::Records;
         }
-        Side::Links(indexes) => change_links(working_set, *indexes, id, &wanted, at).await?,
-    }
-    for nested in &many.create {
-        let (target, link) = match side {
-            Side::Holders(inverse_side) => (inverse_side.collection, Link::Reference(inverse_side.reference.id, id)),
-            Side::Links(indexes) => (indexes.forward.target, Link::Pair(*indexes, id)),
-        };
-        create::create_nested(working_set, target, nested.clone(), Some(link)).await?;
-        touched = ChangeEffect::Records;
-    }
-    Ok(touched)
+        match side {
+            Side::Holders(inverse_side) => {
+                change_holders(working_set, inverse_side, id, &wanted, at).await?;
+                touched = ChangeEffect::Records;
+            }
+            Side::Links(indexes) => change_links(working_set, *indexes, id, &wanted, at).await?,
+        }
+        for nested in &many.create {
+            let (target, link) = match side {
+                Side::Holders(inverse_side) => {
+                    (inverse_side.collection, Link::Reference(inverse_side.reference.id, id))
+                }
+                Side::Links(indexes) => (indexes.forward.target, Link::Pair(*indexes, id)),
+            };
+            create::create_nested(working_set, target, nested.clone(), Some(link)).await?;
+            touched = ChangeEffect::Records;
+        }
+        Ok(touched)
+    })
 }
 
 /// Changes and deletes records that are related.

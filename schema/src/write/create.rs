@@ -15,10 +15,8 @@ use crate::input_path::InputPath;
 use crate::view::LinkIndexes;
 use crate::{Abort, Code, Failure, Input, PathItem};
 use std::collections::BTreeMap;
-use std::future::Future;
 use std::ops::Range;
-use std::pin::Pin;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Value};
 
 pub(super) use change::Link;
@@ -68,62 +66,65 @@ struct Group {
 }
 
 /// Creates a record for each input, or applies the conflict policy if it exists.
-pub(super) async fn create(
-    working_set: &mut WorkingSet<'_>,
-    collection: &Collection,
-    data: &[(&Input, InputPath<'_>)],
-    conflict: Option<&Conflict>,
-) -> Result<Created, Abort> {
-    let collection = working_set.collection(collection.id);
-    let mut pending = Vec::with_capacity(data.len());
-    let mut groups = Vec::with_capacity(data.len());
-    let (coercer, mut errors) = (working_set.coercer(), FailureCollector::default());
-    let read = |(input, place): &(&Input, InputPath<'_>)| errors.take(coercer.create(collection, input, place, None));
-    let drafts: Vec<Draft> = data.iter().filter_map(read).collect();
-    errors.end()?;
-    for (draft, (_, place)) in drafts.into_iter().zip(data) {
-        let kept = conflict.is_some_and(|conflict| conflict.overwrite.is_some()).then(|| draft.clone());
-        let start = pending.len();
-        let root = add(working_set, (collection, draft), InputLocation::Given(*place), None, &mut pending)?;
-        groups.push(Group { all: start..pending.len(), root, draft: kept });
-    }
-    // The mutation will be rolled back, so skip writing the batch.
-    if data.len() > 1 && working_set.deferred.is_broken() {
-        return Ok(Created::default());
-    }
-    number_all(working_set, &mut pending).await?;
-    fetch(working_set, &mut pending).await?;
-    if let Some(conflict) = conflict {
-        conflict.load(working_set, groups.iter().map(|group| &pending[group.root])).await?;
-    }
-    let mut created = Created::default();
-    let mut list = pending.into_iter();
-    // A write to other records invalidates the revisions that were prepared in advance.
-    let mut moved = false;
-    for (group, (input, place)) in groups.into_iter().zip(data) {
-        let all: Vec<PendingRecord<'_, '_>> = list.by_ref().take(group.all.len()).collect();
-        let root = group.root - group.all.start;
-        if let Some(conflict) = conflict
-            && let Some(there) = conflict.existing_record(working_set, &all[root]).await?
-        {
-            sometimes("a record that is to be created is there");
-            if conflict.resolve(working_set, (collection, there), group.draft, (input, place)).await?
-                == ConflictOutcome::Changed
+pub(super) fn create<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    collection: &'f Collection,
+    data: &'f [(&'f Input, InputPath<'_>)],
+    conflict: Option<&'f Conflict>,
+) -> BoxFuture<'f, Result<Created, Abort>> {
+    Box::pin(async move {
+        let collection = working_set.collection(collection.id);
+        let mut pending = Vec::with_capacity(data.len());
+        let mut groups = Vec::with_capacity(data.len());
+        let (coercer, mut errors) = (working_set.coercer(), FailureCollector::default());
+        let read =
+            |(input, place): &(&Input, InputPath<'_>)| errors.take(coercer.create(collection, input, place, None));
+        let drafts: Vec<Draft> = data.iter().filter_map(read).collect();
+        errors.end()?;
+        for (draft, (_, place)) in drafts.into_iter().zip(data) {
+            let kept = conflict.is_some_and(|conflict| conflict.overwrite.is_some()).then(|| draft.clone());
+            let start = pending.len();
+            let root = add(working_set, (collection, draft), InputLocation::Given(*place), None, &mut pending)?;
+            groups.push(Group { all: start..pending.len(), root, draft: kept });
+        }
+        // The mutation will be rolled back, so skip writing the batch.
+        if data.len() > 1 && working_set.deferred.is_broken() {
+            return Ok(Created::default());
+        }
+        number_all(working_set, &mut pending).await?;
+        fetch(working_set, &mut pending).await?;
+        if let Some(conflict) = conflict {
+            conflict.load(working_set, groups.iter().map(|group| &pending[group.root])).await?;
+        }
+        let mut created = Created::default();
+        let mut list = pending.into_iter();
+        // A write to other records invalidates the revisions that were prepared in advance.
+        let mut moved = false;
+        for (group, (input, place)) in groups.into_iter().zip(data) {
+            let all: Vec<PendingRecord<'_, '_>> = list.by_ref().take(group.all.len()).collect();
+            let root = group.root - group.all.start;
+            if let Some(conflict) = conflict
+                && let Some(there) = conflict.existing_record(working_set, &all[root]).await?
             {
-                created.affected += 1;
-                moved = true;
+                sometimes("a record that is to be created is there");
+                if conflict.resolve(working_set, (collection, there), group.draft, (input, place)).await?
+                    == ConflictOutcome::Changed
+                {
+                    created.affected += 1;
+                    moved = true;
+                }
+                created.ids.push(there);
+                continue;
             }
-            created.ids.push(there);
-            continue;
+            created.ids.push(all[root].id);
+            created.affected += 1;
+            for pending in all {
+                moved |= write(working_set, pending, moved).await? == change::ChangeEffect::Records;
+            }
         }
-        created.ids.push(all[root].id);
-        created.affected += 1;
-        for pending in all {
-            moved |= write(working_set, pending, moved).await? == change::ChangeEffect::Records;
-        }
-    }
-    working_set.evict_superseded().await?;
-    Ok(created)
+        working_set.evict_superseded().await?;
+        Ok(created)
+    })
 }
 
 /// Creates a record through a relation of another, which is there.
@@ -132,7 +133,7 @@ pub(super) fn create_nested<'f>(
     target: CollectionId,
     nested: Nested,
     link: Option<Link>,
-) -> Pin<Box<dyn Future<Output = Result<DocumentId, Abort>> + Send + 'f>> {
+) -> BoxFuture<'f, Result<DocumentId, Abort>> {
     Box::pin(async move {
         let collection = working_set.collection(target);
         let mut pending = Vec::new();
@@ -202,58 +203,60 @@ fn nest<'c>(
 }
 
 /// Writes a record, its links, and what it changes of others.
-async fn write(
-    working_set: &mut WorkingSet<'_>,
-    pending: PendingRecord<'_, '_>,
+fn write<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    pending: PendingRecord<'f, 'f>,
     moved: bool,
-) -> Result<change::ChangeEffect, Abort> {
-    let PendingRecord { collection, mut draft, id, at, link, revision } = pending;
-    let place = at.place();
-    if matches!(at, InputLocation::Nested(_)) {
-        sometimes("a record is created through a relation");
-    }
-    let permit = working_set.permit(AccessOperation::Create, (collection.id, id), &draft.given, &place).await?;
-    if let Some((_, path)) = &draft.id {
-        working_set.load_documents(collection.id, [id]).await?;
-        if working_set.exists(collection.id, id) {
-            return Err(InputPath::Root(path).blame(violation::id_taken(collection, id)).into());
+) -> BoxFuture<'f, Result<change::ChangeEffect, Abort>> {
+    Box::pin(async move {
+        let PendingRecord { collection, mut draft, id, at, link, revision } = pending;
+        let place = at.place();
+        if matches!(at, InputLocation::Nested(_)) {
+            sometimes("a record is created through a relation");
         }
-    }
-    check_references(working_set, &draft.references).await?;
-    let first_links = take_first_links(working_set, collection, &mut draft).await?;
-    let revision = match revision {
-        // Any earlier write may have changed what a restricted caller can refer to.
-        Some(revision) if !moved && !working_set.is_restricted() => revision,
-        _ => {
-            working_set.load_targets(draft.connects.iter().map(|(_, target)| target)).await?;
-            let revision = revise(working_set, collection, id, &draft, &place)?;
-            working_set.load_entries(revision.unique_keys().collect::<Vec<_>>()).await?;
-            revision
+        let permit = working_set.permit(AccessOperation::Create, (collection.id, id), &draft.given, &place).await?;
+        if let Some((_, path)) = &draft.id {
+            working_set.load_documents(collection.id, [id]).await?;
+            if working_set.exists(collection.id, id) {
+                return Err(InputPath::Root(path).blame(violation::id_taken(collection, id)).into());
+            }
         }
-    };
-    if working_set.is_restricted() && !(matches!(at, InputLocation::Nested(_)) && mutant("acc-15")) {
-        put_own_links(working_set, id, link, &first_links);
-        working_set.confirm_revision(&permit, &revision, &place).await?;
-    }
-    working_set.write(revision, &place).await?;
-    if let Some(Link::Pair(indexes, from)) = link
-        && !mutant("nest-01")
-    {
-        links::update(working_set, indexes, from, &[], &[id]).await?;
-    }
-    for (indexes, other, _) in &first_links {
-        links::update(working_set, *indexes, id, &[], &[*other]).await?;
-    }
-    working_set.keep(permit)?;
-    for (.., permit) in &first_links {
-        working_set.confirm(permit, &place).await?;
-    }
-    if let Some(Link::Pair(indexes, from)) = link {
-        working_set.reconfirm((indexes.inverse.target, from), &place).await?;
-    }
-    let changed = draft.changes.iter().flat_map(|change| change.action.targets());
-    working_set.load_targets(changed).await?;
-    change::apply(working_set, collection, id, &draft.changes).await
+        check_references(working_set, &draft.references).await?;
+        let first_links = take_first_links(working_set, collection, &mut draft).await?;
+        let revision = match revision {
+            // Any earlier write may have changed what a restricted caller can refer to.
+            Some(revision) if !moved && !working_set.is_restricted() => revision,
+            _ => {
+                working_set.load_targets(draft.connects.iter().map(|(_, target)| target)).await?;
+                let revision = revise(working_set, collection, id, &draft, &place)?;
+                working_set.load_entries(revision.unique_keys().collect::<Vec<_>>()).await?;
+                revision
+            }
+        };
+        if working_set.is_restricted() && !(matches!(at, InputLocation::Nested(_)) && mutant("acc-15")) {
+            put_own_links(working_set, id, link, &first_links);
+            working_set.confirm_revision(&permit, &revision, &place).await?;
+        }
+        working_set.write(revision, &place).await?;
+        if let Some(Link::Pair(indexes, from)) = link
+            && !mutant("nest-01")
+        {
+            links::update(working_set, indexes, from, &[], &[id]).await?;
+        }
+        for (indexes, other, _) in &first_links {
+            links::update(working_set, *indexes, id, &[], &[*other]).await?;
+        }
+        working_set.keep(permit)?;
+        for (.., permit) in &first_links {
+            working_set.confirm(permit, &place).await?;
+        }
+        if let Some(Link::Pair(indexes, from)) = link {
+            working_set.reconfirm((indexes.inverse.target, from), &place).await?;
+        }
+        let changed = draft.changes.iter().flat_map(|change| change.action.targets());
+        working_set.load_targets(changed).await?;
+        change::apply(working_set, collection, id, &draft.changes).await
+    })
 }
 
 /// Takes the many-to-many links out of a restricted caller's draft. They are permitted before the record exists, and written

@@ -12,7 +12,7 @@ use crate::input_path::InputPath;
 use crate::view::{IndexRef, LinkIndexes, View};
 use crate::{Abort, Code};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Value};
 
 /// Records that one delete may change: they are all in memory, and in one log entry.
@@ -33,56 +33,58 @@ pub(super) async fn delete_checked(
 }
 
 /// Deletes records and does to others what their `onDelete` says, whatever the caller may do to those.
-pub(super) async fn delete(
-    working_set: &mut WorkingSet<'_>,
-    collection: &Collection,
-    deletable: Deletable<'_>,
-    place: &InputPath<'_>,
-) -> Result<(), Abort> {
-    let ids = deletable.ids();
-    let Some(first) = ids.first() else { return Ok(()) };
-    working_set.load_documents(collection.id, ids.iter().copied()).await?;
-    if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
-        let failure = violation::not_found(collection, violation::id_key(collection, *id));
-        return Err(place.blame(failure).into());
-    }
-    let mut budget = Budget { left: CASCADE_MAX, collection, id: *first };
-    let to_delete = cascade(working_set, collection, ids, &mut budget).await?;
-    let is_redacted = working_set.is_restricted() && !mutant("acc-21");
-    if is_redacted {
-        Box::pin(restrict_visible(working_set, &to_delete, place)).await?;
-    }
-    let redact = |abort| match abort {
-        Abort::Failed(failure) if is_redacted && failure.code == Code::ReferenceViolation => {
-            place.blame(violation::restricted_by_hidden(collection)).into()
+pub(super) fn delete<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    collection: &'f Collection,
+    deletable: Deletable<'f>,
+    place: &'f InputPath<'_>,
+) -> BoxFuture<'f, Result<(), Abort>> {
+    Box::pin(async move {
+        let ids = deletable.ids();
+        let Some(first) = ids.first() else { return Ok(()) };
+        working_set.load_documents(collection.id, ids.iter().copied()).await?;
+        if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
+            let failure = violation::not_found(collection, violation::id_key(collection, *id));
+            return Err(place.blame(failure).into());
         }
-        Abort::Failed(_) if is_redacted => place.blame(violation::too_many_links(collection, *first)).into(),
-        other => other,
-    };
-    restrict(working_set, &to_delete, place).await.map_err(redact)?;
-    let set_null = set_null(working_set, &to_delete, &mut budget).await?;
-    let (links, unlinked) = links(working_set, &to_delete, place).await.map_err(redact)?;
-    for (holder, ids) in &set_null {
-        working_set.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
-    }
-    for (to_delete, ids) in &to_delete {
-        working_set.load_documents(*to_delete, ids.iter().copied().collect::<Vec<_>>()).await?;
-        for id in ids {
-            working_set.remove(working_set.collection(*to_delete), *id).await?;
+        let mut budget = Budget { left: CASCADE_MAX, collection, id: *first };
+        let to_delete = cascade(working_set, collection, ids, &mut budget).await?;
+        let is_redacted = working_set.is_restricted() && !mutant("acc-21");
+        if is_redacted {
+            Box::pin(restrict_visible(working_set, &to_delete, place)).await?;
         }
-    }
-    for key in links {
-        working_set.delete_entry(key);
-    }
-    for (indexes, id) in unlinked {
-        working_set.put_tombstone(indexes, id)?;
-    }
-    for (holder, ids) in set_null {
-        for (id, paths) in ids {
-            clear_references(working_set, holder, id, &paths, &to_delete, place).await?;
+        let redact = |abort| match abort {
+            Abort::Failed(failure) if is_redacted && failure.code == Code::ReferenceViolation => {
+                place.blame(violation::restricted_by_hidden(collection)).into()
+            }
+            Abort::Failed(_) if is_redacted => place.blame(violation::too_many_links(collection, *first)).into(),
+            other => other,
+        };
+        restrict(working_set, &to_delete, place).await.map_err(redact)?;
+        let set_null = set_null(working_set, &to_delete, &mut budget).await?;
+        let (links, unlinked) = links(working_set, &to_delete, place).await.map_err(redact)?;
+        for (holder, ids) in &set_null {
+            working_set.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
         }
-    }
-    Ok(())
+        for (to_delete, ids) in &to_delete {
+            working_set.load_documents(*to_delete, ids.iter().copied().collect::<Vec<_>>()).await?;
+            for id in ids {
+                working_set.remove(working_set.collection(*to_delete), *id).await?;
+            }
+        }
+        for key in links {
+            working_set.delete_entry(key);
+        }
+        for (indexes, id) in unlinked {
+            working_set.put_tombstone(indexes, id)?;
+        }
+        for (holder, ids) in set_null {
+            for (id, paths) in ids {
+                clear_references(working_set, holder, id, &paths, &to_delete, place).await?;
+            }
+        }
+        Ok(())
+    })
 }
 
 /// What a delete may still change.

@@ -8,9 +8,7 @@ use crate::error::FailureCollector;
 use crate::input_path::InputPath;
 use crate::view::{EntryKey, UNCOMMITTED};
 use crate::{Abort, Code, Failure, compute};
-use std::future::Future;
-use std::pin::Pin;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{
     Cell, CollectionId, Document, DocumentBuilder, DocumentId, Error, FieldId, IndexId, Key, Value, Version,
 };
@@ -29,7 +27,7 @@ pub(super) struct Revision<'c> {
 }
 
 /// Boxed, because setting one reference may clear another.
-pub(super) type SetReference<'f> = Pin<Box<dyn Future<Output = Result<(), Abort>> + Send + 'f>>;
+pub(super) type SetReference<'f> = BoxFuture<'f, Result<(), Abort>>;
 
 impl Revision<'_> {
     /// The cell that it will be read as within this transaction.

@@ -7,13 +7,11 @@ use super::{change, create, delete, violation};
 use crate::Abort;
 use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::input_path::InputPath;
-use std::future::Future;
-use std::pin::Pin;
-use vivarium_storage::runtime::sometimes;
+use vivarium_storage::runtime::{BoxFuture, sometimes};
 use vivarium_storage::{Document, DocumentBuilder, DocumentId, Value, ValueRef};
 
 /// An update of one record, which may update others.
-pub(super) type Updating<'f> = Pin<Box<dyn Future<Output = Result<(), Abort>> + Send + 'f>>;
+pub(super) type Updating<'f> = BoxFuture<'f, Result<(), Abort>>;
 
 /// Changes records, each in the same way.
 pub(super) async fn update(

@@ -46,14 +46,17 @@ impl LogRequest {
         let (snapshot, node) = (snapshot(node).await?, node.clone());
         let after = Position { index: self.index, term: self.term, version: Version(self.version) };
         let holder = LogHolder { database: only, id: self.holder };
-        offload(READ_TIME, async move {
-            let page = node.read_log(&snapshot, holder, after, backup_filter(only))?.inspect_err(|gap| {
-                tracing::warn!(index = after.index, %gap, "a continuous backup has a gap");
-            })?;
-            let through = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };
-            let header = FrameHeader { after: after.index, end: page.end, through, has_more: page.has_more };
-            Ok(Frame { header, body: frame::pack(&page.commits) })
-        })
+        offload(
+            READ_TIME,
+            Box::pin(async move {
+                let page = node.read_log(&snapshot, holder, after, backup_filter(only))?.inspect_err(|gap| {
+                    tracing::warn!(index = after.index, %gap, "a continuous backup has a gap");
+                })?;
+                let through = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };
+                let header = FrameHeader { after: after.index, end: page.end, through, has_more: page.has_more };
+                Ok(Frame { header, body: frame::pack(&page.commits) })
+            }),
+        )
         .await
     }
 }

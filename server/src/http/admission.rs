@@ -210,11 +210,14 @@ mod tests {
         let (admission, finish) = (Arc::clone(admission), finish.clone());
         let start = move || {
             let mut finish = finish.subscribe();
-            offload(TIMEOUT, async move {
-                #[expect(clippy::disallowed_methods, reason = "stands for work that occupies a thread")]
-                std::thread::sleep(BUDGETS[0] + BUDGETS[1]);
-                finish.wait_for(|finish| *finish).await.unwrap();
-            })
+            offload(
+                TIMEOUT,
+                Box::pin(async move {
+                    #[expect(clippy::disallowed_methods, reason = "stands for work that occupies a thread")]
+                    std::thread::sleep(BUDGETS[0] + BUDGETS[1]);
+                    finish.wait_for(|finish| *finish).await.unwrap();
+                }),
+            )
         };
         tokio::spawn(
             async move { admission.run_query(admission.admit().await?, Instant::now() + timeout, start).await },

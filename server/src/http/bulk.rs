@@ -85,12 +85,15 @@ pub async fn import(
     let body = body.map_err(|error| body_refusal(error, BATCH_BYTES_MAX))?;
     guard::confirm(context, &mut caller).await?;
     let database = service.database(&caller)?.clone();
-    let written = offload(parse_time(&body), async move {
-        let batch: BulkBatch = serde_json::from_slice(&body)
-            .map_err(|error| Refusal::bad_request(format!("The body is no batch of records: {error}.")))?;
-        drop(body);
-        database.bulk_write(&batch).await.map_err(refusal)
-    });
+    let written = offload(
+        parse_time(&body),
+        Box::pin(async move {
+            let batch: BulkBatch = serde_json::from_slice(&body)
+                .map_err(|error| Refusal::bad_request(format!("The body is no batch of records: {error}.")))?;
+            drop(body);
+            database.bulk_write(&batch).await.map_err(refusal)
+        }),
+    );
     Ok(response::json(StatusCode::OK, &written.await?, context.request_id))
 }
 
@@ -99,7 +102,7 @@ pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: Reques
     let (file, params) = file(context.service, request).await?;
     let _slot = context.service.admission().admit().await?;
     let catalog = context.service.database(caller)?.catalog().await.map_err(refusal)?;
-    let preview = offload(parse_time(&file), async move { preview::read(file, &catalog, &params) })
+    let preview = offload(parse_time(&file), Box::pin(async move { preview::read(file, &catalog, &params) }))
         .await
         .map_err(Refusal::bad_request)?;
     Ok(response::json(StatusCode::OK, &preview, context.request_id))

@@ -1,7 +1,7 @@
 //! Measures how long a request has run on the threads for long requests, so that admission control can react to it.
 
+use super::BoxFuture;
 use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -48,7 +48,7 @@ impl WorkMeter {
 }
 
 /// Wraps `request` so that it charges the calling task's meter, if there is one, wherever it is polled.
-pub(super) fn metered<F: Future>(mut request: Pin<Box<F>>) -> impl Future<Output = F::Output> {
+pub(super) fn metered<T>(mut request: BoxFuture<'static, T>) -> impl Future<Output = T> {
     let meter = CURRENT.try_with(WorkMeter::clone).ok();
     std::future::poll_fn(move |context| {
         let began = super::now();

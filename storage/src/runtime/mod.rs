@@ -19,6 +19,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::fmt;
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -40,6 +41,12 @@ pub use task::thread;
 pub use task::{Task, Threads, spawn, spawn_dedicated};
 pub use tokio::time::Instant;
 pub use tokio::time::error::Elapsed;
+
+/// A future whose type is erased.
+///
+/// rustc compiles an `async fn` again in every crate and code generation unit that awaits it, and its state enlarges
+/// the future of every caller. A large or rarely used one therefore returns this type.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Clock, random generator and threads. Cheap to clone; clones share state.
 #[derive(Clone)]

@@ -5,18 +5,18 @@
 #[cfg(not(madsim))]
 pub use threads::offload;
 
-use std::future::Future;
+use super::BoxFuture;
 use std::time::Duration;
 
 /// Runs a request to its end. Dropping this future ends the request at its next suspension.
 #[cfg(madsim)]
-pub async fn offload<T: Send + 'static>(_: Duration, request: impl Future<Output = T> + Send + 'static) -> T {
+pub async fn offload<T: Send + 'static>(_: Duration, request: BoxFuture<'static, T>) -> T {
     request.await
 }
 
 #[cfg(not(madsim))]
 mod threads {
-    use super::{Duration, Future};
+    use super::{BoxFuture, Duration};
     use crate::runtime::meter::metered;
     use crate::runtime::now;
     use std::panic::resume_unwind;
@@ -35,15 +35,7 @@ mod threads {
     ///
     /// # Panics
     /// When the request panics.
-    pub fn offload<F: Future<Output: Send> + Send + 'static>(
-        first: Duration,
-        request: F,
-    ) -> impl Future<Output = F::Output> {
-        // Boxed before the first await, or every enclosing future would reserve room for the request and copy it.
-        run(first, Box::pin(request))
-    }
-
-    async fn run<F: Future<Output: Send> + Send + 'static>(first: Duration, mut request: Pin<Box<F>>) -> F::Output {
+    pub async fn offload<T: Send + 'static>(first: Duration, mut request: BoxFuture<'static, T>) -> T {
         if first >= SHORT {
             return Offloaded(threads().spawn(metered(request))).await;
         }

@@ -182,20 +182,26 @@ mod offloaded {
     #[tokio::test]
     async fn a_short_request_stays_and_a_long_one_goes_on_elsewhere() {
         let here = thread_name();
-        let short = offload(Duration::ZERO, async {
-            tokio::task::yield_now().await;
-            sleep(Duration::from_millis(5)).await;
-            thread_name()
-        });
+        let short = offload(
+            Duration::ZERO,
+            Box::pin(async {
+                tokio::task::yield_now().await;
+                sleep(Duration::from_millis(5)).await;
+                thread_name()
+            }),
+        );
         assert_eq!(short.await, here);
-        let long = offload(Duration::ZERO, async {
-            work(Duration::from_millis(2));
-            let began = thread_name();
-            tokio::task::yield_now().await;
-            (began, thread_name())
-        });
+        let long = offload(
+            Duration::ZERO,
+            Box::pin(async {
+                work(Duration::from_millis(2));
+                let began = thread_name();
+                tokio::task::yield_now().await;
+                (began, thread_name())
+            }),
+        );
         assert_eq!(long.await, (here, "long-request".to_owned()));
-        let begins_long = offload(Duration::from_millis(10), async { thread_name() });
+        let begins_long = offload(Duration::from_millis(10), Box::pin(async { thread_name() }));
         assert_eq!(begins_long.await, "long-request");
     }
 
@@ -203,13 +209,16 @@ mod offloaded {
     async fn a_long_request_ends_with_its_owner() {
         let ended = Arc::new(AtomicU32::new(0));
         let held = Counted(ended.clone());
-        let endless = offload(Duration::ZERO, async move {
-            let _held = held;
-            loop {
-                work(Duration::from_millis(2));
-                tokio::task::yield_now().await;
-            }
-        });
+        let endless = offload(
+            Duration::ZERO,
+            Box::pin(async move {
+                let _held = held;
+                loop {
+                    work(Duration::from_millis(2));
+                    tokio::task::yield_now().await;
+                }
+            }),
+        );
         assert!(timeout(Duration::from_millis(20), endless).await.is_err());
         let gone = async {
             while ended.load(Ordering::SeqCst) == 0 {
@@ -222,11 +231,14 @@ mod offloaded {
     #[tokio::test]
     #[should_panic(expected = "a reason")]
     async fn a_panic_propagates() {
-        offload(Duration::ZERO, async {
-            work(Duration::from_millis(2));
-            tokio::task::yield_now().await;
-            panic!("a reason");
-        })
+        offload(
+            Duration::ZERO,
+            Box::pin(async {
+                work(Duration::from_millis(2));
+                tokio::task::yield_now().await;
+                panic!("a reason");
+            }),
+        )
         .await
     }
 }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, Node, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{self, sometimes};
+use vivarium_storage::runtime::{self, BoxFuture, sometimes};
 use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, ValueRef, key};
 
 /// The most attempts at a batch that conflicts, with exponential backoff.
@@ -76,41 +76,43 @@ impl Database {
     }
 
     /// One attempt at a batch. The inner error is a violation of the schema that is being applied.
-    async fn try_bulk_write(
-        &self,
-        batch: &BulkBatch,
+    fn try_bulk_write<'f>(
+        &'f self,
+        batch: &'f BulkBatch,
         deadline: runtime::Instant,
-    ) -> Result<Result<BulkWritten, Box<Failure>>, Abort> {
-        let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
-        let catalog: Arc<Catalog> = self.compiled_schema(&mut transaction).await?.catalog.clone();
-        let Some(collection) = catalog.collection_named(&batch.collection) else {
-            let message = format!("There is no collection {}.", batch.collection);
-            return Err(Failure::new(Code::BadUserInput, message).into());
-        };
-        let runtime = self.node().runtime();
-        let mut load = BatchImport {
-            catalog: &catalog,
-            collection,
-            database: self.id(),
-            transaction: &mut transaction,
-            node: self.node(),
-            sequences: &self.inner.sequences,
-            now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
-            batch,
-            written: BulkWritten::default(),
-            resumed: BTreeSet::new(),
-        };
-        load.run().await?;
-        let mut written = load.written;
-        match schema_change::dual_write(self, &mut transaction, &catalog).await {
-            Err(Abort::Failed(failure)) => return Ok(Err(failure)),
-            followed => followed?,
-        }
-        self.check_write(&mut transaction)?;
-        transaction.commit(CommitOptions::default(), deadline).await?;
-        written.refused.sort_by_key(|refusal| refusal.row);
-        written.waiting.sort_by_key(|refusal| refusal.row);
-        Ok(Ok(written))
+    ) -> BoxFuture<'f, Result<Result<BulkWritten, Box<Failure>>, Abort>> {
+        Box::pin(async move {
+            let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
+            let catalog: Arc<Catalog> = self.compiled_schema(&mut transaction).await?.catalog.clone();
+            let Some(collection) = catalog.collection_named(&batch.collection) else {
+                let message = format!("There is no collection {}.", batch.collection);
+                return Err(Failure::new(Code::BadUserInput, message).into());
+            };
+            let runtime = self.node().runtime();
+            let mut load = BatchImport {
+                catalog: &catalog,
+                collection,
+                database: self.id(),
+                transaction: &mut transaction,
+                node: self.node(),
+                sequences: &self.inner.sequences,
+                now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
+                batch,
+                written: BulkWritten::default(),
+                resumed: BTreeSet::new(),
+            };
+            load.run().await?;
+            let mut written = load.written;
+            match schema_change::dual_write(self, &mut transaction, &catalog).await {
+                Err(Abort::Failed(failure)) => return Ok(Err(failure)),
+                followed => followed?,
+            }
+            self.check_write(&mut transaction)?;
+            transaction.commit(CommitOptions::default(), deadline).await?;
+            written.refused.sort_by_key(|refusal| refusal.row);
+            written.waiting.sort_by_key(|refusal| refusal.row);
+            Ok(Ok(written))
+        })
     }
 }
 

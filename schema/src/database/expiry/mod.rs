@@ -21,6 +21,7 @@ use sweeper::{POLL_INTERVAL, Sweeper};
 use tokio::sync::Mutex;
 use vivarium_consensus::{Consistency, Error, Role};
 use vivarium_storage::runtime;
+use vivarium_storage::runtime::BoxFuture;
 
 pub use clock::ClockJump;
 
@@ -96,18 +97,20 @@ impl Database {
     }
 
     /// Runs one round if this node leads. Returns the time until the next, or `None` once the node has stopped.
-    async fn expire_as_leader(&self) -> Option<Duration> {
-        if self.node().status().role != Role::Leader {
-            return Some(POLL_INTERVAL);
-        }
-        match self.inner.expiry.sweeper.lock().await.round(self).await {
-            Ok(pause) => Some(pause),
-            Err(Abort::Consensus(Error::Stopped(_))) => None,
-            Err(error) => {
-                tracing::debug!(?error, "expiry is postponed");
-                Some(POLL_INTERVAL)
+    fn expire_as_leader(&self) -> BoxFuture<'_, Option<Duration>> {
+        Box::pin(async move {
+            if self.node().status().role != Role::Leader {
+                return Some(POLL_INTERVAL);
             }
-        }
+            match self.inner.expiry.sweeper.lock().await.round(self).await {
+                Ok(pause) => Some(pause),
+                Err(Abort::Consensus(Error::Stopped(_))) => None,
+                Err(error) => {
+                    tracing::debug!(?error, "expiry is postponed");
+                    Some(POLL_INTERVAL)
+                }
+            }
+        })
     }
 }
 
@@ -117,7 +120,7 @@ pub(super) async fn run(database: Weak<Inner>) {
     loop {
         runtime::sleep(pause).await;
         let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
-        let round = async move { database.expire_as_leader().await };
+        let round = Box::pin(async move { database.expire_as_leader().await });
         let Some(next) = runtime::offload(Duration::ZERO, round).await else { return };
         pause = next.max(PAUSE_MIN);
     }

@@ -140,7 +140,7 @@ impl Hub {
         let mut work = Box::pin(work);
         let task = runtime::spawn("subscription", async move {
             let _turn = turns.acquire().await;
-            let caught = runtime::offload(expected, async move { catch_panic(work.as_mut()).await }).await;
+            let caught = runtime::offload(expected, Box::pin(async move { catch_panic(work.as_mut()).await })).await;
             // The subscriber may have left.
             let _ = send.send(caught.unwrap_or_else(|panic| Err(panic.into())));
         });

@@ -26,11 +26,12 @@ use live_query::LiveQuery;
 use message::Interruption;
 use monitor::Monitor;
 use race::race;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use subscriber::Subscriber;
 use tracing::Instrument;
-use vivarium_storage::{Version, runtime};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{self, BoxFuture};
 
 /// A running subscription. Dropping it unsubscribes.
 pub struct Subscription {
@@ -39,7 +40,7 @@ pub struct Subscription {
     is_change_stream: bool,
 }
 
-type Step = Pin<Box<dyn Future<Output = Result<(Box<Active>, Message), SubscriptionEnd>> + Send>>;
+type Step = BoxFuture<'static, Result<(Box<Active>, Message), SubscriptionEnd>>;
 
 struct Active {
     subscriber: Arc<Subscriber>,
@@ -61,13 +62,7 @@ impl Database {
     pub async fn subscribe(&self, request: Request, session: &Session) -> Result<Subscription, Response> {
         let preparing = operation::preparing(&request);
         let subscriber = Arc::new(Subscriber::new(self, request, session));
-        let session = session.clone();
-        let starting = async move {
-            let started =
-                catch_panic(pin!(start(&subscriber, &session))).await.unwrap_or_else(|panic| Err(panic.into()));
-            started.map_err(|interruption| response::refused(&subscriber.request, false, interruption.failures))
-        };
-        runtime::offload(preparing, starting.instrument(tracing::Span::current())).await
+        runtime::offload(preparing, start_or_refuse(subscriber, session.clone())).await
     }
 
     /// Resolves when the session's credential is revoked or expires, the database is dropped, or the node stops.
@@ -96,7 +91,7 @@ impl Subscription {
         match self.next.as_mut().map_err(|end| end.clone())?.await {
             Ok((active, message)) => {
                 active.subscriber.database.inner.hub.messages.increment();
-                self.next = Ok(Box::pin(active.step()));
+                self.next = Ok(active.step());
                 Ok(message)
             }
             Err(end) => {
@@ -113,20 +108,33 @@ impl Subscription {
 }
 
 impl Active {
-    async fn step(mut self: Box<Active>) -> Result<(Box<Active>, Message), SubscriptionEnd> {
-        let Active { subscriber, producer, monitor, .. } = &mut *self;
-        let produce = async {
-            match producer {
-                Producer::LiveQuery(query) => query.next(subscriber).await,
-                Producer::ChangeStream(stream) => stream.next(subscriber).await,
+    fn step(mut self: Box<Active>) -> Step {
+        Box::pin(async move {
+            let Active { subscriber, producer, monitor, .. } = &mut *self;
+            let produce = async {
+                match producer {
+                    Producer::LiveQuery(query) => query.next(subscriber).await,
+                    Producer::ChangeStream(stream) => stream.next(subscriber).await,
+                }
+            };
+            let outcome = race(pin!(async { Err(monitor.failed().await) }), pin!(produce)).await;
+            match outcome {
+                Ok(message) => Ok((self, message)),
+                Err(interruption) => Err(interruption.into_end(&self.subscriber.request)),
             }
-        };
-        let outcome = race(pin!(async { Err(monitor.failed().await) }), pin!(produce)).await;
-        match outcome {
-            Ok(message) => Ok((self, message)),
-            Err(interruption) => Err(interruption.into_end(&self.subscriber.request)),
-        }
+        })
     }
+}
+
+fn start_or_refuse(
+    subscriber: Arc<Subscriber>,
+    session: Session,
+) -> BoxFuture<'static, Result<Subscription, Response>> {
+    let starting = async move {
+        let started = catch_panic(pin!(start(&subscriber, &session))).await.unwrap_or_else(|panic| Err(panic.into()));
+        started.map_err(|interruption| response::refused(&subscriber.request, false, interruption.failures))
+    };
+    Box::pin(starting.in_current_span())
 }
 
 async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscription, Interruption> {

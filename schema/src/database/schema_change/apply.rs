@@ -14,7 +14,8 @@ use crate::migrate::Migration;
 use crate::{Catalog, sdl};
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Node};
-use vivarium_storage::{DatabaseId, runtime};
+use vivarium_storage::DatabaseId;
+use vivarium_storage::runtime::{self, BoxFuture};
 
 /// How many earlier schemas `only_newer` compares with: more than any fleet of servers lags behind.
 const OUTDATED_MAX: usize = 100;
@@ -34,22 +35,24 @@ enum Attempt {
 ///
 /// # Errors
 /// As [`crate::Database::apply_schema`].
-pub async fn apply(
-    node: &Node,
+pub fn apply<'f>(
+    node: &'f Node,
     database: DatabaseId,
-    report: &ProgressReport,
-    sdl: &str,
+    report: &'f ProgressReport,
+    sdl: &'f str,
     options: ApplyOptions,
-) -> Result<Applied, Error> {
-    let mut unconfirmed: Option<Vec<Change>> = None;
-    for attempt in 0..TRIES_MAX {
-        resume(node, database, report).await?;
-        match try_apply((node, database, report), sdl, &options, &mut unconfirmed).await? {
-            Attempt::Done(applied) => return Ok(applied),
-            Attempt::Retry => runtime::sleep(BACKOFF * (1 << attempt)).await,
+) -> BoxFuture<'f, Result<Applied, Error>> {
+    Box::pin(async move {
+        let mut unconfirmed: Option<Vec<Change>> = None;
+        for attempt in 0..TRIES_MAX {
+            resume(node, database, report).await?;
+            match try_apply((node, database, report), sdl, &options, &mut unconfirmed).await? {
+                Attempt::Done(applied) => return Ok(applied),
+                Attempt::Retry => runtime::sleep(BACKOFF * (1 << attempt)).await,
+            }
         }
-    }
-    Err(Error::Consensus(vivarium_consensus::Error::Conflict))
+        Err(Error::Consensus(vivarium_consensus::Error::Conflict))
+    })
 }
 
 async fn try_apply(

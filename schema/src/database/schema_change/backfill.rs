@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
 use vivarium_storage::engine::{Bytes, Scan};
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
 use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version, key};
 
 /// Rows processed before yielding to other tasks.
@@ -241,28 +241,35 @@ impl<'a> Backfill<'a> {
     }
 
     /// Works on the first rows of a range.
-    async fn batch(&self, task: Task<'_>, range: &KeyRange, rows_max: usize) -> Result<Batch, BackfillError> {
-        let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
-        // Reading the catalog version makes this batch conflict with any catalog change.
-        transaction.catalog_version(self.database);
-        if catalog_store::pending_version(&mut transaction, self.database).await? != Some(self.pending_version) {
-            return Err(BackfillError::Superseded);
-        }
-        let (mut rows, mut changed, mut bytes) = (0, 0, 0);
-        let mut rest = range.clone();
-        loop {
-            let scan = Scan { range: rest.clone(), reverse: false, limit: SCAN_ROWS.min(rows_max - rows) };
-            let found = transaction.scan_rows(task.space(), &scan).await?;
-            rows += found.len();
-            bytes += found.iter().map(|(key, cell)| key.len() + cell.value.len()).sum::<usize>();
-            changed += self.process(task, &mut transaction, &found).await?;
-            let next = found.last().filter(|_| found.len() == scan.limit).map(|(last, _)| key::successor(last));
-            match next {
-                Some(start) if rows < rows_max && bytes < BATCH_BYTES => rest.start = start,
-                next => return Ok(Batch { transaction, rows: rows as u64, changed, next }),
+    fn batch<'f>(
+        &'f self,
+        task: Task<'f>,
+        range: &'f KeyRange,
+        rows_max: usize,
+    ) -> BoxFuture<'f, Result<Batch, BackfillError>> {
+        Box::pin(async move {
+            let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
+            // Reading the catalog version makes this batch conflict with any catalog change.
+            transaction.catalog_version(self.database);
+            if catalog_store::pending_version(&mut transaction, self.database).await? != Some(self.pending_version) {
+                return Err(BackfillError::Superseded);
             }
-            tokio::task::yield_now().await;
-        }
+            let (mut rows, mut changed, mut bytes) = (0, 0, 0);
+            let mut rest = range.clone();
+            loop {
+                let scan = Scan { range: rest.clone(), reverse: false, limit: SCAN_ROWS.min(rows_max - rows) };
+                let found = transaction.scan_rows(task.space(), &scan).await?;
+                rows += found.len();
+                bytes += found.iter().map(|(key, cell)| key.len() + cell.value.len()).sum::<usize>();
+                changed += self.process(task, &mut transaction, &found).await?;
+                let next = found.last().filter(|_| found.len() == scan.limit).map(|(last, _)| key::successor(last));
+                match next {
+                    Some(start) if rows < rows_max && bytes < BATCH_BYTES => rest.start = start,
+                    next => return Ok(Batch { transaction, rows: rows as u64, changed, next }),
+                }
+                tokio::task::yield_now().await;
+            }
+        })
     }
 
     /// Returns how many records were written or had entries written.

@@ -10,7 +10,7 @@ use crate::migrate::Migration;
 use crate::{Abort, Failure};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::Transaction;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, key};
 
 /// Migrates a transaction's writes to the pending catalog, if there is one. Must be the last step before commit.
@@ -38,57 +38,59 @@ pub(in crate::database) async fn dual_write(
     })
 }
 
-async fn migrate_writes(
-    transaction: &mut Transaction,
+fn migrate_writes<'f>(
+    transaction: &'f mut Transaction,
     database: DatabaseId,
-    (previous, pending): (&Catalog, &PendingCatalog),
+    (previous, pending): (&'f Catalog, &'f PendingCatalog),
     now_micros: i64,
-) -> Result<(), InvalidDocument> {
-    let target = &pending.target;
-    let mut records = written_records(transaction, database, target);
-    let mut related = BTreeSet::new();
-    let entries = transaction.written(Space::Index);
-    for conversion in &target.conversions {
-        match conversion {
-            Conversion::Values { .. } => {}
-            Conversion::References { holder, from, .. } => {
-                let touched = pairs::touched(transaction, from, &entries).await?;
-                related.extend(touched.iter().map(|(near, _)| (*holder, *near)));
-                records.entry(*holder).or_default().extend(touched.into_iter().map(|(near, _)| near));
-            }
-            Conversion::Links { from, .. } => {
-                let touched = pairs::touched(transaction, from, &entries).await?;
-                let linked = pairs::related(transaction, database, from, &touched).await?;
-                let apart: BTreeSet<_> = touched.difference(&linked).copied().collect();
-                pairs::link(transaction, database, conversion, &apart, LinkState::Unlinked);
-                pairs::link(transaction, database, conversion, &linked, LinkState::Linked);
+) -> BoxFuture<'f, Result<(), InvalidDocument>> {
+    Box::pin(async move {
+        let target = &pending.target;
+        let mut records = written_records(transaction, database, target);
+        let mut related = BTreeSet::new();
+        let entries = transaction.written(Space::Index);
+        for conversion in &target.conversions {
+            match conversion {
+                Conversion::Values { .. } => {}
+                Conversion::References { holder, from, .. } => {
+                    let touched = pairs::touched(transaction, from, &entries).await?;
+                    related.extend(touched.iter().map(|(near, _)| (*holder, *near)));
+                    records.entry(*holder).or_default().extend(touched.into_iter().map(|(near, _)| near));
+                }
+                Conversion::Links { from, .. } => {
+                    let touched = pairs::touched(transaction, from, &entries).await?;
+                    let linked = pairs::related(transaction, database, from, &touched).await?;
+                    let apart: BTreeSet<_> = touched.difference(&linked).copied().collect();
+                    pairs::link(transaction, database, conversion, &apart, LinkState::Unlinked);
+                    pairs::link(transaction, database, conversion, &linked, LinkState::Linked);
+                }
             }
         }
-    }
-    let migration = Migration { previous, target, lossy: pending.lossy };
-    let migrator = RecordMigrator::new(database, migration, now_micros, |id| records.contains_key(&id));
-    for (id, ids) in &records {
-        let Some(collection) = target.collection(*id) else { continue };
-        let keys: Vec<Key> = ids.iter().map(|record| key::document(database, *id, *record)).collect();
-        let before = transaction.get_stored(Space::Document, &keys).await?;
-        let after = transaction.get_many(Space::Document, &keys).await?;
-        let cells = before.into_iter().zip(after);
-        let records: Vec<Record> =
-            ids.iter().zip(cells).map(|(id, (before, after))| Record { id: *id, before, after }).collect();
-        let Err(invalid) = migrator.records(transaction, collection, &records).await else { continue };
-        // Records that were already invalid are excused, unless their relations changed. All others must be valid.
-        let unfit = match &invalid {
-            InvalidDocument::Data(..) => migrator.invalid_before(transaction, collection, &records).await?,
-            InvalidDocument::Consensus(_) => BTreeSet::new(),
-        };
-        let is_excused = |record: &Record| unfit.contains(&record.id) && !related.contains(&(*id, record.id));
-        let (excused, others): (Vec<_>, Vec<_>) = records.into_iter().partition(is_excused);
-        if excused.is_empty() {
-            return Err(invalid);
+        let migration = Migration { previous, target, lossy: pending.lossy };
+        let migrator = RecordMigrator::new(database, migration, now_micros, |id| records.contains_key(&id));
+        for (id, ids) in &records {
+            let Some(collection) = target.collection(*id) else { continue };
+            let keys: Vec<Key> = ids.iter().map(|record| key::document(database, *id, *record)).collect();
+            let before = transaction.get_stored(Space::Document, &keys).await?;
+            let after = transaction.get_many(Space::Document, &keys).await?;
+            let cells = before.into_iter().zip(after);
+            let records: Vec<Record> =
+                ids.iter().zip(cells).map(|(id, (before, after))| Record { id: *id, before, after }).collect();
+            let Err(invalid) = migrator.records(transaction, collection, &records).await else { continue };
+            // Records that were already invalid are excused, unless their relations changed. All others must be valid.
+            let unfit = match &invalid {
+                InvalidDocument::Data(..) => migrator.invalid_before(transaction, collection, &records).await?,
+                InvalidDocument::Consensus(_) => BTreeSet::new(),
+            };
+            let is_excused = |record: &Record| unfit.contains(&record.id) && !related.contains(&(*id, record.id));
+            let (excused, others): (Vec<_>, Vec<_>) = records.into_iter().partition(is_excused);
+            if excused.is_empty() {
+                return Err(invalid);
+            }
+            migrator.records(transaction, collection, &others).await?;
         }
-        migrator.records(transaction, collection, &others).await?;
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// The documents that a transaction has written or deleted.

@@ -11,6 +11,7 @@ use super::{Error, compatibility, transition};
 use crate::catalog::{Catalog, Conversion};
 use crate::migrate::Migration;
 use vivarium_consensus::{CommitOptions, Consistency, Node, RetryTicket};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
 
 /// Attempts per step, for conflicts with concurrent schema changes.
@@ -39,48 +40,54 @@ pub async fn resume(node: &Node, database: DatabaseId, report: &ProgressReport) 
 }
 
 /// Runs the pending change until none is left.
-pub(super) async fn finish(node: &Node, database: DatabaseId, report: &ProgressReport) -> Result<Finished, Error> {
-    let mut backfilled = 0;
-    let mut invalid = None;
-    loop {
-        let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
-        let Some((pending, version)) = catalog_store::pending(&mut transaction, database).await? else {
-            return Ok(invalid.map_or(Finished::Built(backfilled), Finished::RolledBack));
-        };
-        let resume_point = catalog_store::resume_point(&mut transaction, database, version)
-            .await?
-            .map(|(resume_point, _)| resume_point)
-            .unwrap_or_default();
-        drop(transaction);
-        let mut backfill = Backfill::new((node, database, report), version, resume_point);
-        let Some(build) = &pending.build else {
-            match delete_dropped(&mut backfill, database, &pending).await {
-                Ok(()) => mark_done(node, database, version).await?,
+pub(super) fn finish<'f>(
+    node: &'f Node,
+    database: DatabaseId,
+    report: &'f ProgressReport,
+) -> BoxFuture<'f, Result<Finished, Error>> {
+    Box::pin(async move {
+        let mut backfilled = 0;
+        let mut invalid = None;
+        loop {
+            let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+            let Some((pending, version)) = catalog_store::pending(&mut transaction, database).await? else {
+                return Ok(invalid.map_or(Finished::Built(backfilled), Finished::RolledBack));
+            };
+            let resume_point = catalog_store::resume_point(&mut transaction, database, version)
+                .await?
+                .map(|(resume_point, _)| resume_point)
+                .unwrap_or_default();
+            drop(transaction);
+            let mut backfill = Backfill::new((node, database, report), version, resume_point);
+            let Some(build) = &pending.build else {
+                match delete_dropped(&mut backfill, database, &pending).await {
+                    Ok(()) => mark_done(node, database, version).await?,
+                    Err(error) => superseded(error)?,
+                }
+                continue;
+            };
+            match run_backfill((node, database), &mut backfill, build).await {
+                Ok(_) if build.restores => switch_catalog(node, database, version, 0, &built(&pending, build)).await?,
+                Ok(written) => {
+                    backfilled += written;
+                    switch_catalog(node, database, version, build.target.version, &built(&pending, build)).await?;
+                }
+                Err(BackfillError::InvalidDocument(sentence)) if build.restores => {
+                    tracing::error!(%database, %sentence, "a record does not fit the schema that came back");
+                    switch_catalog(node, database, version, 0, &unrestored(&pending, build)).await?;
+                }
+                Err(BackfillError::InvalidDocument(sentence)) => {
+                    let back = rolled_back(&pending, build);
+                    if back.pending.build.is_some() {
+                        compatibility::check_rebuilding_rollback(node).await?;
+                    }
+                    switch_catalog(node, database, version, 0, &back).await?;
+                    invalid = Some(format!("The data does not fit the schema; nothing was applied. {sentence}"));
+                }
                 Err(error) => superseded(error)?,
             }
-            continue;
-        };
-        match run_backfill((node, database), &mut backfill, build).await {
-            Ok(_) if build.restores => switch_catalog(node, database, version, 0, &built(&pending, build)).await?,
-            Ok(written) => {
-                backfilled += written;
-                switch_catalog(node, database, version, build.target.version, &built(&pending, build)).await?;
-            }
-            Err(BackfillError::InvalidDocument(sentence)) if build.restores => {
-                tracing::error!(%database, %sentence, "a record does not fit the schema that came back");
-                switch_catalog(node, database, version, 0, &unrestored(&pending, build)).await?;
-            }
-            Err(BackfillError::InvalidDocument(sentence)) => {
-                let back = rolled_back(&pending, build);
-                if back.pending.build.is_some() {
-                    compatibility::check_rebuilding_rollback(node).await?;
-                }
-                switch_catalog(node, database, version, 0, &back).await?;
-                invalid = Some(format!("The data does not fit the schema; nothing was applied. {sentence}"));
-            }
-            Err(error) => superseded(error)?,
         }
-    }
+    })
 }
 
 /// Ignores `Superseded`, so that the caller reloads the pending change.

@@ -12,6 +12,7 @@ use crate::{Catalog, compute};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Node, Result};
 use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, key};
 
 /// The most records scanned for a count: tens of milliseconds.
@@ -62,34 +63,36 @@ pub(super) enum Effect {
 
 /// Describes each difference's effect on the data stored under `previous`. `lost` counts the values that a forced
 /// change discards; `None` means that unconvertible values refuse the change.
-pub(in crate::database) async fn describe(
-    node: &Node,
+pub(in crate::database) fn describe<'f>(
+    node: &'f Node,
     database: DatabaseId,
-    previous: &Catalog,
-    differences: &[Difference],
-    lost: Option<&LostValues>,
-) -> Result<Vec<Change>> {
-    let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost };
-    let mut changes = Vec::with_capacity(differences.len());
-    for Difference { coordinate, safety, what, effect, successor, opposite } in differences {
-        let mut sentences = vec![what.clone(), counter.sentence(previous, *effect).await?];
-        // Where one of two relations is empty, the other one stays as it is.
-        let adds_links = matches!(effect, Effect::Joins(entries) if counter.all_have_pairs(*entries)?);
-        let safety = if adds_links { Safety::Breaking } else { *safety };
-        if let Some(successor) = successor {
-            let old = coordinate.rsplit('.').next().unwrap_or(coordinate);
-            sentences.push(format!("Was it renamed? Then write @rename(from: \"{old}\") at {successor}."));
-        }
-        if let Some(opposite) = opposite {
-            sentences.push(format!(
+    previous: &'f Catalog,
+    differences: &'f [Difference],
+    lost: Option<&'f LostValues>,
+) -> BoxFuture<'f, Result<Vec<Change>>> {
+    Box::pin(async move {
+        let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost };
+        let mut changes = Vec::with_capacity(differences.len());
+        for Difference { coordinate, safety, what, effect, successor, opposite } in differences {
+            let mut sentences = vec![what.clone(), counter.sentence(previous, *effect).await?];
+            // Where one of two relations is empty, the other one stays as it is.
+            let adds_links = matches!(effect, Effect::Joins(entries) if counter.all_have_pairs(*entries)?);
+            let safety = if adds_links { Safety::Breaking } else { *safety };
+            if let Some(successor) = successor {
+                let old = coordinate.rsplit('.').next().unwrap_or(coordinate);
+                sentences.push(format!("Was it renamed? Then write @rename(from: \"{old}\") at {successor}."));
+            }
+            if let Some(opposite) = opposite {
+                sentences.push(format!(
                 "Is {opposite} its other side? Then declare both with @relation(inverse:) first, and remove this one after that."
             ));
+            }
+            sentences.retain(|sentence| !sentence.is_empty());
+            let (coordinate, successor) = (coordinate.clone(), successor.clone());
+            changes.push(Change { coordinate, description: sentences.join(" "), safety, successor });
         }
-        sentences.retain(|sentence| !sentence.is_empty());
-        let (coordinate, successor) = (coordinate.clone(), successor.clone());
-        changes.push(Change { coordinate, description: sentences.join(" "), safety, successor });
-    }
-    Ok(changes)
+        Ok(changes)
+    })
 }
 
 /// Counts affected data, caching collection sizes.
