@@ -63,6 +63,9 @@ struct Start<'a> {
 impl Start<'_> {
     async fn attempt(&self) -> Result<Begun, Abort> {
         let (mut local, schema) = self.database.begin_with_schema(Consistency::Stale, self.deadline).await?;
+        if !self.request.query.contains("mutation") {
+            local.read_only();
+        }
         let drafted = match self.database.authorize_under(schema, self.session, &mut local).await {
             Ok(caller) => PreparedOperation::new(self.database, caller, self.request).await,
             Err(Abort::Failed(failure)) => Err(vec![*failure]),
@@ -77,14 +80,17 @@ impl Start<'_> {
             _ => Consistency::Strong,
         };
         let drafted_at = local.version();
-        let mut transaction = if local.is_newest() && consistency == Consistency::Strong {
+        let keeps_draft = local.is_newest() && consistency == Consistency::Strong;
+        let mut transaction = if keeps_draft {
             local
         } else {
             drop(local);
             self.begin_at(consistency, &drafted).await?
         };
         let prepared = match drafted {
-            Ok(ready) if ready.plan.mutation => Box::pin(self.confirm(Some(ready), &mut transaction)).await?,
+            Ok(ready) if ready.plan.mutation && !keeps_draft => {
+                Box::pin(self.confirm(Some(ready), &mut transaction)).await?
+            }
             drafted if transaction.version() == drafted_at => drafted,
             drafted => Box::pin(self.confirm(drafted.ok(), &mut transaction)).await?,
         };

@@ -140,7 +140,8 @@ impl Database {
     }
 
     /// Answers one GraphQL request. Never fails: what goes wrong is in the answer.
-    pub async fn execute(&self, request: Request, session: &Session) -> Response {
+    pub async fn execute(&self, request: impl Into<Arc<Request>>, session: &Session) -> Response {
+        let request = request.into();
         runtime::offload(operation::preparing(&request), operation::execute(self.clone(), request, session.clone()))
             .await
     }

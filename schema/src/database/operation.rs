@@ -16,6 +16,7 @@ use crate::{Abort, Code, Failure, Session};
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use tracing::Instrument;
@@ -35,7 +36,7 @@ pub(super) fn preparing(request: &Request) -> Duration {
 }
 
 /// Answers a request. A panic is caught and reported as an error.
-pub(super) fn execute(database: Database, request: Request, session: Session) -> BoxFuture<'static, Response> {
+pub(super) fn execute(database: Database, request: Arc<Request>, session: Session) -> BoxFuture<'static, Response> {
     // What it logs belongs to the request, whatever thread it is on.
     let span = tracing::Span::current();
     Box::pin(async move {

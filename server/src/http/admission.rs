@@ -98,7 +98,7 @@ impl Admission {
         &'a self,
         mut slot: Slot<'a>,
         deadline: Instant,
-        start: impl Fn() -> F,
+        mut start: impl FnMut() -> F,
     ) -> Result<F::Output, Refusal> {
         let is_public = slot.public.is_some();
         let share = |level: usize| is_public.then(|| &self.public[level]);

@@ -15,6 +15,7 @@ use super::{
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Endpoint, Request, Response};
+use std::mem::take;
 use vivarium_schema::Code;
 
 impl Endpoint for HttpService {
@@ -22,7 +23,9 @@ impl Endpoint for HttpService {
 
     async fn call(&self, mut request: Request) -> poem::Result<Response> {
         let body = BodyDrain::of(&mut request);
-        let response = response_memory::attach(dispatch(self, request).await).await;
+        let response = response_memory::attach(dispatch(self, &mut request).await).await;
+        // Returns an unread body to the drain.
+        drop(request);
         if let Some(body) = body {
             body.drain(self.options().http.arrival_max()).await;
         }
@@ -30,7 +33,8 @@ impl Endpoint for HttpService {
     }
 }
 
-async fn dispatch(service: &HttpService, request: Request) -> Response {
+/// Borrows the request, because every future that owned it would hold a copy.
+async fn dispatch(service: &HttpService, request: &mut Request) -> Response {
     // Health probes skip the host check: load balancers probe by address, and the result is not sensitive.
     match request.uri().path() {
         "/health/live" => return health::live(),
@@ -39,20 +43,20 @@ async fn dispatch(service: &HttpService, request: Request) -> Response {
     }
     let request_id =
         service.request_ids().take(request.headers().get(response::REQUEST_ID).and_then(|id| id.to_str().ok()));
-    if let Err(refusal) = host::check(&request, &service.options().http.hosts) {
+    if let Err(refusal) = host::check(request, &service.options().http.hosts) {
         return refusal.into_response(ResponseMediaType::Json, &request_id);
     }
-    let Some(context) = RequestContext::of(service, &request, &request_id) else {
-        return static_file(service, &request);
+    let Some(context) = RequestContext::of(service, request, &request_id) else {
+        return static_file(service, request);
     };
     let (route, cors) = (context.route, &service.options().cors);
     let origin = cors.allowed_origin(request.headers()).filter(|_| route.is_for_apps());
-    let mut response = if cors::is_preflight(&request) {
-        if origin.is_some() { cors::grant(&request) } else { refuse_preflight(&context) }
-    } else if route.is_get_only() && !is_get(&request) {
-        only_get(&request)
-    } else if route.handler == Handler::Graphql && websocket::is_upgrade(&request) {
-        websocket::upgrade(&context, request)
+    let mut response = if cors::is_preflight(request) {
+        if origin.is_some() { cors::grant(request) } else { refuse_preflight(&context) }
+    } else if route.is_get_only() && !is_get(request) {
+        only_get(request)
+    } else if route.handler == Handler::Graphql && websocket::is_upgrade(request) {
+        websocket::upgrade(&context, take(request))
             .unwrap_or_else(|refusal| refuse(&context, refusal, ResponseMediaType::Json))
     } else {
         respond(&context, request).await
@@ -63,17 +67,17 @@ async fn dispatch(service: &HttpService, request: Request) -> Response {
     response
 }
 
-async fn respond(context: &RequestContext<'_>, request: Request) -> Response {
+async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Response {
     let (route, request_id) = (context.route, context.request_id);
     let encoding = route.is_compressed().then(|| Encoding::choose(request.headers()));
-    let (by_get, has_credential) = (is_get(&request), request.headers().contains_key(header::AUTHORIZATION));
-    let media = if route.handler == Handler::Graphql { graphql::media_type(&request) } else { None };
-    let is_reconnect = route.handler == Handler::Graphql && stream::is_reconnect(&request);
-    let handled = match guard::admit(context, &request).await {
+    let (by_get, has_credential) = (is_get(request), request.headers().contains_key(header::AUTHORIZATION));
+    let media = if route.handler == Handler::Graphql { graphql::media_type(request) } else { None };
+    let is_reconnect = route.handler == Handler::Graphql && stream::is_reconnect(request);
+    let handled = match guard::admit(context, request).await {
         Ok(caller) if route.handler == Handler::Graphql => graphql::handle(context, &caller, request, media).await,
-        Ok(caller) if route.handler == Handler::Kv => Box::pin(kv::handle(context, &caller, request)).await,
+        Ok(caller) if route.handler == Handler::Kv => kv::handle(context, &caller, request).await,
         // Boxed, so that the future of every operation does not have the size of the largest handler.
-        Ok(caller) => Box::pin(handle(context, caller, request)).await,
+        Ok(caller) => Box::pin(handle(context, caller, take(request))).await,
         Err(refusal) => Err(refusal),
     };
     let mut response =

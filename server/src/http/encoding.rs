@@ -35,6 +35,9 @@ pub enum CompressionLevel {
 impl Encoding {
     /// The client's preferred encoding; brotli on a tie.
     pub fn choose(headers: &HeaderMap) -> Encoding {
+        if !headers.contains_key(header::ACCEPT_ENCODING) {
+            return Encoding::Plain;
+        }
         let mut best = (0, Encoding::Plain);
         for (name, encoding) in [("br", Encoding::Brotli), ("gzip", Encoding::Gzip)] {
             let quality = quality(headers, name);

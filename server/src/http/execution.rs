@@ -103,20 +103,22 @@ pub async fn execute(context: &RequestContext<'_>, caller: &Caller, mut request:
     let (_within_quota, slot) = allowance.admit(service, caller).await?;
     (request.timeout, request.cost_max) = (Some(allowance.timeout), allowance.cost_max);
     request_id.clone_into(&mut request.request_id);
+    let request = Arc::new(request);
 
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
     let answer = if request.read_only || !may_mutate(&request.query) {
         let deadline = began + allowance.timeout;
-        let start = || {
+        let mut first = Some(Arc::clone(&request));
+        let with_time_left = || {
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
-            database.execute(Request { timeout, ..request.clone() }, session)
+            Arc::new(Request { timeout, ..Request::clone(&request) })
         };
+        let start = || database.execute(first.take().unwrap_or_else(with_time_left), session);
         pin!(admission.run_query(slot, deadline, start)).instrument(span.clone()).await?
     } else {
         // A mutation keeps its slot: cancelling it could leave its outcome unknown.
-        let variables = request.variables.take();
-        database.execute(Request { variables, ..request.clone() }, session).instrument(span.clone()).await
+        database.execute(Arc::clone(&request), session).instrument(span.clone()).await
     };
     let elapsed = began.elapsed();
     service.counters().answered(answer.mutation, elapsed, &answer.errors);

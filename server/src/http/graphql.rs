@@ -26,23 +26,23 @@ static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 pub async fn handle(
     context: &RequestContext<'_>,
     caller: &Caller,
-    mut request: Request,
+    request: &mut Request,
     media: Option<ResponseMediaType>,
 ) -> Result<Response, Refusal> {
-    if media.is_none() && accept::stream_format(accept::header_of(&request).as_deref()).is_none() {
+    if media.is_none() && accept::stream_format(accept::header_of(request).as_deref()).is_none() {
         return Err(not_acceptable());
     }
-    if media == Some(ResponseMediaType::Html) && is_get(&request) && request.uri().query().is_none() {
+    if media == Some(ResponseMediaType::Html) && is_get(request) && request.uri().query().is_none() {
         return Ok(super::playground::home(context.service.nonce()));
     }
-    let operation = decode(context.service, &mut request).await?;
+    let operation = decode(context.service, request).await?;
     let Some(media) = media.filter(|_| !operation.is_subscription()) else {
-        return Box::pin(stream::handle(context, caller, &request, operation)).await;
+        return Box::pin(stream::handle(context, caller, request, operation)).await;
     };
     let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
     let answer = execution::execute(context, caller, operation).await?;
     let reservation = context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
-    let mut response = into_response(answer, is_get(&request), media, context.request_id);
+    let mut response = into_response(answer, is_get(request), media, context.request_id);
     if let Some(reservation) = reservation {
         response.extensions_mut().insert(reservation);
     }

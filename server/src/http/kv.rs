@@ -37,18 +37,18 @@ struct WriteParameters {
 }
 
 /// Answers a request for a bucket or one of its keys.
-pub async fn handle(context: &RequestContext<'_>, caller: &Caller, mut request: Request) -> Result<Response, Refusal> {
+pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Response, Refusal> {
     // Browsers send an increment across origins without a preflight.
-    context.check_origin(&request)?;
+    context.check_origin(request)?;
     let (bucket, key) = bucket_and_key(request.uri().path())?;
     let operation = match key {
-        Some(key) if is_get(&request) => Operation::Get { key },
+        Some(key) if is_get(request) => Operation::Get { key },
         Some(key) => {
             let condition = condition(request.headers())?;
-            Operation::Write(Write { key, change: change(context, &mut request).await?, condition })
+            Operation::Write(Write { key, change: Box::pin(change(context, request)).await?, condition })
         }
-        None if is_get(&request) => {
-            let ListParameters { prefix, after, first } = parameters(&request)?;
+        None if is_get(request) => {
+            let ListParameters { prefix, after, first } = parameters(request)?;
             Operation::List(List {
                 prefix: prefix.unwrap_or_default(),
                 after,
@@ -59,7 +59,7 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, mut request: 
     };
     let call = kv::Request { bucket, operation, idempotency_key: idempotency_key(request.headers())?, timeout: None };
     let answer = execute(context, caller, call).await?;
-    let mut response = into_response(context, &request, answer.outcome)?;
+    let mut response = into_response(context, request, answer.outcome)?;
     response.headers_mut().insert(VERSION, answer.version.0.into());
     Ok(response)
 }

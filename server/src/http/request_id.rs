@@ -1,5 +1,6 @@
 //! Request ids: the client's if it is valid, otherwise one that is unique within the process.
 
+use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Longer ids are not kept: they end in log lines.
@@ -7,21 +8,26 @@ const ID_BYTES_MAX: usize = 128;
 
 /// Generates ids from a per-process prefix and a counter.
 pub struct RequestIds {
-    process: u32,
+    prefix: String,
     next: AtomicU64,
 }
 
 impl RequestIds {
     /// Ids that begin with `process`, which should differ between starts.
     pub fn new(process: u32) -> RequestIds {
-        RequestIds { process, next: AtomicU64::new(1) }
+        RequestIds { prefix: format!("{process:08x}-"), next: AtomicU64::new(1) }
     }
 
     /// The id that the client gave, if it can stand in a header and a log line; else a new one.
     pub fn take(&self, given: Option<&str>) -> String {
         match given {
             Some(id) if is_valid(id) => id.to_owned(),
-            _ => format!("{:08x}-{:x}", self.process, self.next.fetch_add(1, Ordering::Relaxed)),
+            _ => {
+                let mut id = String::with_capacity(self.prefix.len() + 16);
+                id.push_str(&self.prefix);
+                write!(id, "{:x}", self.next.fetch_add(1, Ordering::Relaxed)).expect("a String takes every write");
+                id
+            }
         }
     }
 }

@@ -162,7 +162,8 @@ pub struct Scan {
 
 /// The key of a database's catalog in [`Space::Meta`]: `[1][database]`.
 pub fn catalog_key(database: DatabaseId) -> Key {
-    [&[CATALOG][..], &database.0.to_be_bytes()].concat().into()
+    let [a, b, c, d] = database.0.to_be_bytes();
+    Box::new([CATALOG, a, b, c, d])
 }
 
 /// The inverse of [`catalog_key`].
