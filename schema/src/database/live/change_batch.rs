@@ -46,9 +46,11 @@ impl Batch {
     ) -> Result<Batch, Interruption> {
         let (Subscriber { database, request, .. }, began) = (subscriber, runtime::now());
         check_reach(&caller, after, transaction.watermark())?;
+        let today = caller.schema.clone();
         let caller = database.reach_back(caller, (request, &[]), after, &mut transaction).await?;
         let ready = PreparedOperation::new(database, caller, request).await?;
         let Some((collection, _)) = ready.bound.change_stream() else { return Err(changed_kind().into()) };
+        database.check_not_replaced(&today, collection, after, &mut transaction).await?;
         let limit = if runtime::buggify("one commit for each message") { 1 } else { CHANGES_MAX };
         let mut page = transaction.changes(database.id(), collection, after, limit).await.map_err(expired_token)?;
         if page.commits.len() > 1 && mutant("feed-01") {

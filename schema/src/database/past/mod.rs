@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use timeline::Timeline;
 use tokio::sync::OnceCell;
 use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::{IndexId, Space, Version};
+use vivarium_storage::{CollectionId, IndexId, Space, Version};
 
 /// Compiled schemas of each kind that are kept besides today's. Compiling one takes tens of milliseconds.
 const COMPILED_MAX: usize = 4;
@@ -70,7 +70,7 @@ impl Database {
         if since >= today.version {
             return Ok(caller);
         }
-        let timeline = today.past.timeline.get_or_try_init(|| Timeline::load(transaction, self.id(), &today)).await?;
+        let timeline = self.timeline(&today, transaction).await?;
         let is_restored = |name: &str| restored.iter().any(|collection| collection.field_named(name).is_some());
         let upgrades = timeline.upgrades(since, |name| is_restored(name) || may_use(&caller, request, name));
         caller.upgrades = Some(Arc::new(upgrades));
@@ -85,6 +85,36 @@ impl Database {
             })?;
         }
         Ok(caller)
+    }
+
+    /// Refuses the token of a stream if the collection has taken its name from another one since. The stream would
+    /// silently omit that one's last changes and its removal.
+    pub(super) async fn check_not_replaced(
+        &self,
+        today: &CompiledSchema,
+        collection: CollectionId,
+        token: Version,
+        transaction: &mut Transaction,
+    ) -> Result<(), Abort> {
+        if token >= today.version {
+            return Ok(());
+        }
+        let replaced = self.timeline(today, transaction).await?.replaced_at(collection);
+        let Some(replaced) = replaced.filter(|replaced| token < *replaced) else { return Ok(()) };
+        let message = format!(
+            "The token is older than this collection: before {}, its name meant another one or another database. Query \
+             the data again, and stream from that query's version.",
+            describe(replaced)
+        );
+        Err(too_old(message, replaced).into())
+    }
+
+    async fn timeline<'a>(
+        &self,
+        today: &'a CompiledSchema,
+        transaction: &mut Transaction,
+    ) -> Result<&'a Timeline, Error> {
+        today.past.timeline.get_or_try_init(|| Timeline::load(transaction, self.id(), today)).await
     }
 }
 
@@ -157,7 +187,7 @@ pub(super) fn too_old(message: String, oldest: Version) -> Failure {
 /// A version with its time, for messages.
 pub(super) fn describe(version: Version) -> String {
     match i64::try_from(version.0).ok().and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok()) {
-        Some(time) => format!("{version} ({time:.0})"),
+        Some(time) => format!("{version} ({time})"),
         None => version.to_string(),
     }
 }

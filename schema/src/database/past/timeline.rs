@@ -2,13 +2,14 @@
 
 use super::{describe, too_old};
 use crate::catalog::{Catalog, Collection, Conversion, Field, FieldKind, Index};
+use crate::database::MAIN;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::schema_change::{Archived, tightened};
 use crate::migrate::{Upgrade, Upgrades};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use vivarium_consensus::{Result, Transaction};
-use vivarium_storage::{DatabaseId, IndexId, Version};
+use vivarium_storage::{CollectionId, DatabaseId, IndexId, Version};
 
 /// The catalogs that are read. What is older counts as a gap.
 const CATALOGS_MAX: usize = 2_000;
@@ -23,6 +24,8 @@ pub(super) struct Timeline {
     complete_since: BTreeMap<IndexId, Version>,
     /// Today's relation fields that were converted from another form, newest first. Links cannot be upgraded on read.
     converted_relations: Vec<(Version, String)>,
+    /// For each of today's collections, the last version from which its name no longer meant another collection.
+    replaced_at: BTreeMap<CollectionId, Version>,
 }
 
 impl Timeline {
@@ -41,6 +44,14 @@ impl Timeline {
             let Some(archived) = Archived::at(transaction, database, Version(until.0 - 1)).await? else { break };
             let mut catalog = archived.catalog()?;
             timeline.note_indexes(&today.catalog, &catalog, until);
+            // Before its first schema, the database's name may have been that of a dropped one.
+            let may_have_predecessor = database != MAIN && archived.served.start == Version(0);
+            for collection in &today.catalog.collections {
+                let namesake = catalog.collection_named(&collection.name);
+                if may_have_predecessor || namesake.is_some_and(|namesake| namesake.id != collection.id) {
+                    timeline.replaced_at.entry(collection.id).or_insert(until);
+                }
+            }
             let number = catalog.version;
             // Otherwise the change was rolled back.
             if let Some(pending) = catalog.pending.take().filter(|pending| pending.target.version == next_number) {
@@ -64,6 +75,10 @@ impl Timeline {
             (version, too_old(message, version))
         });
         Upgrades { steps: self.backfills.iter().filter(|step| step.version > since).cloned().collect(), floor }
+    }
+
+    pub(super) fn replaced_at(&self, collection: CollectionId) -> Option<Version> {
+        self.replaced_at.get(&collection).copied()
     }
 
     pub(super) fn incomplete_indexes(&self, since: Version) -> Vec<IndexId> {

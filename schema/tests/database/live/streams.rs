@@ -98,6 +98,36 @@ async fn older_changes_are_shown_in_the_schema_of_today() {
 }
 
 #[tokio::test]
+async fn a_token_of_a_dropped_collection_does_not_resume_its_namesake() {
+    let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
+    let note = format!("{TASKS} type Note @collection {{ id: ID! name: String! @unique }}");
+    let before_any = create(db, "Project", "p", "").await;
+    apply(db, &note).await;
+    let token = create(db, "Note", "old", "").await;
+    let changes = "noteChanges { note { name } }";
+    assert_eq!(replay(db, admin, changes, before_any, token).await, ["old"]);
+    apply(db, TASKS).await;
+    apply(db, &note).await;
+    let end = create(db, "Note", "new", "").await;
+    let refused = refusal(db, admin, &format!(r#"noteChanges(after: "{token}") {{ kind }}"#)).await;
+    let oldest = &assert_error(&refused, "INVALID_CURSOR", "older than this collection")["oldest"];
+    assert_eq!(replay(db, admin, changes, Version(oldest.as_str().unwrap().parse().unwrap()), end).await, ["new"]);
+    let end = create(db, "Task", "a", "").await;
+    assert_eq!(replay(db, admin, "taskChanges { task { name } }", token, end).await, ["a"]);
+}
+
+#[tokio::test]
+async fn a_token_from_before_its_database_is_refused() {
+    let (host, admin) = (Host::open(TASKS).await, &Session::admin());
+    let token = create(&host.main, "Task", "a", "").await;
+    host.databases.create(admin, "shop", Default::default()).await.unwrap();
+    let shop = host.databases.get("shop").await.unwrap().unwrap();
+    apply(&shop, TASKS).await;
+    let refused = refusal(&shop, admin, &format!(r#"taskChanges(after: "{token}") {{ kind }}"#)).await;
+    assert_error(&refused, "INVALID_CURSOR", "another database");
+}
+
+#[tokio::test]
 async fn a_converted_relation_cannot_be_read_before_its_conversion() {
     let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
     let start = create(db, "Project", "p", "").await;
