@@ -100,6 +100,8 @@ fn every_moment_is_restored_with_buckets_and_history_after_a_torn_write() {
     let mut follower = Follower::start(dir, &server.url, "");
     follower.await_message("Appending");
     source.cli("backup --follow --out copy").fail(8, "Another");
+    fs::remove_file(dir.path("copy/follow.lock")).unwrap();
+    source.cli("backup --follow --out copy").fail(8, "Another");
     let (second, third) = (write(2), write(3));
     kill_process(Pid::from_child(&follower.child), Signal::TERM).unwrap();
     follower.await_message("The backup reaches");
@@ -158,6 +160,22 @@ fn assert_unusable_requests_fail(source: &Instance) {
     assert_eq!(server.get("/admin/backup/log?index=x", None).status, 400);
     fs::write(dir.path("copy/000002.backup"), "vivarium backup\n").unwrap();
     Follower::start(dir, &server.url, "").await_message("GAP. copy/000002.backup");
+}
+
+#[test]
+fn every_command_reports_a_missing_log() {
+    let Instance { server, dir } = &Instance::open();
+    put(server, "saved");
+    Follower::start(dir, &server.url, "").await_message("Appending");
+    fs::remove_file(dir.path("copy/000001.log")).unwrap();
+    let missing = "copy/000001.log IS MISSING";
+    cli(dir, "restore copy --data refused").fail(8, missing);
+    let mut follower = Follower::start(dir, &server.url, "--quiet");
+    follower.await_message(missing);
+    await_coverage(dir, put(server, "later"), &[]);
+    for command in ["backup verify copy --quiet", "restore copy --data restored"] {
+        assert!(cli(dir, command).exit(0).1.contains(missing), "{command}");
+    }
 }
 
 #[test]

@@ -13,7 +13,7 @@ pub use log_reader::{LogReader, Manifest};
 pub use log_writer::LogWriter;
 
 use crate::terminal::{Exit, Failure};
-use std::fs::{DirBuilder, File};
+use std::fs::{DirBuilder, File, TryLockError};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -31,13 +31,27 @@ impl Generation {
     /// # Errors
     /// When the folder is unreadable.
     pub fn list(dir: &Path) -> Result<Vec<Generation>, Failure> {
+        Generation::with_file(dir, Generation::log)
+    }
+
+    /// The generations that have a snapshot and no log, oldest first.
+    ///
+    /// # Errors
+    /// When the folder is unreadable.
+    pub fn without_log(dir: &Path) -> Result<Vec<Generation>, Failure> {
+        let mut generations = Generation::with_file(dir, Generation::snapshot)?;
+        generations.retain(|generation| !generation.log().exists());
+        Ok(generations)
+    }
+
+    fn with_file(dir: &Path, file: fn(&Generation) -> PathBuf) -> Result<Vec<Generation>, Failure> {
         let failed = |error: io::Error| Failure::file("read", dir, &error);
         let mut generations = Vec::new();
         for entry in std::fs::read_dir(dir).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
             let number = path.file_stem().and_then(|stem| stem.to_str()?.parse::<u32>().ok());
             let generation = number.map(|number| Generation { number: number.into(), dir: dir.into() });
-            generations.extend(generation.filter(|generation| generation.log() == path));
+            generations.extend(generation.filter(|generation| file(generation) == path));
         }
         generations.sort();
         Ok(generations)
@@ -81,7 +95,7 @@ impl Generation {
 ///
 /// # Errors
 /// When the path is a file, the folder is locked, or I/O fails.
-pub fn lock(dir: &Path) -> Result<File, Failure> {
+pub fn lock(dir: &Path) -> Result<[File; 2], Failure> {
     if dir == Path::new("-") || (dir.exists() && !dir.is_dir()) {
         return Err(Failure::new(
             Exit::Usage,
@@ -93,13 +107,14 @@ pub fn lock(dir: &Path) -> Result<File, Failure> {
         DirBuilder::new().mode(0o700).create(dir).map_err(failed)?;
         File::open(dir.join("..")).and_then(|parent| parent.sync_all()).map_err(failed)?;
     }
-    let lock = File::create(dir.join("follow.lock")).map_err(failed)?;
-    if lock.try_lock().is_err() {
+    // The folder's lock outlasts a deletion of the file. Network file systems can only lock the file.
+    let (folder, file) = (File::open(dir).map_err(failed)?, File::create(dir.join("follow.lock")).map_err(failed)?);
+    if matches!(folder.try_lock(), Err(TryLockError::WouldBlock)) || file.try_lock().is_err() {
         let message = format!(
             "Another `vivarium backup --follow` is writing to {}. Stop it, or name another folder.",
             dir.display()
         );
         return Err(Failure::new(Exit::File, message));
     }
-    Ok(lock)
+    Ok([folder, file])
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a log never skips a commit. After a gap the command warns, and begins a new generation.
 
-use super::recovery_point::{LATEST, timestamp};
+use super::recovery_point::{LATEST, timestamp, warn_of_missing_logs};
 use super::{save, unusable};
 use crate::atomic_file::defer_signal;
 use crate::backup::archive::{self, Generation, LogReader, LogWriter, Manifest};
@@ -96,6 +96,7 @@ impl Follow {
 impl Follower {
     /// Opens the newest log, if there is one that can be continued.
     fn resume(&mut self) -> Result<(), Failure> {
+        warn_of_missing_logs(&self.options.dir)?;
         let Some(generation) = Generation::list(&self.options.dir)?.pop() else { return Ok(()) };
         let path = generation.log();
         let mut log = LogReader::open(&path).map_err(|fault| unusable(&path, &fault))?;

@@ -28,6 +28,7 @@ pub fn timestamp(version: Version) -> String {
 
 /// The generations of a folder, oldest first; at least one.
 pub fn generations(dir: &Path) -> Result<Vec<Generation>, Failure> {
+    warn_of_missing_logs(dir)?;
     let generations = Generation::list(dir)?;
     if generations.is_empty() {
         let message = format!(
@@ -37,6 +38,20 @@ pub fn generations(dir: &Path) -> Result<Vec<Generation>, Failure> {
         return Err(Failure::new(Exit::File, message));
     }
     Ok(generations)
+}
+
+/// Warns of each snapshot whose log is missing, which the folder's periods do not include.
+pub fn warn_of_missing_logs(dir: &Path) -> Result<(), Failure> {
+    for generation in Generation::without_log(dir)? {
+        let (log, snapshot) = (generation.log(), generation.snapshot());
+        output::print_info(&format!(
+            "WARNING: {} IS MISSING, and with it any commits that it had. It was lost, or the backup stopped before creating it. \
+             {} is therefore not used: name that file to restore its moment, or move it away.",
+            log.display(),
+            snapshot.display()
+        ));
+    }
+    Ok(())
 }
 
 /// Opens the log of a generation.
