@@ -121,7 +121,7 @@ impl Attempt<'_> {
             }
             Action::Restore => {
                 let (ids, version) = bound.restore.as_ref().expect("a restore has its arguments");
-                let restored = Box::pin(self.writer().restore(collection, ids, *version)).await?;
+                let restored = self.writer().restore(collection, ids, *version).await?;
                 AffectedRecords { ids: restored.ids, affected: restored.affected, created: false }
             }
             Action::Upsert => match self.find_target(collection, bound).await? {

@@ -8,7 +8,7 @@ use crate::Failure;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{DocumentId, Key, key};
+use vivarium_storage::{CollectionId, DocumentId, Key, key};
 
 /// The pending violations of one mutation.
 #[derive(Debug, Default)]
@@ -19,6 +19,8 @@ pub struct Deferred {
     failures: Vec<Failure>,
     /// The positions in `failures` of violations that no later write can resolve.
     broken: Vec<usize>,
+    /// Records that were restored with an expiry in the past, and the positions of their errors in `failures`.
+    pub(super) overdue: Vec<(CollectionId, DocumentId, usize)>,
 }
 
 /// A record that shares a key.
@@ -79,6 +81,17 @@ impl Deferred {
         }
         self.broken.push(self.failures.len());
         self.failures.push(failure);
+    }
+
+    /// Notes a restored record that a later write of the mutation has to prolong.
+    pub(super) fn restore_overdue(&mut self, collection: CollectionId, id: DocumentId, failure: Failure) {
+        self.overdue.push((collection, id, self.failures.len()));
+        self.failures.push(failure);
+    }
+
+    /// Makes the error at a position final.
+    pub(super) fn confirm(&mut self, position: usize) {
+        self.broken.push(position);
     }
 
     /// Marks the current end of the failures.

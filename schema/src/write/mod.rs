@@ -177,8 +177,11 @@ impl Writer<'_> {
     /// Checks the deferred constraints. This must succeed before the transaction commits.
     ///
     /// # Errors
-    /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION` of the writes that are to blame.
+    /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION`, `PRECONDITION_FAILED` of the writes that are to blame.
     pub async fn check_deferred(&mut self) -> Result<(), Abort> {
+        if !self.deferred.overdue.is_empty() {
+            Box::pin(restore::refuse_overdue(&mut self.working_set())).await?;
+        }
         Ok(self.deferred.check()?)
     }
 

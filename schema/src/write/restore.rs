@@ -48,6 +48,21 @@ pub(super) async fn restore(
     Ok(restored)
 }
 
+/// Fails the mutation for each restored record whose expiry is still in the past.
+pub(super) async fn refuse_overdue(working_set: &mut WorkingSet<'_>) -> Result<(), Abort> {
+    for (collection, id, failure) in std::mem::take(&mut working_set.deferred.overdue) {
+        let cell = working_set.document(collection, id).await?;
+        if cell.is_some_and(|cell| is_overdue(working_set, working_set.collection(collection), &cell)) {
+            working_set.deferred.confirm(failure);
+        }
+    }
+    Ok(())
+}
+
+fn is_overdue(working_set: &WorkingSet<'_>, collection: &Collection, cell: &Cell) -> bool {
+    collection.expiry(Document::trusted(&cell.value)).is_some_and(|expiry| expiry <= working_set.now_micros)
+}
+
 struct Restorer<'r, 'a> {
     working_set: &'r mut WorkingSet<'a>,
     collection: &'a Collection,
@@ -97,6 +112,14 @@ impl<'a> Restorer<'_, 'a> {
             let reason = if working_set.is_restricted() { "does not fit today's schema" } else { &reason };
             let message = format!("At this version the {} {reason}: restore a later one.", collection.name);
             return Err(place.fail(Code::CheckViolation, message).into());
+        }
+        if is_overdue(working_set, collection, &revision.cell()) {
+            let message = format!(
+                "This version of the {} has expired, so restoring it would delete the record. Prolong it with an update \
+                 later in the same mutation.",
+                collection.name
+            );
+            working_set.deferred.restore_overdue(collection.id, id, place.fail(Code::PreconditionFailed, message));
         }
         if mutant("past-05") {
             revision.added.clear();

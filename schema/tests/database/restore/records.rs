@@ -71,3 +71,30 @@ async fn a_version_that_is_absent_or_does_not_fit_today_is_refused() {
     apply(db, &SCHEMA.replace("Book @collection", "Book @collection(operations: [GET, UPDATE])")).await;
     assert_error(&restore(db, admin, "Books", &[book], valid).await, "BAD_USER_INPUT", "needs CREATE");
 }
+
+#[tokio::test]
+async fn an_expired_version_is_restored_only_together_with_a_new_expiry() {
+    let sdl = r#"type Lease @collection @history(retain: "P1D") @ttl(field: "until") {
+        id: ID! name: String! @unique holder: String until: DateTime }"#;
+    let (Host { main: db, .. }, admin) = (&Host::open(sdl).await, &Session::admin());
+    let created = r#"mutation { createLease(data: { name: "a", holder: "ann", until: "2001-01-01T00:00:00Z" }) {
+        lease { id } commit { version } } }"#;
+    let created = values(&ask(db, admin, created).await);
+    let (id, version) = created.split_once(' ').unwrap();
+    db.expire().await.unwrap();
+    let leases = async || values(&ask(db, admin, "{ leases { nodes { holder } } }").await);
+    let prolonged = format!(
+        r#"mutation {{ restoreLeases(ids: ["{id}"], version: "{version}") {{ affectedCount }}
+           updateLease(by: {{ id: "{id}" }}, data: {{ until: null }}) {{ lease {{ holder }} }} }}"#
+    );
+    for holder in ["", "ann"] {
+        let refused = restore(db, admin, "Leases", &[id], Version(version.parse().unwrap())).await;
+        assert_eq!(
+            assert_error(&refused, "PRECONDITION_FAILED", "has expired")["inputPath"],
+            serde_json::json!(["ids", 0])
+        );
+        db.expire().await.unwrap();
+        assert_eq!(leases().await, holder);
+        assert_eq!(values(&ask(db, admin, &prolonged).await), "1 ann");
+    }
+}
