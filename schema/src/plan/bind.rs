@@ -305,9 +305,12 @@ impl Binder<'_> {
             Some(Input::Int(number)) => format!("{number:016}"),
             Some(_) => return Err(bad_argument(argument, "A version is a string of digits.")),
         };
-        scalar::parse_version(&text)
-            .map(Some)
-            .ok_or_else(|| bad_argument(argument, "This is no version that this server gave."))
+        scalar::parse_version(&text).map(Some).ok_or_else(|| {
+            bad_argument(
+                argument,
+                "A version has 16 digits: the microseconds since 1970 of a commit, or of any other moment.",
+            )
+        })
     }
 
     fn is_null(&self, given: &Template) -> bool {
