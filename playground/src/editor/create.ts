@@ -25,6 +25,7 @@ import {
   placeholder,
 } from '@codemirror/view';
 import { asking } from './ask';
+import { replacingSelection } from './replace-selection';
 import { colours, theme } from './theme';
 
 export type { Diagnostic, EditorView, Extension };
@@ -97,6 +98,7 @@ function extensions(options: EditorOptions): Extension {
           indentOnInput(),
           bracketMatching(),
           closeBrackets(),
+          replacingSelection,
           asking,
           autocompletion({ icons: false, maxRenderedOptions: 100, activateOnTypingDelay: TYPED_MS }),
           options.oneLine ? [] : [highlightActiveLine(), highlightActiveLineGutter()],

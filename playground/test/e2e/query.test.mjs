@@ -315,6 +315,22 @@ describe('query', () => {
     await watched.context.close();
   });
 
+  test('typing replaces a selection within the content security policy, and a bracket encloses it', async () => {
+    const watched = await ready();
+    const { page } = watched;
+    await write(page, 'Operation', 'query Old {\n  __typename\n}');
+    await page.keyboard.press('Control+a');
+    await page.keyboard.insertText('query New {\n  __typename\n}');
+    assert.equal(await textOf(page, 'Operation'), 'query New {\n  __typename\n}');
+    await page.keyboard.press('Control+a');
+    await page.keyboard.type('id');
+    await page.keyboard.press('Control+a');
+    await page.keyboard.type('{');
+    assert.equal(await textOf(page, 'Operation'), '{id}');
+    await watched.clean();
+    await watched.context.close();
+  });
+
   test('everything is reached by keyboard: the palette, help, and the way out of the editor', async () => {
     const watched = await ready();
     const { page } = watched;

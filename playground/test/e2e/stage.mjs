@@ -165,9 +165,6 @@ export async function open(chrome, server, { hash = '', scheme = 'dark', width =
   await page.addInitScript(() => {
     window.violations = [];
     document.addEventListener('securitypolicyviolation', event => {
-      // Chromium itself tries to keep an inline style when all is selected and typed over; nothing is to be seen of it.
-      const inEditor = event.target instanceof Element && event.target.closest('.cm-content');
-      if (event.effectiveDirective === 'style-src-attr' && inEditor) return;
       window.violations.push(`policy: ${event.effectiveDirective} ${event.blockedURI} ${event.sourceFile}`);
     });
   });
