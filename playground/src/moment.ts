@@ -5,17 +5,30 @@ export const isVersion = (moment: string): boolean => /^\d{16}$/.test(moment);
 export const millisOf = (moment: string): number =>
   isVersion(moment) ? Math.floor(Number(moment) / 1_000) : Date.parse(moment);
 
-/** `2026-12-01 09:00:00.000`, in the browser's time zone. */
+/** The three digits after the milliseconds, which `Date` drops. */
+const microDigitsOf = (moment: string): string =>
+  isVersion(moment) ? moment.slice(-3) : (/\.\d{3}(\d{1,3})/.exec(moment)?.[1] ?? '').padEnd(3, '0');
+
+/** The time in UTC that is so many milliseconds later, to the microsecond. */
+export const shifted = (moment: string, millis: number): string =>
+  new Date(millisOf(moment) + millis).toISOString().replace('Z', `${microDigitsOf(moment)}Z`);
+
+/**
+ * `2026-12-01 09:00:00.000000`, in the browser's time zone. `parseMoment` reads it back as the same moment, so a time that
+ * the zone cannot name, as in the hour that repeats in autumn, is shown in UTC.
+ */
 export function localTime(moment: string): string {
   const millis = millisOf(moment);
-  const offset = new Date(millis).getTimezoneOffset() * 60_000;
-  return new Date(millis - offset).toISOString().slice(0, -1).replace('T', ' ');
+  const local = shifted(moment, -new Date(millis).getTimezoneOffset() * 60_000).slice(0, -1);
+  const isReadBack = millisOf(parseMoment(local) ?? '') === millis;
+  return (isReadBack ? local : shifted(moment, 0)).replace('T', ' ');
 }
 
-/** Reads a version or a time. A time without an offset is local. */
-export function parseMoment(input: string): string | undefined {
+/** Reads a version or a time. A time without an offset is local; one without a date is on the day of `near`. */
+export function parseMoment(input: string, near?: string): string | undefined {
   const text = input.trim();
   if (isVersion(text)) return text;
+  if (near && /^\d\d:/.test(text)) return parseMoment(`${localTime(near).slice(0, 10)} ${text}`);
   const [, day, time = '00:00', zone = ''] = /^(\d{4}-\d\d-\d\d)(?:[ T]([\d:.]+)(Z|[+-]\d\d:\d\d)?)?$/.exec(text) ?? [];
   const date = new Date(`${day}T${time}${zone}`);
   // `Date` turns 30 February into a day in March.

@@ -2,22 +2,15 @@
 
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors';
-import { execute } from '../../api/http';
 import { localTime, millisOf, parseMoment } from '../../moment';
 import { asOf, travelTo } from '../../state/past';
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
+import { serverNow } from './as-of';
 
 /** In seconds. Every collection keeps the first; the others need `@history`. */
 const SPANS = { '15 minutes': 900, '24 hours': 86_400, '7 days': 604_800, '90 days': 7_776_000 };
 const STEPS = 900;
-
-/** The present by the server's clock: the browser's may be ahead, and a future time is refused. */
-async function serverNow(): Promise<string> {
-  const { version, date, body } = await execute({ query: '{ __typename }' });
-  if (!version) throw new Error(body.errors?.[0]?.message ?? 'The server did not report its version.');
-  return date && Date.parse(date) > millisOf(version) ? new Date(date).toISOString() : version;
-}
 
 export function TimeTravelButton() {
   if (asOf.value) return null;
@@ -40,7 +33,7 @@ export function TimeTravelBar({ moment }: { moment: string }) {
   const shown = dragged ?? moment;
   const momentAt = (seconds: number) => (seconds === 0 ? now : new Date(millisOf(now) + seconds * 1_000).toISOString());
   const applyTyped = (text: string) => {
-    const next = parseMoment(text);
+    const next = parseMoment(text, moment);
     if (next) travelTo(next);
     else toast('Enter a time such as 2026-12-01 09:00, or a commit version.');
     setTyped(undefined);
@@ -51,7 +44,7 @@ export function TimeTravelBar({ moment }: { moment: string }) {
         <b>As of</b>{' '}
         <input
           class="mono"
-          size={24}
+          size={27}
           title="A local time, a time with an offset, or a commit version"
           value={typed ?? localTime(shown)}
           onInput={event => setTyped(event.currentTarget.value)}

@@ -3,13 +3,20 @@
 import { type DocumentNode, getLocation, getOperationAST, parse, print, Source, visit } from 'graphql';
 import type { GraphQLFault, Place } from '../../api/errors';
 import { dataOf, execute, type Operation, type Reply } from '../../api/http';
-import { isVersion } from '../../moment';
+import { isVersion, millisOf } from '../../moment';
 import { asOf } from '../../state/past';
 
 type Options = Parameters<typeof execute>[1];
 
 /** The server reports a limited number of validation errors at a time. */
 const ATTEMPTS_MAX = 4;
+
+/** The present by the server's clock: the browser's may be ahead, and a future time is refused. */
+export async function serverNow(): Promise<string> {
+  const { version, date, body } = await execute({ query: '{ __typename }' });
+  if (!version) throw new Error(body.errors?.[0]?.message ?? 'The server did not report its version.');
+  return date && Date.parse(date) > millisOf(version) ? new Date(date).toISOString() : version;
+}
 
 /** Adds the directive to a query that has none. `place` is where it was inserted. */
 export function withAsOf({ query, operationName }: Operation, moment?: string): { query: string; place?: Place } {
