@@ -2,9 +2,9 @@
 
 import { useMemo, useState } from 'preact/hooks';
 import { indent } from '../../json';
-import { localTime } from '../../moment';
+import { localTime, millisOf } from '../../moment';
 import { Dialog } from '../../ui/Dialog';
-import { differencesOf, FieldDiff } from '../../ui/FieldDiff';
+import { type Difference, differencesOf, FieldDiff } from '../../ui/FieldDiff';
 import { type Column, Grid, type Row, summary } from '../../ui/Grid';
 import type { LogEntry } from './feed';
 
@@ -15,6 +15,9 @@ const KIND_CLASSES: Record<string, string> = {
   EXPIRED: 'bad',
   LEFT: 'warn',
 };
+
+/** A mutation takes its time before it commits, seldom longer before than this. */
+const STAMP_DISTANCE_MS_MAX = 2_000;
 
 export function ChangeKind({ kind }: { kind: string }) {
   return <b class={`mono ${KIND_CLASSES[kind] ?? 'field'}`}>{kind}</b>;
@@ -62,9 +65,12 @@ export function ChangeLog({ log, filter }: { log: readonly LogEntry[]; filter: s
       <Grid label="Changes" rows={rows} columns={columns.filter(one => !!one)} rowKey={entry => entry.sequence} />
       {opened && (
         <Dialog label={`Change ${opened.sequence}`} onClose={() => setOpened(undefined)}>
-          <pre class="body" tabIndex={0}>
-            {indent(opened.json)}
-          </pre>
+          <div class="body" tabIndex={0}>
+            <div class="version">
+              <Fields change={opened.change} />
+            </div>
+            <pre>{indent(opened.json)}</pre>
+          </div>
           <form method="dialog" class="buttons">
             <button type="submit" class="plain">
               Close
@@ -82,6 +88,13 @@ const recordOf = (change: Row): Row | undefined =>
     ([name, value]) => !['previous', 'commit'].includes(name) && typeof value === 'object' && !Array.isArray(value),
   )?.[1];
 
+/** Whether a field got the time of the write, as `@updatedAt` does. Without the commit's time, any time may be one. */
+function isStamp({ after }: Difference, { commit }: Row): boolean {
+  if (typeof after !== 'string' || !/^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(after)) return false;
+  return !commit?.time || Math.abs(millisOf(commit.time) - millisOf(after)) < STAMP_DISTANCE_MS_MAX;
+}
+
+/** Stamps come last: every write changes them, and the column cuts off what does not fit. */
 function Fields({ change }: { change: Row }) {
   const record = recordOf(change);
   const differences = differencesOf(change.previous, record);
@@ -89,8 +102,9 @@ function Fields({ change }: { change: Row }) {
   const unselected = changed.filter(name => !(name in { id: null, ...change.previous, ...record }));
   return (
     <>
-      <FieldDiff differences={differences} />
-      <span class="mono muted">{unselected.join(', ')}</span>
+      <FieldDiff differences={differences.filter(one => !isStamp(one, change))} />
+      {unselected.length > 0 && <span class="mono muted diff">{unselected.join(', ')}</span>}
+      <FieldDiff differences={differences.filter(one => isStamp(one, change))} />
     </>
   );
 }

@@ -52,7 +52,11 @@ function Panes({ collection }: { collection: Collection }) {
       <div class="grow">
         <Editor
           label="Subscription"
-          doc={sessionStorage.getItem(TEXT_SLOT) ?? changeStreamOf(collection) ?? liveQueryOf(collection)}
+          doc={
+            sessionStorage.getItem(TEXT_SLOT) ??
+            changeStreamOf(collection, collections.value) ??
+            liveQueryOf(collection)
+          }
           language={operationLanguage({ schema: schema.value })}
           onChange={text => sessionStorage.setItem(TEXT_SLOT, text)}
           view={editor}
@@ -90,11 +94,11 @@ function startFeed(query: string, cursor: number): boolean {
 }
 
 function Bar({ collection, start }: { collection: Collection; start(sample?: string): void }) {
-  const stream = changeStreamOf(collection);
+  const stream = changeStreamOf(collection, collections.value);
   const choose = (next: Collection) => {
     const showsTable = feed.value?.latest.value && !feed.value.log.value;
     chosen.value = next.name;
-    start((!showsTable && changeStreamOf(next)) || liveQueryOf(next));
+    start((!showsTable && changeStreamOf(next, collections.value)) || liveQueryOf(next));
   };
   return (
     <div class="bar wraps">
