@@ -12,6 +12,20 @@ type Plant @collection @history(retain: "P30D")
   stock: Int!
 }`;
 
+const TASKS = `
+type Project @collection @history { id: ID! name: String! @unique }
+type Task @collection @history {
+  id: ID!
+  title: String! @unique
+  updatedAt: DateTime! @updatedAt
+  project: Project @relation(onDelete: SET_NULL)
+}
+type Ticket @collection @history @ttl(field: "issuedAt", after: "PT1H") {
+  id: ID!
+  name: String! @unique
+  issuedAt: DateTime
+}`;
+
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
 const row = (scope, hasText) => scope.getByRole('row').filter({ hasText });
 const state = (page, hasText) => page.getByRole('status', { name: 'Subscription' }).filter({ hasText }).waitFor();
@@ -185,6 +199,99 @@ describe('live data and the past', () => {
     await button(page.getByRole('article').filter({ hasText: 'stock 5 → 4' }), 'View as of then').click();
     await row(page.getByRole('region', { name: 'Record', exact: true }).first(), 'stock4').waitFor();
     await shot(page, 'live-narrow');
+    await watched.clean();
+  });
+
+  async function openVersions(page, name) {
+    await row(page, name).getByRole('button').first().click();
+    await page.getByRole('tab', { name: 'Versions' }).click();
+  }
+  const version = (page, hasText) => page.getByRole('article').filter({ hasText });
+
+  test('a relation is shown by name, before the stamp; a displayed time leads to its version', async () => {
+    await server.apply(PLANTS + TASKS);
+    await commit('createProjects(data: [{ name: "home" }, { name: "work" }])');
+    await commit('createTask(data: { title: "milk", project: { connect: { name: "home" } } })');
+    const watched = await open(chrome, server, { hash: '#/live' });
+    const { page } = watched;
+    await page.getByLabel('Collection').selectOption('Task');
+    await state(page, 'connected');
+    await commit('updateTask(by: { title: "milk" }, data: { project: { connect: { name: "work" } } })');
+    assert.match(await row(page, 'UPDATED').getByRole('cell').last().textContent(), /^project home → workupdatedAt /);
+    await button(page, 'Show change 1').click();
+    await page.getByRole('dialog').getByText('project home → work').waitFor();
+    await inspect(watched, 'change');
+    await page.keyboard.press('Escape');
+
+    await page.evaluate(() => location.assign('#/data/Task'));
+    await openVersions(page, 'milk');
+    await button(version(page, 'CREATED'), 'Restore…').click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('row', { name: 'project work home' }).waitFor();
+    await row(dialog, /^updatedAt.*the time of the restore$/).waitFor();
+    await inspect(watched, 'relation');
+    await button(dialog, 'Cancel').click();
+    await commit('deleteProject(by: { name: "home" })');
+    await button(version(page, 'CREATED'), 'Restore…').click();
+    await dialog.getByRole('row', { name: 'project work null (home is gone)' }).waitFor();
+    await button(dialog, 'Cancel').click();
+
+    const timeOf = async kind => /\d{4}-\S+ [\d:.]+/.exec(await version(page, kind).innerText())[0];
+    const times = { home: await timeOf('CREATED'), work: await timeOf(/^UPDATED/) };
+    await button(page, 'Time travel').click();
+    for (const [project, time] of Object.entries(times)) {
+      await travel(page, time);
+      await row(page.getByRole('grid', { name: 'Task' }), project).waitFor();
+      assert.equal(await page.getByLabel('As of').inputValue(), time);
+    }
+    await inspect(watched, 'copied-time');
+    await watched.clean();
+  });
+
+  test('an expired version is restored with a new expiry, and none is current once the record is gone', async () => {
+    const issuedAt = '2200-01-01T00:00:00.000001Z';
+    const ticket = async () => (await server.data('{ ticket(by: { name: "day" }) { issuedAt } }')).ticket;
+    await server.apply(PLANTS + TASKS);
+    await commit('createTicket(data: { name: "day" })');
+    const context = await chrome.newContext({ timezoneId: 'Europe/Berlin' });
+    const watched = await open(chrome, server, { hash: '#/data/Ticket', context });
+    const { page } = watched;
+    await openVersions(page, 'day');
+    await version(page, 'current').waitFor();
+    await commit('updateTicket(by: { name: "day" }, data: { issuedAt: "2020-01-01T00:00:00Z" })');
+    await version(page, 'EXPIRED').waitFor();
+    await page.getByText('This record no longer exists.').waitFor();
+    assert.equal(await version(page, 'current').count(), 0);
+
+    const dialog = page.getByRole('dialog');
+    const restoreExpired = async () => {
+      await button(version(page, 'null → 2020').last(), 'Restore…').click();
+      await dialog.getByText('This version expired at 2020-01-01 02:00:00.000000.').waitFor();
+    };
+    const confirm = async () => {
+      await button(dialog, 'Restore').click();
+      await dialog.waitFor({ state: 'detached' });
+    };
+    await restoreExpired();
+    await dialog.getByLabel('Never expires', { exact: true }).uncheck();
+    await dialog.getByLabel('New expiry').fill('2021-01-01');
+    await button(dialog, 'Restore').click();
+    await dialog.getByText('The new expiry has passed.').waitFor();
+    await dialog.getByLabel('New expiry').fill('2200-01-01 02:00:00.000001');
+    await inspect(watched, 'expired');
+    await confirm();
+    assert.deepEqual(await ticket(), { issuedAt });
+    await version(page, 'current').filter({ hasText: issuedAt }).waitFor();
+
+    await restoreExpired();
+    await confirm();
+    assert.deepEqual(await ticket(), { issuedAt }, 'a living record keeps its expiry');
+    await restoreExpired();
+    await dialog.getByLabel('Never expires').check();
+    await page.setViewportSize({ width: 390, height: 844 });
+    await inspect(watched, 'expired-narrow');
+    await confirm();
+    assert.deepEqual(await ticket(), { issuedAt: null });
     await watched.clean();
   });
 });

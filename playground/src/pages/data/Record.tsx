@@ -10,7 +10,7 @@ import { asOf } from '../../state/past';
 import { collections, schema } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
-import { textOfValue } from '../../ui/FieldDiff';
+import { labelOfValue } from '../../ui/FieldDiff';
 import { type Row, summary } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
 import { TextArea } from '../../ui/TextArea';
@@ -71,7 +71,11 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
         <b class="title mono ellipsis">{row ? titleOf(collection, row) : `New ${collection.name}`}</b>
         <span class="grow" />
         {row && pastVersion && collection.writes.restore && (
-          <button type="button" class="plain" onClick={() => setRestoring({ row, version: pastVersion })}>
+          <button
+            type="button"
+            class="plain"
+            onClick={() => setRestoring({ row, version: pastVersion, isInOldSchema: true })}
+          >
             Restore…
           </button>
         )}
@@ -88,7 +92,7 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
         <Tabs small label="Views of the record" tabs={views} value={view} onChange={setView} />
       </div>
       <div class="grow scroll pad" role="region" aria-label="Record" tabIndex={0}>
-        {view === 'Fields' && row && asOf.value && <PastFields row={row} />}
+        {view === 'Fields' && row && asOf.value && <PastFields collection={collection} row={row} />}
         {(view === 'Fields' || !row) && !asOf.value && (
           <Form collection={collection} row={row} edit={edit} onDone={row ? undefined : onClose} />
         )}
@@ -103,7 +107,8 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
   );
 }
 
-function PastFields({ row: { _meta, ...fields } }: { row: Row }) {
+function PastFields({ collection, row: { _meta, ...fields } }: { collection: Collection; row: Row }) {
+  const isMany = (name: string) => collection.fields.some(field => field.name === name && field.kind === 'many');
   return (
     <table class="values mono">
       <tbody>
@@ -112,7 +117,7 @@ function PastFields({ row: { _meta, ...fields } }: { row: Row }) {
             <th scope="row" class="field">
               {name}
             </th>
-            <td>{textOfValue(value)}</td>
+            <td>{isMany(name) && value ? summary(value) : labelOfValue(value)}</td>
           </tr>
         ))}
       </tbody>

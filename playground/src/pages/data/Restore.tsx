@@ -1,16 +1,30 @@
-//! Shows what a restore would change in a record, and restores it on confirmation.
+//! Shows what a restore would change in a record, and restores it on confirmation. A version that has expired gets a new
+//! expiry in the same mutation.
 
+import { useMemo, useState } from 'preact/hooks';
 import type { Collection } from '../../collection';
 import { localTime } from '../../moment';
 import { asOf, travelTo } from '../../state/past';
-import { differencesOf, textOfValue } from '../../ui/FieldDiff';
+import { labelsOf } from '../../ui/FieldDiff';
 import { FormDialog } from '../../ui/FormDialog';
 import { type Row, summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
-import { again } from './browse';
+import { again, declared } from './browse';
 import { isPending, PENDING } from './draft';
-import { loadCurrent, type RestoreTarget, restore } from './history';
+import {
+  canProlong,
+  checkedProlongationOf,
+  defaultChoiceOf,
+  type ExpiryChoice,
+  expiryOf,
+  passedTtlOf,
+  possibleTtlsOf,
+  prolongationOf,
+} from './expiry';
+import { ExpiredVersion, type RestoreTarget, restore } from './history';
+import { loadPresent, type PreviewedField, previewOf } from './restore-preview';
+import { restoreRulesOf, type Ttl } from './rules';
 
 interface Props {
   collection: Collection;
@@ -20,43 +34,123 @@ interface Props {
 
 export function RestoreDialog({ collection, target, onClose }: Props) {
   const { row, version } = target;
-  const { value: current, error, reload } = useLoaded(() => loadCurrent(collection, row.id));
+  const { value: present, error, reload } = useLoaded(() => loadPresent(collection, row));
+  const rules = useMemo(() => restoreRulesOf(declared.value, collection.name), [declared.value, collection.name]);
+  const [refusedTtl, setRefusedTtl] = useState<Ttl>();
+  const [edited, setEdited] = useState<ExpiryChoice>();
+  const ttl = present && (passedTtlOf(rules, row, present.now) ?? refusedTtl);
+  const possibleTtls = present && !rules ? possibleTtlsOf(collection, row, present.now) : [];
+  const choice =
+    ttl && canProlong(collection, ttl) ? (edited ?? defaultChoiceOf(ttl, present.current, present.now)) : undefined;
+  const prolongation = ttl && choice && prolongationOf(ttl, choice);
   const submit = async () => {
     if (isPending(row)) throw new Error(PENDING);
-    if (current === undefined) throw new Error('The comparison has not loaded. Nothing was restored.');
+    if (!present) throw new Error('The comparison has not loaded. Nothing was restored.');
+    if (ttl && !choice) throw new Error('Nothing was restored: the record would expire at once.');
     // The dialog may have been open for minutes.
-    if ((await loadCurrent(collection, row.id))?._meta.version !== current?._meta.version) {
+    const { current, now } = await loadPresent(collection, row);
+    const hasChanged = current?._meta.version !== present.current?._meta.version;
+    if (hasChanged || (!ttl && passedTtlOf(rules, row, now))) {
       reload();
-      throw new Error('The record changed in the meantime. Nothing was restored: check the new comparison.');
+      const what = hasChanged ? 'The record changed' : 'This version expired';
+      throw new Error(`${what} in the meantime. Nothing was restored: check the new comparison.`);
     }
-    await restore(collection, target);
-    toast(`Restored ${summary(row)}.`);
+    try {
+      const hasWritten = await restore(collection, target, ttl && choice && checkedProlongationOf(ttl, choice, now));
+      toast(hasWritten ? `Restored ${summary(row)}.` : `${summary(row)} is already as it was then.`);
+    } catch (failure) {
+      // The page cannot see the expiry of a hidden field, nor any without the declared schema.
+      if (failure instanceof ExpiredVersion) setRefusedTtl(refusedTtl ?? rules?.ttl ?? possibleTtls[0]);
+      throw failure;
+    }
     if (asOf.value) travelTo(undefined);
     else again();
   };
   return (
     <FormDialog title={`Restore ${summary(row)}?`} action="Restore" destructive onSubmit={submit} onClose={onClose}>
       <p>
-        {current === null ? 'The record was deleted. This creates it again' : 'This writes a new version of the record'}
+        {present?.current === null
+          ? 'The record was deleted. This creates it again'
+          : 'This writes a new version of the record'}
         , as it was at {localTime(version)}.
       </p>
-      {current === undefined ? (
-        <p class={error ? 'bad' : 'muted'}>{error ?? 'Comparing'}</p>
+      {ttl && <NewExpiry ttl={ttl} row={row} choice={choice} onChange={setEdited} />}
+      {ttl && possibleTtls.length > 1 && (
+        <label>
+          Field that holds the expiry{' '}
+          <select
+            value={ttl.field}
+            onChange={event => {
+              setRefusedTtl(possibleTtls[event.currentTarget.selectedIndex]);
+              setEdited(undefined);
+            }}
+          >
+            {possibleTtls.map(({ field }) => (
+              <option key={field}>{field}</option>
+            ))}
+          </select>
+        </label>
+      )}
+      {present ? (
+        <Comparison fields={previewOf({ collection, target, rules, prolongation }, present)} />
       ) : (
-        <Comparison collection={collection} current={current} restored={row} />
+        <p class={error ? 'bad' : 'muted'}>{error ?? 'Comparing'}</p>
       )}
       <p class="muted">Not compared: hidden fields, and many-to-many links (old ones return, newer ones stay).</p>
     </FormDialog>
   );
 }
 
-function Comparison({ collection, current, restored }: { collection: Collection; current: Row | null; restored: Row }) {
-  const differences = differencesOf(current, restored).filter(({ name }) => {
-    const kind = collection.fields.find(field => field.name === name)?.kind;
-    // A related record that was renamed since is still the same reference.
-    return kind === 'reference' ? current?.[name]?.id !== restored[name]?.id : kind !== 'many';
-  });
-  if (differences.length === 0) return <p>Its fields have the same values now.</p>;
+interface NewExpiryProps {
+  ttl: Ttl;
+  row: Row;
+  /** Undefined if the caller cannot write the field. */
+  choice?: ExpiryChoice;
+  onChange(choice: ExpiryChoice): void;
+}
+
+function NewExpiry({ ttl, row, choice, onChange }: NewExpiryProps) {
+  const knowsExpiry = ttl.afterMillis !== undefined;
+  const expiry = knowsExpiry && expiryOf(ttl, row);
+  return (
+    <>
+      <p class="warn" role="status">
+        This version {expiry ? `expired at ${localTime(expiry)}` : 'has expired'}.{' '}
+        {choice
+          ? 'The restored record needs a new expiry.'
+          : `It cannot be restored, because the API does not allow changing ${ttl.field}.`}
+      </p>
+      {choice && (
+        <div class="new-expiry">
+          <label>
+            New {knowsExpiry ? 'expiry' : ttl.field}{' '}
+            <input
+              class="mono"
+              size={27}
+              title="A local time, or a time with an offset"
+              disabled={choice.isNever}
+              value={choice.isNever ? '' : choice.text}
+              onInput={event => onChange({ ...choice, text: event.currentTarget.value })}
+            />
+          </label>
+          {ttl.isNullable && (
+            <label class="check">
+              <input
+                type="checkbox"
+                checked={choice.isNever}
+                onChange={event => onChange({ ...choice, isNever: event.currentTarget.checked })}
+              />
+              Never expires
+            </label>
+          )}
+        </div>
+      )}
+    </>
+  );
+}
+
+function Comparison({ fields }: { fields: readonly PreviewedField[] }) {
+  if (fields.length === 0) return <p>Its fields have the same values now.</p>;
   return (
     <div class="restore-diff scroll" role="region" aria-label="Comparison" tabIndex={0}>
       <table class="values mono diff">
@@ -68,21 +162,21 @@ function Comparison({ collection, current, restored }: { collection: Collection;
           </tr>
         </thead>
         <tbody>
-          {differences.map(({ name, before, after }) => (
-            <tr key={name}>
-              <th scope="row" class="field">
-                {name}
-              </th>
-              <td>{before !== undefined && <del>{textOfValue(before)}</del>}</td>
-              <td>
-                {after === undefined ? (
-                  <span class="muted">not in the schema then</span>
-                ) : (
-                  <ins>{textOfValue(after)}</ins>
-                )}
-              </td>
-            </tr>
-          ))}
+          {fields.map(field => {
+            const [before, after] = labelsOf(field);
+            return (
+              <tr key={field.name}>
+                <th scope="row" class="field">
+                  {field.name}
+                </th>
+                <td>{before !== undefined && <del>{before}</del>}</td>
+                <td>
+                  {after !== undefined && <ins>{after}</ins>}
+                  {field.remark && <span class="muted">{after ? ` (${field.remark})` : field.remark}</span>}
+                </td>
+              </tr>
+            );
+          })}
         </tbody>
       </table>
     </div>

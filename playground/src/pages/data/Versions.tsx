@@ -1,6 +1,6 @@
 //! The versions of a record, newest first, each with what its commit changed.
 
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { ChangeList, Collection } from '../../collection';
 import { localTime } from '../../moment';
 import { travelTo } from '../../state/past';
@@ -9,7 +9,11 @@ import { differencesOf, FieldDiff } from '../../ui/FieldDiff';
 import type { Row } from '../../ui/Grid';
 import { useLoaded } from '../../ui/useLoaded';
 import { ChangeKind } from '../live/ChangeLog';
-import { loadVersions, type RestoreTarget, VERSIONS_PAGE } from './history';
+import { found } from './browse';
+import { loadCurrentVersion, loadVersions, type RestoreTarget, VERSIONS_PAGE } from './history';
+
+/** Polled, because a browser has few connections for subscriptions, and a caller may lack `SUBSCRIBE`. */
+const POLL_INTERVAL_MS = 2_000;
 
 interface Props {
   collection: Collection;
@@ -19,7 +23,7 @@ interface Props {
 
 export function Versions(props: Props) {
   const { name, history } = props.collection;
-  if (history) return <List {...props} history={history} />;
+  if (history) return <History {...props} history={history} />;
   return (
     <p class="muted">
       To list and restore versions, {name} needs <code>@history(retain: "P30D")</code> in the schema
@@ -30,11 +34,46 @@ export function Versions(props: Props) {
   );
 }
 
+/** Follows the record: it may be changed, be deleted or expire while its versions are shown. */
+function History(props: Props & { history: ChangeList }) {
+  const { collection, row } = props;
+  const [current, setCurrent] = useState<string | null>(row._meta?.version);
+  useEffect(() => {
+    let isMounted = true;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const poll = async () => {
+      // The shell reports a lost connection, and the next poll tries again.
+      const version = document.hidden ? undefined : await loadCurrentVersion(collection, row.id).catch(() => undefined);
+      if (!isMounted) return;
+      if (version !== undefined) setCurrent(version);
+      timer = setTimeout(poll, POLL_INTERVAL_MS);
+    };
+    void poll();
+    return () => {
+      isMounted = false;
+      clearTimeout(timer);
+    };
+  }, [row, found.value.version]);
+  return (
+    <>
+      {current === null && (
+        <div class="version warn" role="status">
+          This record no longer exists.
+        </div>
+      )}
+      <List {...props} current={current} />
+    </>
+  );
+}
+
 /** One page of versions and, on request, the older pages. */
-function List(props: Props & { history: ChangeList; before?: string }) {
-  const { collection, row, history, before, onRestore } = props;
+function List(props: Props & { history: ChangeList; current: string | null; before?: string }) {
+  const { collection, row, history, current, before, onRestore } = props;
   const [showsOlder, setShowsOlder] = useState(false);
-  const { value: versions, error } = useLoaded(() => loadVersions(collection, history, row.id, before), [row, before]);
+  const { value: versions, error } = useLoaded(
+    () => loadVersions(collection, history, row.id, before),
+    [row, current, before],
+  );
   if (error)
     return (
       <p class="bad" role="alert">
@@ -67,7 +106,7 @@ function List(props: Props & { history: ChangeList; before?: string }) {
             <ChangeKind kind={kind} /> <span class="mono muted">{localTime(commit.time)}</span>
           </div>
           {record && <FieldDiff differences={differencesOf(previous, record)} />}
-          {record && actions(record, commit.version, index === 0 && !before)}
+          {record && actions(record, commit.version, index === 0 && !before && current !== null)}
         </article>
       ))}
       {hasMore && showsOlder && <List {...props} before={oldest.commit.version} />}

@@ -1,6 +1,6 @@
 //! Reads the versions of a record, and restores one.
 
-import { ask } from '../../api/http';
+import { ask, dataOf, execute } from '../../api/http';
 import type { ChangeList, Collection } from '../../collection';
 import { collections, schema } from '../../state/server';
 import type { Row } from '../../ui/Grid';
@@ -19,7 +19,18 @@ export interface RecordVersion {
 export interface RestoreTarget {
   row: Row;
   version: string;
+  /** Time travel reads under the schema of that time; a list of versions and a restore use today's. */
+  isInOldSchema?: boolean;
 }
+
+/** The value that a restored record gets in its `@ttl` field. */
+export interface Prolongation {
+  field: string;
+  value: string | null;
+}
+
+/** The server refused a restore because the record would expire at once. */
+export class ExpiredVersion extends Error {}
 
 const selection = (collection: Collection) =>
   schema.value ? selectionOf(schema.value, collection, collections.value, 0) : 'id';
@@ -46,7 +57,25 @@ export async function loadCurrent(collection: Collection, id: string): Promise<R
   return (await ask(query, { id })).found.nodes[0] ?? null;
 }
 
-export async function restore(collection: Collection, { row, version }: RestoreTarget): Promise<void> {
-  const mutation = `mutation Restore($id: ID!, $version: CommitVersion!) { ${collection.writes.restore}(ids: [$id], version: $version) { affectedCount } }`;
-  await ask(mutation, { id: row.id, version });
+/** The version of the record as it is now; null if it does not exist. */
+export async function loadCurrentVersion(collection: Collection, id: string): Promise<string | null> {
+  const query = `query CurrentVersion($id: ID!) { found: ${collection.plural}(where: { id: { eq: $id } }, first: 1) { nodes { _meta { version } } } }`;
+  return (await ask(query, { id })).found.nodes[0]?._meta.version ?? null;
+}
+
+/** Restores and prolongs in one transaction, so that the record cannot expire in between. Returns whether it wrote. */
+export async function restore(
+  { name, writes }: Collection,
+  { row, version }: RestoreTarget,
+  prolongation?: Prolongation,
+): Promise<boolean> {
+  const data = prolongation && { [prolongation.field]: prolongation.value };
+  const query = `mutation Restore($id: ID!, $version: CommitVersion!${data ? `, $data: ${name}Update!` : ''}) {
+    restored: ${writes.restore}(ids: [$id], version: $version) { affectedCount }
+    ${data ? `${writes.update}(by: { id: $id }, data: $data) { __typename }` : ''}
+  }`;
+  const reply = await execute({ query, variables: JSON.stringify({ id: row.id, version, data }) });
+  const fault = reply.body.errors?.[0];
+  if (fault?.extensions?.code === 'PRECONDITION_FAILED') throw new ExpiredVersion(fault.message);
+  return dataOf(reply).restored.affectedCount > 0 || data !== undefined;
 }

@@ -103,6 +103,64 @@ export function columnsOf(sdl: string, type: string): ReadonlyMap<string, Holds>
   return columns;
 }
 
+/** A collection's `@ttl`. */
+export interface Ttl {
+  field: string;
+  /** From the time in the field to the expiry. Undefined if that is not known. */
+  afterMillis?: number;
+  isNullable: boolean;
+}
+
+/** What a restore does not simply copy from the old version. */
+export interface RestoreRules {
+  ttl?: Ttl;
+  updatedAt: string[];
+  /** The computed fields, each with the names in its expression. */
+  computed: ReadonlyMap<string, string[]>;
+  /** What happens to a reference when its target is deleted. */
+  onDelete(field: string): string;
+}
+
+/** Undefined while the declared schema is not known. */
+export function restoreRulesOf(sdl: string, name: string): RestoreRules | undefined {
+  const type = typesOf(sdl).find(one => one.name.value === name);
+  if (!type?.fields) return undefined;
+  const directive = (of: { directives?: readonly DirectiveNode[] }, wanted: string) =>
+    of.directives?.find(one => one.name.value === wanted);
+  const ttl = directive(type, 'ttl');
+  const expiring = type.fields.find(field => field.name.value === argument(ttl, 'field'));
+  const computed = new Map<string, string[]>();
+  for (const field of type.fields) {
+    const expression = argument(directive(field, 'computed'), 'expr');
+    if (expression) computed.set(field.name.value, expression.replace(/'[^']*'/g, ' ').match(/\w+/g) ?? []);
+  }
+  return {
+    ttl: expiring && {
+      field: expiring.name.value,
+      afterMillis: millisOfDuration(argument(ttl, 'after') ?? ''),
+      isNullable: expiring.type.kind !== Kind.NON_NULL_TYPE,
+    },
+    updatedAt: type.fields.filter(field => directive(field, 'updatedAt')).map(field => field.name.value),
+    computed,
+    onDelete: field => ruleOf(sdl, name, field),
+  };
+}
+
+const UNIT_SECONDS: Record<string, number> = { W: 604_800, D: 86_400, H: 3_600, M: 60, S: 1 };
+
+/** Of an ISO 8601 duration that the server has accepted: it has no months and years. */
+function millisOfDuration(duration: string): number {
+  const parts = [
+    ...duration
+      .toUpperCase()
+      .replace(',', '.')
+      .matchAll(/([\d.]+)([WDHMS])/g),
+  ];
+  return Math.round(
+    parts.reduce((sum, [, count, unit = '']) => sum + Number(count) * (UNIT_SECONDS[unit] ?? 0), 0) * 1_000,
+  );
+}
+
 /** What a new record holds in fields that it is not given, in words. A field that is not named here is null then. */
 export function defaultsOf(sdl: string, type: string): ReadonlyMap<string, string> {
   const fields = typesOf(sdl).find(one => one.name.value === type)?.fields ?? [];
