@@ -41,3 +41,4 @@ pub use database::{
 pub use error::{Abort, Code, Failure, PathItem};
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};
+pub use suggest::did_you_mean;

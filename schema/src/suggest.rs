@@ -23,7 +23,7 @@ const SYNONYMS: [(&str, &str); 15] = [
 ];
 
 /// ` Did you mean email?`, or nothing when no name resembles `given`.
-pub(crate) fn did_you_mean<'k>(given: &str, known: impl IntoIterator<Item = &'k str>) -> String {
+pub fn did_you_mean<'k>(given: &str, known: impl IntoIterator<Item = &'k str>) -> String {
     nearest(given, known).map_or_else(String::new, |name| format!(" Did you mean {name}?"))
 }
 

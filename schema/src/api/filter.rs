@@ -8,19 +8,35 @@ use crate::scalar::Operators;
 pub(super) fn definitions() -> Vec<Definition> {
     let mut filters = Vec::new();
     for scalar in Scalar::ALL {
-        let name = scalar.name();
-        let mut members = match scalar.info().operators {
-            Operators::Equality => equality(name),
-            Operators::Ordered => [equality(name), comparison(name)].concat(),
-            Operators::Text => [equality(name), comparison(name), patterns()].concat(),
-            Operators::Json => json(),
-            Operators::SameAs(_) => continue,
-        };
-        members.push(is_null());
-        filters.push(Definition::new(Form::Input, single_type(scalar), members));
-        filters.push(Definition::new(Form::Input, list_type(scalar), list(scalar.name())));
+        if scalar.filtered_as() == scalar {
+            filters.push(Definition::new(Form::Input, single_type(scalar), single(scalar)));
+            filters.push(Definition::new(Form::Input, list_type(scalar), list(scalar.name())));
+        }
     }
     filters
+}
+
+/// The names of the operators that filter a scalar. An enum has those of `ID`.
+pub fn operators(scalar: Scalar) -> Vec<String> {
+    single(scalar).into_iter().map(|member| member.name).collect()
+}
+
+/// The names of the operators that filter a list of scalars or enums.
+pub fn list_operators() -> Vec<String> {
+    list("").into_iter().map(|member| member.name).collect()
+}
+
+fn single(scalar: Scalar) -> Vec<Member> {
+    let name = scalar.name();
+    let mut members = match scalar.info().operators {
+        Operators::Equality => equality(name),
+        Operators::Ordered => [equality(name), comparison(name)].concat(),
+        Operators::Text => [equality(name), comparison(name), patterns()].concat(),
+        Operators::Json => json(),
+        Operators::SameAs(other) => return single(other),
+    };
+    members.push(is_null());
+    members
 }
 
 /// `StringFilter`: what filters a field of this scalar.

@@ -19,6 +19,7 @@ use apollo_compiler::validation::Valid;
 use definition::{Definition, TypeNames};
 use std::collections::BTreeMap;
 
+pub use filter::{list_operators, operators};
 pub(crate) use input::literal;
 
 /// A name collision in the generated API.

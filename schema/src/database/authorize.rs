@@ -74,6 +74,16 @@ impl Database {
         Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
     }
 
+    /// The catalog that the caller's API is generated from: as of this node's store with `Consistency::Stale`, which
+    /// needs no leader and may miss a revocation. It still holds what the API omits, marked as hidden or not writable.
+    ///
+    /// # Errors
+    /// As [`Database::api_for`].
+    pub async fn catalog_for(&self, session: &Session, consistency: Consistency) -> Result<Arc<Catalog>, Abort> {
+        let (caller, _) = self.authorize_at(session, consistency, self.default_deadline()).await?;
+        Ok(caller.api.catalog.clone())
+    }
+
     /// All roles of the caller, including `public` and those in its record.
     ///
     /// # Errors
@@ -90,9 +100,18 @@ impl Database {
         session: &Session,
         deadline: Instant,
     ) -> Result<(Authorization, Transaction), Abort> {
+        self.authorize_at(session, Consistency::Strong, deadline).await
+    }
+
+    async fn authorize_at(
+        &self,
+        session: &Session,
+        consistency: Consistency,
+        deadline: Instant,
+    ) -> Result<(Authorization, Transaction), Abort> {
         let mut changes = 0;
         loop {
-            let (mut transaction, schema) = self.begin_with_schema(Consistency::Strong, deadline).await?;
+            let (mut transaction, schema) = self.begin_with_schema(consistency, deadline).await?;
             match self.authorize_under(schema, session, &mut transaction).await {
                 Err(Abort::Consensus(Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
                 authorized => return Ok((authorized?, transaction)),

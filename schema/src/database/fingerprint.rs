@@ -32,6 +32,9 @@ pub(super) fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
 }
 
 fn with_variables(request: &Request, variables: &str) -> Fingerprint {
+    if let Some(original) = &request.original {
+        return hash([original.as_bytes()].into_iter());
+    }
     let parts = [request.query.as_str(), request.operation_name.as_deref().unwrap_or_default(), variables];
     hash(parts.iter().map(|part| part.as_bytes()))
 }

@@ -23,6 +23,9 @@ pub struct Request {
     pub at_least: Option<Version>,
     /// `Idempotency-Key` header: as `@idempotent(key:)`, which wins.
     pub idempotency_key: Option<String>,
+    /// The request that this one was translated from. It identifies the operation under its idempotency key, because a
+    /// translation changes with the schema.
+    pub original: Option<String>,
     /// For `extensions.requestId` and the log.
     pub request_id: String,
     /// Names the version in `extensions.version` too, for clients that see no headers.

@@ -13,6 +13,7 @@ mod computed;
 mod default;
 mod directive;
 mod document;
+pub mod edit;
 mod ids;
 mod index;
 mod lifetime;

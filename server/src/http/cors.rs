@@ -4,8 +4,8 @@ use super::host;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 
-const EXPOSED: &str =
-    "Vivarium-Version, Vivarium-Expires, Server-Timing, X-Request-Id, Retry-After, ETag, WWW-Authenticate";
+const EXPOSED: &str = "Vivarium-Version, Vivarium-Expires, Server-Timing, X-Request-Id, Retry-After, ETag, \
+                       WWW-Authenticate, Link, Location, Preference-Applied";
 /// Two hours, the longest that Chromium caches a preflight.
 const MAX_AGE_SECONDS: u32 = 7_200;
 static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
@@ -64,7 +64,7 @@ pub fn is_preflight(request: &Request) -> bool {
 pub fn grant(request: &Request) -> Response {
     let mut response = Response::builder()
         .status(StatusCode::NO_CONTENT)
-        .header(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, POST, PUT, DELETE")
+        .header(header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, POST, PUT, PATCH, DELETE")
         .header(header::ACCESS_CONTROL_MAX_AGE, MAX_AGE_SECONDS)
         .header(header::VARY, "Access-Control-Request-Headers");
     for names in request.headers().get_all(header::ACCESS_CONTROL_REQUEST_HEADERS) {

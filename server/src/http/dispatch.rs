@@ -6,11 +6,11 @@ use super::drain::BodyDrain;
 use super::encoding::{Encoding, encoded};
 use super::graphql::is_get;
 use super::response::{self, Refusal};
-use super::route::Handler;
+use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
-    account, admin, backup, bulk, cors, graphql, guard, health, host, kv, playground, response_memory, schema, stream,
-    websocket,
+    account, admin, backup, bulk, cors, graphql, guard, health, host, kv, playground, response_memory, rest, schema,
+    stream, websocket,
 };
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
@@ -40,6 +40,9 @@ async fn dispatch(service: &HttpService, request: Request) -> Response {
     let request_id =
         service.request_ids().take(request.headers().get(response::REQUEST_ID).and_then(|id| id.to_str().ok()));
     if let Err(refusal) = host::check(&request, &service.options().http.hosts) {
+        if Route::find(request.uri().path()).is_some_and(|(route, _)| route.is_rest()) {
+            return rest::refuse(refusal, &request_id);
+        }
         return refusal.into_response(ResponseMediaType::Json, &request_id);
     }
     let Some(context) = RequestContext::of(service, &request, &request_id) else {
@@ -111,13 +114,14 @@ fn refuse(context: &RequestContext<'_>, refusal: Refusal, media: ResponseMediaTy
     let request_id = context.request_id;
     context.service.counters().refused(refusal.code);
     tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");
-    refusal.into_response(media, request_id)
+    if context.route.is_rest() { rest::refuse(refusal, request_id) } else { refusal.into_response(media, request_id) }
 }
 
 async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
     let (service, request_id) = (context.service, context.request_id);
     match context.route.handler {
         Handler::Graphql | Handler::Kv => unreachable!("`respond` runs operations"),
+        Handler::Rest(resource) => rest::handle(context, caller, resource, request).await,
         Handler::Schema => schema::handle(service.database(&caller)?, &caller.session, &request).await,
         Handler::Session => account::session(context, &caller).await,
         Handler::Account(action) => account::handle(context, &caller, action, request).await,
@@ -141,7 +145,7 @@ fn static_file(service: &HttpService, request: &Request) -> Response {
         "/" => Some(playground::home(service.nonce())),
         path => path.strip_prefix("/playground/").and_then(|path| playground::below(path, request, || service.nonce())),
     };
-    let advice = "There is nothing here. Try /graphql, /schema.graphql, /admin/graphql, /health/ready, /metrics, or / in a browser.\n";
+    let advice = "There is nothing here. Try /graphql, /schema.graphql, /openapi.json, /admin/graphql, /health/ready, /metrics, or / in a browser.\n";
     file.unwrap_or_else(|| text(StatusCode::NOT_FOUND, advice))
 }
 

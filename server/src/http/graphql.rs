@@ -147,7 +147,7 @@ pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> Refusal {
     }
 }
 
-fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Refusal> {
+pub(super) fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Refusal> {
     let Some(value) = headers.get(&PREFER_VERSION) else { return Ok(None) };
     value.to_str().ok().and_then(|text| text.trim().parse().ok()).map(|version| Some(Version(version))).ok_or_else(
         || {

@@ -6,7 +6,7 @@ use super::context::{Limit, RequestContext};
 use super::credential::{self, Credential};
 use super::occupancy::{Holder, HolderSlot};
 use super::response::Refusal;
-use super::route::Handler;
+use super::route::{Handler, Resource};
 use crate::auth::jwt::{Rejection, Verifier};
 use crate::auth::{Caller, Privilege};
 use poem::Request;
@@ -162,7 +162,7 @@ async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &s
 
 /// Spares local operations on an open database a transaction. For an operation, the guard's principal only selects limits.
 fn is_keyless_operation(context: &RequestContext<'_>, session: &Session) -> bool {
-    matches!(context.route.handler, Handler::Graphql | Handler::Kv)
+    matches!(context.route.handler, Handler::Graphql | Handler::Kv | Handler::Rest(Resource::Records))
         && context.origin == Origin::Local
         && !session.is_revocable()
         && context.is_open()

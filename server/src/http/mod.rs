@@ -28,6 +28,7 @@ mod playground;
 mod request_id;
 mod response;
 mod response_memory;
+mod rest;
 mod route;
 mod schema;
 mod service;

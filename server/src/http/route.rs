@@ -6,13 +6,19 @@ use crate::auth::Privilege;
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_storage::runtime::mutant;
 
-/// The only route with a path below it.
 const KV: &str = "/kv";
+const DATABASES: &str = "/db";
+/// The routes with paths below them.
+const PREFIXES: [&str; 4] = [KV, "/rest", "/collections", DATABASES];
 
 const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/graphql", Privilege::Any, Handler::Graphql),
     (KV, Privilege::Any, Handler::Kv),
     ("/schema.graphql", Privilege::Any, Handler::Schema),
+    ("/rest", Privilege::Any, Handler::Rest(Resource::Records)),
+    ("/openapi.json", Privilege::Any, Handler::Rest(Resource::OpenApi)),
+    ("/collections", Privilege::Admin, Handler::Rest(Resource::Collections)),
+    (DATABASES, Privilege::ClusterAdmin, Handler::Rest(Resource::Databases)),
     ("/auth/session", Privilege::Any, Handler::Session),
     ("/auth/sign-up", Privilege::Any, Handler::Account(Action::SignUp)),
     ("/auth/sign-in", Privilege::Any, Handler::Account(Action::SignIn)),
@@ -46,6 +52,7 @@ pub struct Route {
 pub enum Handler {
     Graphql,
     Kv,
+    Rest(Resource),
     Schema,
     Session,
     Account(Action),
@@ -57,6 +64,15 @@ pub enum Handler {
     Backup,
     BackupLog,
     Metrics,
+}
+
+/// The routes of the REST API.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Resource {
+    Records,
+    OpenApi,
+    Collections,
+    Databases,
 }
 
 /// The `POST /auth/*` routes.
@@ -74,17 +90,25 @@ pub enum Action {
 impl Route {
     /// The route of a path, and the name of the database that the path selects.
     pub fn find(path: &str) -> Option<(Route, &str)> {
-        let (database, below) = split_database(path)?;
-        let below = if below.strip_prefix(KV).is_some_and(|rest| rest.starts_with('/')) { KV } else { below };
+        let (database, below) = split_database(path);
+        let is_above = |prefix: &&str| below.strip_prefix(*prefix).is_some_and(|rest| rest.starts_with('/'));
+        let below = PREFIXES.into_iter().find(is_above).unwrap_or(below);
         let &(known, privilege, handler) = ROUTES.iter().find(|(known, ..)| *known == below)?;
         let privilege = if handler == Handler::Export && mutant("acc-31") { Privilege::Any } else { privilege };
-        // Metrics describe the node, not a database.
-        (handler != Handler::Metrics || path == known).then_some((Route { path: known, privilege, handler }, database))
+        // Metrics and the list of databases belong to no database.
+        let is_global = matches!(handler, Handler::Metrics | Handler::Rest(Resource::Databases));
+        (!is_global || split_database(path).1 == path).then_some((Route { path: known, privilege, handler }, database))
+    }
+
+    /// A path of this route, split at the slash that follows the route.
+    pub fn split(self, path: &str) -> (&str, &str) {
+        let (base, below) = path.split_at(path.len() - split_database(path).1.len() + self.path.len());
+        (base, below.strip_prefix('/').unwrap_or(below))
     }
 
     /// What follows `/kv/` in a path of that route.
     pub fn below_kv(path: &str) -> &str {
-        split_database(path).and_then(|(_, below)| below.strip_prefix(KV)?.strip_prefix('/')).unwrap_or_default()
+        split_database(path).1.strip_prefix(KV).and_then(|below| below.strip_prefix('/')).unwrap_or_default()
     }
 
     /// For `Allow`.
@@ -92,6 +116,9 @@ impl Route {
         match self.handler {
             Handler::Graphql => "GET, HEAD, POST",
             Handler::Kv => "GET, HEAD, POST, PUT, DELETE",
+            Handler::Rest(Resource::Records) => "GET, HEAD, POST, PUT, PATCH, DELETE",
+            Handler::Rest(Resource::Collections | Resource::Databases) => "GET, HEAD, POST, DELETE",
+            Handler::Rest(Resource::OpenApi) => "GET, HEAD",
             _ if self.is_get_only() => "GET, HEAD",
             _ => "POST",
         }
@@ -117,18 +144,22 @@ impl Route {
 
     /// Whether responses are compressed. Those of `/auth` are not: their length could reveal a token.
     pub fn is_compressed(self) -> bool {
-        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Admin)
+        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Admin | Handler::Rest(_))
     }
 
     /// Whether `Vivarium-As` applies.
     pub fn takes_view_as(self) -> bool {
         matches!(self.handler, Handler::Graphql | Handler::Kv | Handler::Schema | Handler::Session)
+            || matches!(self.handler, Handler::Rest(Resource::Records | Resource::OpenApi))
+    }
+
+    /// Whether its errors are `application/problem+json`.
+    pub fn is_rest(self) -> bool {
+        matches!(self.handler, Handler::Rest(_))
     }
 }
 
-fn split_database(path: &str) -> Option<(&str, &str)> {
-    match path.strip_prefix("/db/") {
-        Some(rest) => Some(rest.split_at(rest.find('/')?)),
-        None => Some((MAIN_NAME, path)),
-    }
+/// `/db/{name}` with nothing below it is a path of `main`, which holds the list of databases.
+fn split_database(path: &str) -> (&str, &str) {
+    path.strip_prefix("/db/").and_then(|rest| Some(rest.split_at(rest.find('/')?))).unwrap_or((MAIN_NAME, path))
 }

@@ -1,0 +1,177 @@
+//! The data of a GraphQL answer as a REST response. Records are copied as the database wrote them, not parsed.
+
+use super::operation::Action;
+use super::parameters;
+use super::request::{RestRequest, tag_version};
+use crate::http::accept::ResponseMediaType;
+use crate::http::encoding::Encoding;
+use crate::http::response::{self, Refusal};
+use poem::Response;
+use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
+use vivarium_schema::Code;
+
+/// Proxies refuse responses whose headers pass 4 KiB.
+const LINK_BYTES_MAX: usize = 2_000;
+
+/// A response with its body in memory.
+pub struct Answer {
+    pub status: StatusCode,
+    pub headers: HeaderMap,
+    pub body: Vec<u8>,
+}
+
+#[derive(Deserialize)]
+struct Envelope<T> {
+    data: Roots<T>,
+}
+
+#[derive(Deserialize)]
+struct Roots<T> {
+    result: Option<T>,
+    created: Option<T>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Page<'a> {
+    #[serde(borrow)]
+    nodes: &'a RawValue,
+    page_info: PageInfo,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    total_count: Option<u64>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct PageInfo {
+    has_next_page: bool,
+    has_previous_page: bool,
+    start_cursor: Option<String>,
+    end_cursor: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Payload<'a> {
+    #[serde(borrow)]
+    record: Option<&'a RawValue>,
+    #[serde(borrow)]
+    records: Option<&'a RawValue>,
+    affected_count: Option<u64>,
+}
+
+impl Answer {
+    pub fn new(status: StatusCode, body: impl Into<Vec<u8>>) -> Answer {
+        Answer { status, headers: HeaderMap::new(), body: body.into() }
+    }
+
+    /// What an operation without errors answers.
+    ///
+    /// # Errors
+    /// 404 and 412 of a read.
+    pub fn of(request: &RestRequest, action: Action, body: &[u8]) -> Result<Answer, Refusal> {
+        match action {
+            Action::List => Ok(page(request, &roots(body).result.expect("a connection is never null"))),
+            Action::Get => {
+                let missing = || Refusal::of(Code::NotFound, format!("{} has no record with this id.", request.plural));
+                conditional(request, record(request, StatusCode::OK, roots(body).result.ok_or_else(missing)?))
+            }
+            _ => Ok(written(request, roots(body))),
+        }
+    }
+
+    pub fn with(mut self, name: header::HeaderName, text: &str) -> Answer {
+        self.headers.extend(HeaderValue::from_str(text).ok().map(|value| (name, value)));
+        self
+    }
+
+    pub fn into_response(self, request_id: &str) -> Response {
+        let is_empty = self.body.is_empty();
+        let mut response = response::respond(self.status, ResponseMediaType::Json, self.body, request_id);
+        if is_empty {
+            response.headers_mut().remove(header::CONTENT_TYPE);
+        }
+        response.headers_mut().extend(self.headers);
+        response
+    }
+}
+
+/// A version and a hash of the body: a record's version misses changes of the schema, of the caller's rights and of
+/// related records. A strong tag identifies bytes, so each encoding has its own.
+pub fn entity_tag(version: impl std::fmt::Display, body: &[u8], encoding: Encoding) -> String {
+    let digest = Sha256::new_with_prefix(encoding.for_bytes(body.len()).name().unwrap_or_default())
+        .chain_update(body)
+        .finalize();
+    format!("\"{version}-{:016x}\"", u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
+}
+
+fn roots<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Roots<T> {
+    serde_json::from_slice::<Envelope<T>>(body).expect("an answer has the shape of its operation").data
+}
+
+fn page(request: &RestRequest, page: &Page<'_>) -> Answer {
+    let (info, parameters) = (&page.page_info, &request.parameters);
+    let size = parameters.get("first").or(parameters.get("last"));
+    let link = |relation: &str, (size_name, cursor_name), cursor: &str| {
+        let kept = parameters.iter().filter(|(name, _)| !["first", "after", "last", "before", "offset"].contains(name));
+        let query = parameters::encode(kept.chain(size.map(|size| (size_name, size))).chain([(cursor_name, cursor)]));
+        let url = format!("{}?{query}", request.collection_path);
+        (url.len() <= LINK_BYTES_MAX).then(|| format!("<{url}>; rel=\"{relation}\""))
+    };
+    let next = info.end_cursor.as_deref().filter(|_| info.has_next_page);
+    let previous = info.start_cursor.as_deref().filter(|_| info.has_previous_page);
+    let links = [
+        next.and_then(|cursor| link("next", ("first", "after"), cursor)),
+        previous.and_then(|cursor| link("prev", ("last", "before"), cursor)),
+    ];
+    let links = Vec::from_iter(links.into_iter().flatten()).join(", ");
+    let answer = Answer::new(StatusCode::OK, serde_json::to_vec(page).expect("a page has a JSON form"));
+    if links.is_empty() { answer } else { answer.with(header::LINK, &links) }
+}
+
+/// The payload decides the status, not the action: a replay may be that of the other half of a `PUT`.
+fn written(request: &RestRequest, roots: Roots<Payload<'_>>) -> Answer {
+    let status = if roots.created.is_some() { StatusCode::CREATED } else { StatusCode::OK };
+    match roots.created.or(roots.result).expect("a payload is never null") {
+        Payload { record: Some(one), .. } => record(request, status, one),
+        Payload { records: Some(many), .. } => Answer::new(status, many.get()),
+        Payload { affected_count: Some(count), .. } => Answer::new(status, format!("{{\"affectedCount\":{count}}}")),
+        _ if request.prefers_minimal && request.method != Method::DELETE => {
+            let applied = header::HeaderName::from_static("preference-applied");
+            Answer::new(StatusCode::NO_CONTENT, "").with(applied, "return=minimal")
+        }
+        _ => Answer::new(StatusCode::NO_CONTENT, ""),
+    }
+}
+
+fn record(request: &RestRequest, status: StatusCode, record: &RawValue) -> Answer {
+    let parts = record.get().strip_prefix(r#"{"_version":{"version":""#).and_then(|rest| rest.split_once(r#""},"#));
+    let (version, members) = parts.expect("the version is selected first");
+    let body = format!("{{{members}");
+    let tag = entity_tag(version, body.as_bytes(), request.encoding);
+    let answer = Answer::new(status, body).with(header::ETAG, &tag);
+    if status != StatusCode::CREATED {
+        return answer;
+    }
+    let (id, _) = members.strip_prefix(r#""id":""#).and_then(|rest| rest.split_once('"')).expect("the id comes next");
+    answer.with(header::LOCATION, &format!("{}/{id}", request.collection_path))
+}
+
+fn conditional(request: &RestRequest, answer: Answer) -> Result<Answer, Refusal> {
+    let tag = answer.headers[header::ETAG].to_str().expect("a tag is ASCII");
+    let version = tag_version(tag).expect("a tag begins with the version");
+    let has_version = |given: &String| given == "*" || tag_version(given) == Some(version);
+    if !request.if_match.is_empty() && !request.if_match.iter().any(has_version) {
+        let message = "The record is at another version.";
+        let mut refusal = Refusal::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message);
+        refusal.extra.insert("currentVersion", format!("{:016}", version.0).into());
+        return Err(refusal);
+    }
+    if request.if_none_match.iter().any(|given| given == "*" || given == tag) {
+        return Ok(Answer { status: StatusCode::NOT_MODIFIED, body: Vec::new(), ..answer });
+    }
+    Ok(answer)
+}

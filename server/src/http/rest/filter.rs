@@ -1,0 +1,254 @@
+//! Filter parameters as GraphQL's `where`, and `orderBy` as its list of sort keys.
+//!
+//! The catalog decides only which JSON type a text becomes. The database checks the values.
+
+use super::parameters::{Parameters, RESERVED, invalid, steps};
+use super::shape::Shape;
+use crate::http::response::Refusal;
+use serde_json::{Map, Value, json};
+use vivarium_schema::api::{list_operators, operators};
+use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
+use vivarium_schema::{Catalog, did_you_mean};
+
+/// A `where`, and the parameter that each part of it came from.
+#[derive(Default)]
+pub struct Filter {
+    pub conditions: Map<String, Value>,
+    pub origins: Vec<Origin>,
+}
+
+/// The place of a parameter's value in `where`.
+pub struct Origin {
+    pub path: Vec<Value>,
+    pub parameter: String,
+}
+
+/// What an operator takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Operand {
+    /// A value of the field's type.
+    Value,
+    /// Such values, separated by commas.
+    Values,
+    Boolean,
+    /// An operator on whole numbers, and its operand.
+    Count,
+}
+
+/// Resolves the name of one parameter, step by step.
+struct Resolver<'a> {
+    catalog: &'a Catalog,
+    parameter: &'a str,
+    text: &'a str,
+    steps: std::vec::IntoIter<&'a str>,
+    /// The members of `where` that lead to the value.
+    path: Vec<&'a str>,
+}
+
+/// What a parameter puts at the end of its path.
+enum Leaf {
+    Operand(Value),
+    /// A condition of its own: a filter of JSON has one `path`, so several cannot share an object.
+    Conjunct(Value),
+}
+
+impl Operand {
+    pub fn of(operator: &str) -> Operand {
+        match operator {
+            "in" | "notIn" | "hasAny" | "hasAll" | "containedIn" => Operand::Values,
+            "isNull" | "isEmpty" | "ignoreCase" => Operand::Boolean,
+            "length" => Operand::Count,
+            _ => Operand::Value,
+        }
+    }
+}
+
+impl Filter {
+    /// The conjunction of all filters and `where`; `None` if there is neither.
+    ///
+    /// # Errors
+    /// 400 for a parameter that names no field of the caller's, or no operator of that field.
+    pub fn of(catalog: &Catalog, collection: &Collection, parameters: &Parameters) -> Result<Option<Filter>, Refusal> {
+        let mut filter = Filter::default();
+        for (parameter, text) in parameters.filters() {
+            let steps = steps(parameter, parameter)?.into_iter();
+            let mut resolver = Resolver { catalog, parameter, text, steps, path: Vec::new() };
+            let leaf = resolver.object(Shape::Record(collection))?;
+            filter.insert(parameter, &resolver.path, leaf)?;
+        }
+        let Some(text) = parameters.get("where") else {
+            return Ok(Some(filter).filter(|filter| !filter.conditions.is_empty()));
+        };
+        let conditions: Map<String, Value> =
+            serde_json::from_str(text).map_err(|error| invalid("where", &format!("is no JSON object: {error}.")))?;
+        if filter.conditions.is_empty() {
+            let origins = vec![Origin { path: Vec::new(), parameter: "where".to_owned() }];
+            return Ok(Some(Filter { conditions, origins }));
+        }
+        filter.insert("where", &[], Leaf::Conjunct(conditions.into()))?;
+        Ok(Some(filter))
+    }
+
+    fn insert(&mut self, parameter: &str, path: &[&str], leaf: Leaf) -> Result<(), Refusal> {
+        let mut origin =
+            Origin { path: path.iter().map(|step| json!(step)).collect(), parameter: parameter.to_owned() };
+        match leaf {
+            Leaf::Operand(operand) => {
+                let (operator, parents) = path.split_last().expect("an operand has an operator");
+                if self.object_at(parents).insert((*operator).to_owned(), operand).is_some() {
+                    return Err(invalid(parameter, "repeats the condition of another parameter."));
+                }
+            }
+            Leaf::Conjunct(condition) => {
+                let conjuncts = self.object_at(path).entry("and").or_insert_with(|| json!([]));
+                let conjuncts = conjuncts.as_array_mut().expect("no field is called `and`");
+                origin.path.extend([json!("and"), json!(conjuncts.len())]);
+                conjuncts.push(condition);
+            }
+        }
+        self.origins.push(origin);
+        Ok(())
+    }
+
+    fn object_at(&mut self, path: &[&str]) -> &mut Map<String, Value> {
+        path.iter().fold(&mut self.conditions, |object, step| {
+            let member = object.entry(*step).or_insert_with(|| json!({}));
+            member.as_object_mut().expect("the catalog decides whether a step holds an operand")
+        })
+    }
+}
+
+impl<'a> Resolver<'a> {
+    /// The rest of the name, in the filter of a record or of an embedded value.
+    fn object(&mut self, shape: Shape<'a>) -> Result<Leaf, Refusal> {
+        let (owner, fields, is_record) = match shape {
+            Shape::Record(collection) => (&collection.name, &collection.fields, true),
+            Shape::Embedded(embedded) => (&embedded.name, &embedded.fields, false),
+            Shape::Plain => unreachable!("a plain value has operators, not fields"),
+        };
+        let Some(name) = self.steps.next().or(is_record.then_some("id")) else {
+            return Err(invalid(self.parameter, &format!("must go on with a field of {owner}.")));
+        };
+        let queryable = || fields.iter().filter(|field| field.is_queryable());
+        match queryable().find(|field| field.name == name) {
+            Some(field) => self.field(field),
+            None if name == "id" && is_record => {
+                self.path.push(name);
+                self.operator(Scalar::Id, &operators(Scalar::Id))
+            }
+            None if name == "isNull" && !self.path.is_empty() => self.operand(name, Scalar::Boolean),
+            None => {
+                let reserved = RESERVED.into_iter().filter(|_| self.path.is_empty());
+                let meant = did_you_mean(name, queryable().map(|field| field.name.as_str()).chain(reserved));
+                Err(invalid(self.parameter, &format!("is unknown: {owner} has no field {name} to filter by.{meant}")))
+            }
+        }
+    }
+
+    fn field(&mut self, field: &'a Field) -> Result<Leaf, Refusal> {
+        if field.kind == FieldKind::Scalar(Scalar::Json) && field.list.is_none() {
+            return self.json(field);
+        }
+        self.path.push(&field.name);
+        let scalar = filtered_as(field);
+        match Shape::of(self.catalog, field) {
+            Shape::Plain if field.list.is_some() => self.operator(scalar, &list_operators()),
+            Shape::Plain => self.operator(scalar, &operators(scalar)),
+            shape if field.list.is_none() && !field.is_to_many() => self.object(shape),
+            shape => match self.steps.next() {
+                Some(quantifier @ ("some" | "every" | "none")) => {
+                    self.path.push(quantifier);
+                    self.object(shape)
+                }
+                Some("count") => self.count("count"),
+                Some("isNull") if field.list.is_some() => self.operand("isNull", Scalar::Boolean),
+                _ => Err(invalid(
+                    self.parameter,
+                    &format!("must follow {} with some, every, none or count.", field.name),
+                )),
+            },
+        }
+    }
+
+    fn operator(&mut self, scalar: Scalar, known: &[String]) -> Result<Leaf, Refusal> {
+        let operator = self.steps.next().unwrap_or("eq");
+        if !known.iter().any(|known| known == operator) {
+            let meant = did_you_mean(operator, known.iter().map(String::as_str));
+            return Err(invalid(self.parameter, &format!("must end with one of {}.{meant}", known.join(", "))));
+        }
+        match Operand::of(operator) {
+            Operand::Count => self.count(operator),
+            Operand::Boolean => self.operand(operator, Scalar::Boolean),
+            Operand::Value | Operand::Values => self.operand(operator, scalar),
+        }
+    }
+
+    fn count(&mut self, step: &'a str) -> Result<Leaf, Refusal> {
+        self.path.push(step);
+        self.operator(Scalar::Int, &operators(Scalar::Int))
+    }
+
+    fn operand(&mut self, operator: &'a str, scalar: Scalar) -> Result<Leaf, Refusal> {
+        if self.steps.next().is_some() {
+            return Err(invalid(self.parameter, &format!("must end with {operator}.")));
+        }
+        self.path.push(operator);
+        Ok(Leaf::Operand(match Operand::of(operator) {
+            Operand::Values if self.text.is_empty() => json!([]),
+            Operand::Values => self.text.split(',').map(|text| typed(scalar, text)).collect(),
+            _ => typed(scalar, self.text),
+        }))
+    }
+
+    /// The rest of the name leads into the value, up to an operator.
+    fn json(&mut self, field: &Field) -> Result<Leaf, Refusal> {
+        let mut path: Vec<&str> = self.steps.by_ref().collect();
+        let is_operator = |of: Vec<String>, step: &str| step != "path" && of.iter().any(|known| known == step);
+        let operator = path.pop_if(|last| is_operator(operators(Scalar::Json), last)).unwrap_or("eq");
+        // Taken for a member, such an operator would silently match nothing.
+        if let Some(last) = path.last().filter(|last| operator == "eq" && is_operator(operators(Scalar::String), last))
+        {
+            return Err(invalid(self.parameter, &format!("uses {last}, which is no operator of JSON. Use where.")));
+        }
+        let scalar = match operator {
+            "hasKey" => Scalar::String,
+            "isNull" => Scalar::Boolean,
+            _ => Scalar::Json,
+        };
+        let mut condition = json!({ operator: typed(scalar, self.text) });
+        if !path.is_empty() {
+            condition["path"] = json!(path);
+        }
+        Ok(Leaf::Conjunct(json!({ &field.name: condition })))
+    }
+}
+
+/// The scalar whose operators a plain field has.
+pub fn filtered_as(field: &Field) -> Scalar {
+    if let FieldKind::Scalar(scalar) = field.kind { scalar.filtered_as() } else { Scalar::Id }
+}
+
+/// A parameter's text as the JSON of a scalar. What is not of that type stays a string, for the database to refuse.
+pub fn typed(scalar: Scalar, text: &str) -> Value {
+    let fits: fn(&Value) -> bool = match scalar {
+        Scalar::Int | Scalar::Float => Value::is_number,
+        Scalar::Boolean => Value::is_boolean,
+        Scalar::Json => |_| true,
+        _ => return text.into(),
+    };
+    serde_json::from_str(text).ok().filter(fits).unwrap_or_else(|| text.into())
+}
+
+/// `-total,customer.name` as sort keys. The database checks the names against the caller's API.
+///
+/// # Errors
+/// 400 for a malformed path.
+pub fn order(text: &str) -> Result<Value, Refusal> {
+    let key = |key: &str| {
+        // An unescaped `+` arrives as a space.
+        let key = key.trim().trim_start_matches('+');
+        let (path, direction) = key.strip_prefix('-').map_or((key, "ASC"), |path| (path, "DESC"));
+        Ok(steps("orderBy", path)?.into_iter().rfold(json!(direction), |inner, step| json!({ step: inner })))
+    };
+    text.split(',').map(key).collect()
+}

@@ -1,0 +1,90 @@
+//! The REST API: `/rest`, its description at `/openapi.json`, and `/collections` and `/db` for admins.
+//!
+//! Invariant: records are reached only through GraphQL operations, so no rule or limit is implemented a second time.
+
+mod answer;
+mod collections;
+mod databases;
+mod filter;
+mod input;
+mod openapi;
+mod operation;
+mod parameters;
+mod problem;
+mod records;
+mod request;
+mod selection;
+mod shape;
+
+pub use problem::refuse;
+
+use super::context::RequestContext;
+use super::graphql::is_get;
+use super::guard;
+use super::response::Refusal;
+use super::route::Resource;
+use crate::auth::Caller;
+use answer::Answer;
+use bytes::Bytes;
+use parameters::Parameters;
+use poem::http::{Method, StatusCode, header};
+use poem::{Request, Response};
+use serde_json::Value;
+
+/// What an admin asks of a set of named things.
+enum Command {
+    List,
+    Create(Bytes),
+    Get(String),
+    Delete(String),
+}
+
+/// Answers a request to one of the REST routes.
+pub async fn handle(
+    context: &RequestContext<'_>,
+    mut caller: Caller,
+    resource: Resource,
+    mut request: Request,
+) -> Result<Response, Refusal> {
+    let answer = match resource {
+        Resource::Records => return records::handle(context, &caller, request).await,
+        Resource::OpenApi => return openapi::handle(context, &caller, &request).await,
+        Resource::Collections => {
+            let command = Command::read(context, &mut caller, &mut request).await?;
+            Box::pin(collections::handle(context, &caller, &request, command)).await?
+        }
+        Resource::Databases => {
+            let command = Command::read(context, &mut caller, &mut request).await?;
+            Box::pin(databases::handle(context, &caller, command)).await?
+        }
+    };
+    Ok(answer.into_response(context.request_id))
+}
+
+impl Command {
+    async fn read(
+        context: &RequestContext<'_>,
+        caller: &mut Caller,
+        request: &mut Request,
+    ) -> Result<Command, Refusal> {
+        Parameters::parse(request.uri().query().unwrap_or_default())?.allow_only(&[])?;
+        let name = context.route.split(request.uri().path()).1.to_owned();
+        if is_get(request) {
+            return Ok(if name.is_empty() { Command::List } else { Command::Get(name) });
+        }
+        let (method, allowed) =
+            if name.is_empty() { (Method::POST, "GET, HEAD, POST") } else { (Method::DELETE, "GET, HEAD, DELETE") };
+        if request.method() != method {
+            return Err(request::wrong_method(allowed));
+        }
+        let body = request::read_body(context, request).await?;
+        guard::confirm(context, caller).await?;
+        Ok(if name.is_empty() { Command::Create(body) } else { Command::Delete(name) })
+    }
+}
+
+/// 201 for a thing that is served under its `name` below `base`.
+fn created(base: &str, thing: &Value) -> Answer {
+    let location = format!("{base}/{}", thing["name"].as_str().unwrap_or_default());
+    Answer::new(StatusCode::CREATED, thing.to_string()).with(header::LOCATION, &location)
+}

@@ -1,0 +1,149 @@
+//! The paths and operations of a collection in the OpenAPI document.
+
+use super::parameters::{filters, named};
+use super::schemas::{Component, Schemas, list, reference};
+use crate::http::rest::problem::MEDIA_TYPE;
+use crate::http::rest::shape::Offers;
+use serde_json::{Map, Value, json};
+use vivarium_schema::catalog::{Collection, capitalize};
+
+/// Writes the operations of one collection.
+struct Writer<'s, 'a> {
+    schemas: &'s mut Schemas<'a>,
+    collection: &'a Collection,
+    offers: Offers,
+}
+
+/// The path items that the collection offers to the caller.
+pub fn of<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> impl Iterator<Item = (String, Value)> {
+    let mut writer = Writer { schemas, collection, offers: Offers::of(collection) };
+    let path = format!("/rest/{}", collection.plural);
+    let items = [(path.clone(), writer.of_collection()), (path + "/{id}", writer.of_record())];
+    items.into_iter().filter(|(_, item)| !item.is_empty()).map(|(path, item)| (path, item.into()))
+}
+
+/// The response of every error.
+pub fn problem() -> Value {
+    json!({ "description": "An error.", "content": { MEDIA_TYPE: { "schema": reference("Problem-Details") } } })
+}
+
+impl Writer<'_, '_> {
+    fn of_collection(&mut self) -> Map<String, Value> {
+        let (collection, offers, mut item) = (self.collection, self.offers, Map::new());
+        let is_filtered = offers.list || offers.update || offers.delete;
+        let filters = if is_filtered { filters(self.schemas, collection) } else { Vec::new() };
+        let filtered = |names: &[&str]| [named(names), filters.clone()].concat();
+        let bulk = ["where", "maxAffected", "Idempotency-Key"];
+        let count = || json!({ "200": answer("How many records were written.", reference("Affected-Count"), &[]) });
+        if offers.list {
+            let paging = ["where", "orderBy", "first", "after", "last", "before", "offset", "totalCount", "fields"];
+            let parameters = filtered(&[&paging[..], &["consistency", "maxStaleness", "Prefer-Version"]].concat());
+            let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(collection)), &["Link"]) });
+            let id = format!("list{}", capitalize(&collection.plural));
+            item.insert("get".into(), self.operation(&id, "Lists records, page by page", parameters, page));
+        }
+        if offers.create {
+            item.insert("post".into(), self.create());
+        }
+        if offers.update {
+            let update =
+                self.operation(&collection.update_many_field(), "Changes all that match", filtered(&bulk), count());
+            item.insert("patch".into(), with_body(update, self.schemas.refer(Component::Patch(collection))));
+        }
+        if offers.delete {
+            let delete =
+                self.operation(&collection.delete_many_field(), "Deletes all that match", filtered(&bulk), count());
+            item.insert("delete".into(), delete);
+        }
+        item
+    }
+
+    fn create(&mut self) -> Value {
+        let one_or_many = |one: Value| json!({ "oneOf": [one, list(one.clone())] });
+        let mut responses = json!({ "204": { "description": "Created." } });
+        let mut parameters = named(&["Idempotency-Key"]);
+        if self.offers.reads() {
+            let records = one_or_many(self.schemas.refer(Component::Record(self.collection)));
+            responses["201"] = answer("The record, or the list of records.", records, &["ETag", "Location"]);
+            parameters.extend(named(&["fields", "Prefer"]));
+        }
+        let create = self.operation(
+            &self.collection.create_field(),
+            "Creates a record, or all of a list",
+            parameters,
+            responses,
+        );
+        with_body(create, one_or_many(self.schemas.refer(Component::Create(self.collection, None))))
+    }
+
+    fn of_record(&mut self) -> Map<String, Value> {
+        let (collection, offers, mut item) = (self.collection, self.offers, Map::new());
+        let singular = capitalize(&collection.singular);
+        if offers.get {
+            let parameters = named(&["id", "fields", "consistency", "maxStaleness", "If-None-Match", "Prefer-Version"]);
+            let responses = json!({ "200": self.record(&["ETag"]), "304": { "description": "Unchanged." } });
+            item.insert(
+                "get".into(),
+                self.operation(&format!("get{singular}"), "Reads a record", parameters, responses),
+            );
+        }
+        if offers.update {
+            let mut responses = json!({ "204": { "description": "Written." } });
+            let mut parameters = named(&["id", "If-Match", "Idempotency-Key"]);
+            if offers.reads() {
+                responses["200"] = self.record(&["ETag"]);
+                parameters.extend(named(&["fields", "Prefer"]));
+            }
+            let update = self.operation(
+                &collection.update_field(),
+                "Changes the fields given",
+                parameters.clone(),
+                responses.clone(),
+            );
+            item.insert("patch".into(), with_body(update, self.schemas.refer(Component::Patch(collection))));
+            if offers.create && offers.reads() {
+                responses["201"] = self.record(&["ETag", "Location"]);
+            }
+            parameters.extend(named(if offers.create { &["If-None-Match"] } else { &[] }));
+            let replace = self.operation(&format!("replace{singular}"), "Replaces a record", parameters, responses);
+            item.insert("put".into(), with_body(replace, self.schemas.refer(Component::Replacement(collection))));
+        }
+        if offers.delete {
+            let (parameters, responses) =
+                (named(&["id", "If-Match", "Idempotency-Key"]), json!({ "204": { "description": "Deleted." } }));
+            item.insert(
+                "delete".into(),
+                self.operation(&collection.delete_field(), "Deletes a record", parameters, responses),
+            );
+        }
+        item
+    }
+
+    fn record(&mut self, headers: &[&str]) -> Value {
+        answer("The record.", self.schemas.refer(Component::Record(self.collection)), headers)
+    }
+
+    fn operation(&self, id: &str, summary: &str, parameters: Vec<Value>, mut responses: Value) -> Value {
+        for errors in ["4XX", "5XX"] {
+            responses[errors] = json!({ "$ref": "#/components/responses/Problem" });
+        }
+        json!({
+            "operationId": id,
+            "summary": summary,
+            "tags": [self.collection.plural],
+            "parameters": parameters,
+            "responses": responses,
+        })
+    }
+}
+
+fn with_body(mut operation: Value, schema: Value) -> Value {
+    operation["requestBody"] = json!({ "required": true, "content": { "application/json": { "schema": schema } } });
+    operation
+}
+
+fn answer(description: &str, schema: Value, headers: &[&str]) -> Value {
+    let header = |name: &&str| ((*name).to_owned(), json!({ "schema": { "type": "string" } }));
+    let headers: Map<String, Value> = headers.iter().chain(&["Vivarium-Version"]).map(header).collect();
+    json!({ "description": description, "headers": headers, "content": { "application/json": { "schema": schema } } })
+}

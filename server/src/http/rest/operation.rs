@@ -1,0 +1,339 @@
+//! Translates a REST request to a GraphQL operation of the caller's API.
+//!
+//! Invariant: whatever the client wrote travels in variables. The document holds only names of the catalog.
+
+use super::filter::{self, Filter, Origin, typed};
+use super::input::{self, Converter, Write};
+use super::parameters::invalid;
+use super::request::{Precondition, RestRequest, parse, parse_object, wrong_method};
+use super::selection::{self, PAGE_INFO};
+use super::shape::Offers;
+use crate::http::response::Refusal;
+use poem::http::Method;
+use serde_json::{Map, Value, json};
+use vivarium_schema::catalog::{Collection, Scalar};
+use vivarium_schema::{Catalog, Code, GlobalId, did_you_mean};
+
+/// Selected in front of a single record, for its `ETag`, and taken out of the answer again.
+const VERSION_SELECTION: &str = "_version: _meta { version }";
+
+const LIST_PARAMETERS: [&str; 11] = [
+    "where",
+    "orderBy",
+    "first",
+    "after",
+    "last",
+    "before",
+    "offset",
+    "totalCount",
+    "fields",
+    "consistency",
+    "maxStaleness",
+];
+
+/// What one operation does for a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    List,
+    Get,
+    Create,
+    Update,
+    /// `PUT` of a record that is there.
+    Replace,
+    /// `PUT` of a record that is not.
+    Insert,
+    Delete,
+    UpdateMany,
+    DeleteMany,
+}
+
+/// A GraphQL operation. Its root field has the alias `created` if it creates records, else `result`.
+pub struct Operation {
+    pub query: String,
+    pub variables: String,
+    /// The parameters that `where` was made of.
+    pub origins: Vec<Origin>,
+}
+
+/// A request with the collection that it is about.
+pub struct Target<'a> {
+    catalog: &'a Catalog,
+    collection: &'a Collection,
+    request: &'a RestRequest,
+    pub offers: Offers,
+}
+
+/// An operation while it is put together. A variable has the name of its argument.
+#[derive(Default)]
+struct Builder {
+    declarations: Vec<String>,
+    arguments: Vec<String>,
+    directive: String,
+    variables: Map<String, Value>,
+    origins: Vec<Origin>,
+}
+
+impl<'a> Target<'a> {
+    /// Finds the collection.
+    ///
+    /// # Errors
+    /// 404, alike for one that does not exist and one that is closed to the caller.
+    pub fn of(catalog: &'a Catalog, request: &'a RestRequest) -> Result<Target<'a>, Refusal> {
+        let offered = || catalog.collections.iter().filter(|collection| Offers::of(collection).any());
+        let Some(collection) = offered().find(|collection| collection.plural == request.plural) else {
+            let advice = match (offered().next(), catalog.is_restricted) {
+                (Some(_), _) => did_you_mean(&request.plural, offered().map(|each| each.plural.as_str())),
+                (None, true) => {
+                    " No access rule opens any to this caller: sign in, or send a key that has access.".into()
+                }
+                (None, false) => " Declare one with POST /collections, or with `vivarium schema apply FILE`.".into(),
+            };
+            return Err(Refusal::of(Code::NotFound, format!("There is no collection {}.{advice}", request.plural)));
+        };
+        Ok(Target { catalog, collection, request, offers: Offers::of(collection) })
+    }
+
+    /// What the method does at this path.
+    ///
+    /// # Errors
+    /// 405 if the collection does not offer it to the caller.
+    pub fn action(&self) -> Result<Action, Refusal> {
+        let (offers, request) = (self.offers, self.request);
+        let only_creates = request.method == Method::PUT && request.precondition()? == Precondition::Absent;
+        let (put, puts) = if only_creates { (Action::Insert, offers.create) } else { (Action::Replace, offers.update) };
+        let methods = match request.id {
+            None => [
+                (Method::GET, Action::List, offers.list),
+                (Method::POST, Action::Create, offers.create),
+                (Method::PATCH, Action::UpdateMany, offers.update),
+                (Method::DELETE, Action::DeleteMany, offers.delete),
+            ],
+            Some(_) => [
+                (Method::GET, Action::Get, offers.get),
+                (Method::PUT, put, puts),
+                (Method::PATCH, Action::Update, offers.update),
+                (Method::DELETE, Action::Delete, offers.delete),
+            ],
+        };
+        let offered = || methods.iter().filter(|(.., is_offered)| *is_offered);
+        offered().find(|(method, ..)| *method == request.method).map(|(_, action, _)| *action).ok_or_else(|| {
+            let names = offered().map(|(method, ..)| if method == Method::GET { "GET, HEAD" } else { method.as_str() });
+            wrong_method(&Vec::from_iter(names).join(", "))
+        })
+    }
+
+    /// The operation for an action.
+    ///
+    /// # Errors
+    /// 400; 404 for what is no id of the collection.
+    pub fn translate(&self, action: Action) -> Result<Operation, Refusal> {
+        self.request.parameters.allow_only(match action {
+            Action::List => &LIST_PARAMETERS,
+            Action::Get => &["fields", "consistency", "maxStaleness"],
+            Action::Create | Action::Update | Action::Replace | Action::Insert if self.offers.reads() => &["fields"],
+            Action::UpdateMany | Action::DeleteMany => &["where", "maxAffected"],
+            _ => &[],
+        })?;
+        match action {
+            Action::List => self.list(),
+            Action::Get => self.get(),
+            Action::Create => self.create(),
+            Action::Insert => self.insert(),
+            Action::Update | Action::Replace | Action::Delete => self.write_one(action),
+            Action::UpdateMany | Action::DeleteMany => self.write_many(action),
+        }
+    }
+
+    fn list(&self) -> Result<Operation, Refusal> {
+        let (collection, parameters, mut builder) = (self.collection, &self.request.parameters, self.reader()?);
+        if let Some(filter) = Filter::of(self.catalog, collection, parameters)? {
+            builder.filter(collection, filter);
+        }
+        if let Some(text) = parameters.get("orderBy") {
+            builder.argument("orderBy", &format!("[{}!]", collection.order_type()), filter::order(text)?);
+        }
+        let (number, cursor) = (Scalar::Int, Scalar::String);
+        for (name, scalar) in
+            [("first", number), ("after", cursor), ("last", number), ("before", cursor), ("offset", number)]
+        {
+            if let Some(text) = parameters.get(name) {
+                builder.argument(name, scalar.name(), typed(scalar, text));
+            }
+        }
+        let count = match parameters.get("totalCount") {
+            None | Some("false") => "",
+            Some("true") => " totalCount",
+            Some(_) => return Err(invalid("totalCount", "is true or false.")),
+        };
+        let selection = format!("nodes {{ {} }} {PAGE_INFO}{count}", self.selection()?);
+        Ok(builder.finish("query", "result", &collection.plural, &selection))
+    }
+
+    fn get(&self) -> Result<Operation, Refusal> {
+        let mut builder = self.reader()?;
+        let selection = format!("{VERSION_SELECTION} {}", self.selection()?);
+        self.by(&mut builder)?;
+        Ok(builder.finish("query", "result", &self.collection.singular, &selection))
+    }
+
+    fn create(&self) -> Result<Operation, Refusal> {
+        self.request.precondition()?;
+        let mut body: Value = parse(&self.request.body)?;
+        self.converter().create(&mut body)?;
+        if !body.is_array() {
+            return self.create_one(body);
+        }
+        let (collection, mut builder) = (self.collection, Builder::default());
+        builder.argument("data", &format!("[{}!]!", collection.create_type()), body);
+        let payload = self.payload(|selection| format!("records: {} {{ {selection} }}", collection.plural))?;
+        Ok(builder.finish("mutation", "created", &collection.create_many_field(), &payload))
+    }
+
+    fn insert(&self) -> Result<Operation, Refusal> {
+        let mut data = self.converter().whole(self.object()?, Write::Create)?;
+        data.insert("id".to_owned(), self.id()?.into());
+        self.create_one(data.into())
+    }
+
+    fn create_one(&self, data: Value) -> Result<Operation, Refusal> {
+        let mut builder = Builder::default();
+        builder.argument("data", &format!("{}!", self.collection.create_type()), data);
+        Ok(builder.finish("mutation", "created", &self.collection.create_field(), &self.record_payload()?))
+    }
+
+    fn write_one(&self, action: Action) -> Result<Operation, Refusal> {
+        let (collection, mut builder) = (self.collection, Builder::default());
+        if let Precondition::Version(version) = self.request.precondition()? {
+            builder.argument("ifVersion", "CommitVersion", format!("{:016}", version.0).into());
+        }
+        self.by(&mut builder)?;
+        match action {
+            Action::Delete => return Ok(builder.finish("mutation", "result", &collection.delete_field(), "deletedId")),
+            Action::Replace => {
+                let data = self.converter().whole(self.object()?, Write::Update)?;
+                builder.argument("data", &collection.update_type(), data.into());
+            }
+            _ => self.patch(&mut builder)?,
+        }
+        Ok(builder.finish("mutation", "result", &collection.update_field(), &self.record_payload()?))
+    }
+
+    fn write_many(&self, action: Action) -> Result<Operation, Refusal> {
+        let (collection, parameters, mut builder) = (self.collection, &self.request.parameters, Builder::default());
+        self.request.precondition()?;
+        let filter = Filter::of(self.catalog, collection, parameters)?.ok_or_else(|| {
+            Refusal::bad_request("A write of many records needs a filter. For all of them, send id.isNull=false.")
+        })?;
+        builder.filter(collection, filter);
+        if let Some(text) = parameters.get("maxAffected") {
+            builder.argument("maxAffected", "Int!", typed(Scalar::Int, text));
+        }
+        let field = if action == Action::UpdateMany {
+            self.patch(&mut builder)?;
+            collection.update_many_field()
+        } else {
+            collection.delete_many_field()
+        };
+        Ok(builder.finish("mutation", "result", &field, "affectedCount"))
+    }
+
+    fn patch(&self, builder: &mut Builder) -> Result<(), Refusal> {
+        let (data, merge) = self.converter().patch(self.object()?)?;
+        if !data.is_empty() {
+            builder.argument("data", &self.collection.update_type(), data.into());
+        }
+        if !merge.is_empty() {
+            builder.argument("merge", &self.collection.merge_type(), merge.into());
+        }
+        Ok(())
+    }
+
+    /// The beginning of a query, with its `@consistency`.
+    fn reader(&self) -> Result<Builder, Refusal> {
+        let (parameters, mut builder) = (&self.request.parameters, Builder::default());
+        let directive = match (parameters.get("consistency").unwrap_or("strong"), parameters.get("maxStaleness")) {
+            ("strong", None) => "",
+            ("snapshot", None) => " @consistency(level: SNAPSHOT)",
+            ("stale", None) => " @consistency(level: STALE)",
+            ("stale", Some(age)) => {
+                builder.variable("maxStaleness", "Duration", age.into());
+                " @consistency(level: STALE, maxStaleness: $maxStaleness)"
+            }
+            ("strong" | "snapshot", Some(_)) => return Err(invalid("maxStaleness", "needs consistency=stale.")),
+            _ => return Err(invalid("consistency", "is strong, stale or snapshot.")),
+        };
+        directive.clone_into(&mut builder.directive);
+        Ok(builder)
+    }
+
+    fn by(&self, builder: &mut Builder) -> Result<(), Refusal> {
+        builder.argument("by", &format!("{}!", self.collection.key_type()), json!({ "id": self.id()? }));
+        Ok(())
+    }
+
+    fn id(&self) -> Result<&str, Refusal> {
+        let is_own = |id: &&str| GlobalId::parse(id).is_some_and(|id| id.collection == self.collection.id);
+        self.request.id.as_deref().filter(is_own).ok_or_else(|| {
+            let name = &self.collection.name;
+            let message = format!("This is not an id of {name}. The server makes ids; use a filter for other keys.");
+            Refusal::of(Code::NotFound, message)
+        })
+    }
+
+    /// The body, without the id that the path has already.
+    fn object(&self) -> Result<Map<String, Value>, Refusal> {
+        let mut body: Map<String, Value> = parse_object(&self.request.body)?;
+        match (&self.request.id, body.shift_remove("id")) {
+            (_, None) => Ok(body),
+            (Some(id), Some(given)) if given == **id => Ok(body),
+            _ => Err(input::invalid("id", "An id cannot be changed: leave it out, or send that of the path.".into())),
+        }
+    }
+
+    fn record_payload(&self) -> Result<String, Refusal> {
+        self.payload(|selection| format!("record: {} {{ {VERSION_SELECTION} {selection} }}", self.collection.singular))
+    }
+
+    fn payload(&self, records: impl FnOnce(String) -> String) -> Result<String, Refusal> {
+        let selection = self.selection()?;
+        let is_minimal = self.request.prefers_minimal || !self.offers.reads();
+        Ok(if is_minimal { "commit { version }".to_owned() } else { records(selection) })
+    }
+
+    fn selection(&self) -> Result<String, Refusal> {
+        selection::of(self.catalog, self.collection, self.request.parameters.get("fields"))
+    }
+
+    fn converter(&self) -> Converter<'a> {
+        Converter { catalog: self.catalog, collection: self.collection }
+    }
+}
+
+impl Builder {
+    fn variable(&mut self, name: &str, type_name: &str, value: Value) {
+        self.declarations.push(format!("${name}: {type_name}"));
+        self.variables.insert(name.to_owned(), value);
+    }
+
+    fn argument(&mut self, name: &str, type_name: &str, value: Value) {
+        self.variable(name, type_name, value);
+        self.arguments.push(format!("{name}: ${name}"));
+    }
+
+    fn filter(&mut self, collection: &Collection, filter: Filter) {
+        self.argument("where", &format!("{}!", collection.where_type()), filter.conditions.into());
+        self.origins = filter.origins;
+    }
+
+    fn finish(self, kind: &str, alias: &str, field: &str, selection: &str) -> Operation {
+        let [declarations, arguments] = [self.declarations, self.arguments]
+            .map(|parts| if parts.is_empty() { String::new() } else { format!("({})", parts.join(", ")) });
+        let directive = self.directive;
+        Operation {
+            // The name marks it in the statistics of operations.
+            query: format!("{kind} Rest{declarations}{directive} {{ {alias}: {field}{arguments} {{ {selection} }} }}"),
+            variables: Value::Object(self.variables).to_string(),
+            origins: self.origins,
+        }
+    }
+}

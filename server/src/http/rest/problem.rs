@@ -1,0 +1,162 @@
+//! Errors as `application/problem+json` (RFC 9457), made of GraphQL errors and placed in the REST request.
+
+use super::filter::Origin;
+use super::input::pointer_step;
+use crate::http::accept::ResponseMediaType;
+use crate::http::response::{self, Refusal};
+use poem::Response;
+use poem::http::{HeaderValue, StatusCode, header};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use vivarium_schema::Code;
+
+pub const MEDIA_TYPE: &str = "application/problem+json";
+
+/// The errors of one answer; there is at least one.
+pub struct Problem {
+    pub status: StatusCode,
+    errors: Vec<Error>,
+}
+
+#[derive(Deserialize)]
+struct Errors {
+    errors: Vec<Error>,
+}
+
+#[derive(Deserialize)]
+struct Error {
+    message: String,
+    extensions: Map<String, Value>,
+}
+
+/// A refusal as a response.
+pub fn refuse(refusal: Refusal, request_id: &str) -> Response {
+    let mut response = Problem::parse(refusal.status, &refusal.body(request_id)).into_response(request_id);
+    response.headers_mut().extend(refusal.header.map(|header| *header));
+    response
+}
+
+impl Problem {
+    /// The errors of an operation; `None` if it has none.
+    pub fn of(answer: &vivarium_schema::Response) -> Option<Problem> {
+        let code = *answer.errors.first()?;
+        let mut problem = Problem::parse(StatusCode::CONFLICT, &answer.body);
+        problem.status = match code {
+            Code::NotFound if problem.is_at(&["by"]) || problem.errors[0].input_path().is_empty() => {
+                StatusCode::NOT_FOUND
+            }
+            Code::NotFound | Code::CheckViolation => StatusCode::UNPROCESSABLE_ENTITY,
+            Code::PreconditionFailed if problem.is_at(&["ifVersion"]) => StatusCode::PRECONDITION_FAILED,
+            code => Refusal::of(code, "").status,
+        };
+        Some(problem)
+    }
+
+    /// Whether the first error is about this place in the arguments.
+    pub fn is_at(&self, path: &[&str]) -> bool {
+        self.errors[0].input_path() == path
+    }
+
+    /// Replaces the places in GraphQL arguments by those in the request.
+    pub fn locate(&mut self, body: &[u8], origins: &[Origin]) {
+        let body = serde_json::from_slice(body).unwrap_or(Value::Null);
+        self.errors.iter_mut().for_each(|error| error.locate(&body, origins));
+    }
+
+    pub fn into_response(self, request_id: &str) -> Response {
+        let mut errors: Vec<Map<String, Value>> = self.errors.into_iter().map(Error::into_members).collect();
+        let mut problem = Map::new();
+        problem
+            .insert("type".into(), format!("urn:vivarium:{}", errors[0]["code"].as_str().unwrap_or_default()).into());
+        problem.insert("title".into(), self.status.canonical_reason().into());
+        problem.insert("status".into(), self.status.as_u16().into());
+        problem.extend(errors[0].clone());
+        if errors.len() > 1 {
+            errors.iter_mut().for_each(|error| error.retain(|name, _| name != "requestId" && name != "retryable"));
+            problem.insert("errors".into(), json!(errors));
+        }
+        let body = Value::Object(problem).to_string().into_bytes();
+        let mut response = response::respond(self.status, ResponseMediaType::Json, body, request_id);
+        response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
+        response
+    }
+
+    fn parse(status: StatusCode, body: &[u8]) -> Problem {
+        // An error may quote an input that is nested deeper than the parser goes.
+        let errors = serde_json::from_slice(body).map_or_else(
+            |_| Problem::parse(status, &Refusal::bad_request("The input is nested too deeply.").body("")).errors,
+            |Errors { errors }| errors,
+        );
+        Problem { status, errors }
+    }
+}
+
+impl Error {
+    fn input_path(&self) -> &[Value] {
+        self.extensions.get("inputPath").and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    }
+
+    fn locate(&mut self, body: &Value, origins: &[Origin]) {
+        self.message = self.message.replace("select commit instead", "send Prefer: return=minimal instead");
+        let path = self.input_path().to_vec();
+        let Some((argument, below)) = path.split_first() else { return };
+        let variable = dotted(&path);
+        let (member, place, subject) = match argument.as_str().unwrap_or_default() {
+            "by" | "ifVersion" => return,
+            "data" | "merge" => {
+                let pointer = pointer(body, below);
+                let subject = if pointer.is_empty() { "The body".to_owned() } else { format!("The member {pointer}") };
+                ("pointer", pointer, subject)
+            }
+            "where" => {
+                let related = |origin: &&Origin| below.starts_with(&origin.path) || origin.path.starts_with(below);
+                let Some(Origin { path, parameter }) = origins.iter().find(related) else { return };
+                let inside = if parameter == "where" { below.get(path.len()..).unwrap_or_default() } else { &[] };
+                let name = dotted(&[&[json!(parameter)], inside].concat());
+                ("parameter", parameter.clone(), format!("The parameter {name}"))
+            }
+            name => ("parameter", name.to_owned(), format!("The parameter {variable}")),
+        };
+        self.extensions.insert(member.to_owned(), place.into());
+        if let Some(predicate) = self.message.strip_prefix(&format!("The variable ${variable}")) {
+            self.message = subject + predicate;
+        }
+    }
+
+    fn into_members(self) -> Map<String, Value> {
+        let renamed = self.extensions.into_iter().filter_map(|(name, value)| match name.as_str() {
+            "inputPath" => None,
+            // A problem has a `type` of its own.
+            "type" => Some(("typeName".to_owned(), value)),
+            _ => Some((name, value)),
+        });
+        [("detail".to_owned(), self.message.into())].into_iter().chain(renamed).collect()
+    }
+}
+
+/// A path as the database's messages write it: `data.items[0].price`.
+fn dotted(path: &[Value]) -> String {
+    let step = |(position, step): (usize, &Value)| match step.as_str() {
+        Some(name) if position == 0 => name.to_owned(),
+        Some(name) => format!(".{name}"),
+        None => format!("[{step}]"),
+    };
+    path.iter().enumerate().map(step).collect()
+}
+
+/// Follows a path of the input through the body, and passes over the steps that the conversion added.
+fn pointer(body: &Value, path: &[Value]) -> String {
+    let (mut pointer, mut value) = (String::new(), body);
+    for (position, step) in path.iter().enumerate() {
+        let name = step.as_str().map_or_else(|| step.to_string(), str::to_owned);
+        let below =
+            if step.is_string() { value.get(&name) } else { step.as_u64().and_then(|at| value.get(at as usize)) };
+        let is_missing_member =
+            value.is_object() && step.is_string() && name != "connect" && position + 1 == path.len();
+        if below.is_some() || is_missing_member {
+            pointer.push_str(&pointer_step(&name));
+        }
+        value = below.unwrap_or(value);
+    }
+    pointer
+}

@@ -1,0 +1,179 @@
+//! A request to `/rest`, decoded as far as that needs no catalog.
+
+use super::parameters::Parameters;
+use crate::http::body;
+use crate::http::context::RequestContext;
+use crate::http::credential::percent_decode;
+use crate::http::encoding::Encoding;
+use crate::http::graphql::{body_refusal, idempotency_key, is_get, prefer_version, require_json};
+use crate::http::response::Refusal;
+use bytes::Bytes;
+use poem::Request;
+use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use vivarium_schema::Code;
+use vivarium_storage::Version;
+
+static PREFER: HeaderName = HeaderName::from_static("prefer");
+
+/// What a client asks of a collection or of one record.
+pub struct RestRequest {
+    /// `GET` stands for `HEAD` too.
+    pub method: Method,
+    /// The path up to the collection, as it was sent.
+    pub collection_path: String,
+    pub plural: String,
+    pub id: Option<String>,
+    pub parameters: Parameters,
+    pub body: Bytes,
+    /// The entity tags of `If-Match`, or `*`.
+    pub if_match: Vec<String>,
+    /// Those of `If-None-Match`.
+    pub if_none_match: Vec<String>,
+    /// `Prefer: return=minimal`.
+    pub prefers_minimal: bool,
+    pub idempotency_key: Option<String>,
+    pub at_least: Option<Version>,
+    pub encoding: Encoding,
+}
+
+/// What a write requires of its record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Precondition {
+    None,
+    Absent,
+    Present,
+    Version(Version),
+}
+
+impl RestRequest {
+    /// Reads a request with its body.
+    ///
+    /// # Errors
+    /// 404 for a path of another form; 400, 408, 413, 414 and 415.
+    pub async fn read(context: &RequestContext<'_>, request: &mut Request) -> Result<RestRequest, Refusal> {
+        let (base, below) = context.route.split(request.uri().path());
+        let (plural, id) = below.split_once('/').map_or((below, None), |(plural, id)| (plural, Some(id)));
+        // `/rest/orders/` with an id that went missing must not become a request for all orders.
+        if plural.is_empty() || id.is_some_and(|id| id.is_empty() || id.contains('/')) {
+            let message = "Paths are /rest/COLLECTION and /rest/COLLECTION/ID. /openapi.json lists them.";
+            return Err(Refusal::of(Code::NotFound, message));
+        }
+        let headers = request.headers();
+        let mut read = RestRequest {
+            method: if is_get(request) { Method::GET } else { request.method().clone() },
+            collection_path: format!("{base}/{plural}"),
+            plural: plural.to_owned(),
+            id: id.map(|id| percent_decode(id).unwrap_or_else(|| id.to_owned())),
+            parameters: Parameters::parse(request.uri().query().unwrap_or_default())?,
+            body: Bytes::new(),
+            if_match: tags(headers, &header::IF_MATCH),
+            if_none_match: tags(headers, &header::IF_NONE_MATCH),
+            prefers_minimal: list(headers, &PREFER).any(|each| each.eq_ignore_ascii_case("return=minimal")),
+            idempotency_key: idempotency_key(headers)?.filter(|_| !is_get(request)),
+            at_least: prefer_version(headers)?,
+            encoding: Encoding::choose(headers),
+        };
+        if read.method != Method::GET {
+            read.body = read_body(context, request).await?;
+        }
+        Ok(read)
+    }
+
+    /// The condition of a write.
+    ///
+    /// # Errors
+    /// 400 for one that the write cannot check, because ignoring it could overwrite too much.
+    pub fn precondition(&self) -> Result<Precondition, Refusal> {
+        let is_of_record = self.id.is_some();
+        let precondition = match (&self.if_match[..], &self.if_none_match[..]) {
+            ([], []) => Some(Precondition::None),
+            ([], [tag]) if tag == "*" && self.method == Method::PUT => Some(Precondition::Absent),
+            ([tag], []) if is_of_record && tag == "*" => Some(Precondition::Present),
+            ([tag], []) if is_of_record => tag_version(tag).map(Precondition::Version),
+            _ => None,
+        };
+        precondition.ok_or_else(|| {
+            Refusal::bad_request("Only a write of one record takes a condition: If-Match with one ETag or *, or If-None-Match: * on PUT.")
+        })
+    }
+
+    /// The request in a canonical form, which identifies it under its idempotency key. Outcomes are stored with its hash.
+    pub fn canonical(&self) -> String {
+        let mut body = serde_json::from_slice(&self.body).unwrap_or(Value::Null);
+        body.sort_all_objects();
+        let parameters: BTreeMap<&str, &str> = self.parameters.iter().collect();
+        let headers = (&self.if_match, &self.if_none_match, self.prefers_minimal);
+        json!([self.method.as_str(), self.plural, self.id, parameters, headers, body]).to_string()
+    }
+}
+
+/// The body of a request other than GET. Requiring JSON keeps pages of other origins from posting without a preflight.
+///
+/// # Errors
+/// 400, 408, 413 and 415.
+pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> Result<Bytes, Refusal> {
+    let takes_body = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
+    let content_type = request.content_type().unwrap_or_default();
+    if let Some(rest) = content_type.strip_prefix("application/merge-patch+json")
+        && request.method() == Method::PATCH
+        && let Ok(as_json) = HeaderValue::try_from(format!("application/json{rest}"))
+    {
+        request.headers_mut().insert(header::CONTENT_TYPE, as_json);
+    }
+    if takes_body {
+        require_json(request.headers())?;
+    }
+    let limits = &context.service.options().http;
+    let body = body::read(request, limits.body_bytes_max, limits.arrival_max()).await;
+    let body = body.map_err(|error| body_refusal(error, limits.body_bytes_max))?;
+    if request.method() == Method::DELETE && !body.is_empty() {
+        return Err(Refusal::bad_request("DELETE takes no body. Filters go into the query string."));
+    }
+    Ok(body)
+}
+
+/// Parses a body.
+///
+/// # Errors
+/// 400.
+pub fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, Refusal> {
+    serde_json::from_slice(body).map_err(|error| Refusal::bad_request(format!("The body cannot be read: {error}.")))
+}
+
+/// Parses a body that must be an object. serde alone would fill a struct from a list too.
+///
+/// # Errors
+/// 400.
+pub fn parse_object<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, Refusal> {
+    if !body.trim_ascii_start().starts_with(b"{") {
+        return Err(Refusal::bad_request("The body must be a JSON object."));
+    }
+    parse(body)
+}
+
+/// 405.
+pub fn wrong_method(allowed: &str) -> Refusal {
+    let message = match allowed {
+        "" => "This path takes no method from this caller.".to_owned(),
+        allowed => format!("This path takes only {allowed} from this caller."),
+    };
+    Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::OperationNotAllowed, message)
+        .with_header(header::ALLOW, HeaderValue::from_str(allowed).expect("methods are ASCII"))
+}
+
+/// The version in `"VERSION"` or `"VERSION-HASH"`.
+pub fn tag_version(tag: &str) -> Option<Version> {
+    let text = tag.strip_prefix('"')?.strip_suffix('"')?;
+    text.split_once('-').map_or(text, |(version, _)| version).parse().ok().map(Version)
+}
+
+/// Weak tags count too: compressing proxies weaken tags, and the version in them is still exact.
+fn tags(headers: &HeaderMap, name: &HeaderName) -> Vec<String> {
+    list(headers, name).map(|tag| tag.trim_start_matches("W/").to_owned()).collect()
+}
+
+fn list<'a>(headers: &'a HeaderMap, name: &HeaderName) -> impl Iterator<Item = &'a str> {
+    headers.get_all(name).into_iter().flat_map(|value| value.to_str().unwrap_or_default().split(',')).map(str::trim)
+}

@@ -1,0 +1,68 @@
+//! What the caller's API has of a catalog, in the terms that translation and the OpenAPI document share.
+//!
+//! The catalog of a role still holds closed fields. Whoever walks it must filter them as `schema::api` does.
+
+use vivarium_schema::Catalog;
+use vivarium_schema::catalog::{Collection, Embedded, Field, FieldKind};
+
+/// What one value of a field is.
+#[derive(Clone, Copy)]
+pub enum Shape<'a> {
+    /// A scalar or an enum.
+    Plain,
+    Embedded(&'a Embedded),
+    Record(&'a Collection),
+}
+
+/// The operations that a collection offers to the caller.
+#[derive(Clone, Copy)]
+pub struct Offers {
+    pub get: bool,
+    pub list: bool,
+    pub create: bool,
+    pub update: bool,
+    pub delete: bool,
+}
+
+impl<'a> Shape<'a> {
+    /// The shape of a field. A reference to a collection that is closed to the caller is plain: an id.
+    pub fn of(catalog: &'a Catalog, field: &Field) -> Shape<'a> {
+        match (field.kind, field.relation()) {
+            (FieldKind::Embedded(id), _) => Shape::Embedded(catalog.embedded(id).expect("a catalog has its own types")),
+            (_, Some((target, _))) => catalog.collection(target).map_or(Shape::Plain, Shape::Record),
+            (_, None) => Shape::Plain,
+        }
+    }
+}
+
+impl Offers {
+    pub fn of(collection: &Collection) -> Offers {
+        let operations = collection.operations;
+        Offers {
+            get: operations.get,
+            list: operations.list,
+            create: operations.create,
+            update: operations.update && collection.fields.iter().any(Field::is_updated),
+            delete: operations.delete,
+        }
+    }
+
+    /// Whether writes answer with records.
+    pub fn reads(self) -> bool {
+        self.get || self.list
+    }
+
+    pub fn any(self) -> bool {
+        self.reads() || self.create || self.update || self.delete
+    }
+}
+
+/// Whether a record has the field when `fields` does not choose.
+pub fn is_usual(field: &Field) -> bool {
+    !field.hidden && (field.relation().is_none() || matches!(field.kind, FieldKind::ToOne { .. }))
+}
+
+/// Whether the caller reads the field and the server may set it, so that `PUT` ignores it where it cannot be written.
+pub fn is_server_set(field: &Field) -> bool {
+    !field.hidden && (field.read_only || !field.is_written() || field.auto_increment.is_some())
+}
