@@ -97,6 +97,7 @@ fn what_is_closed_cannot_be_told_from_what_does_not_exist() {
             {
                 let queries = ["N=1", "N.x.y=1", "fields=N", "fields=N.x", "orderBy=N", r#"where={"N":{}}"#];
                 replies.extend(queries.map(|query| client.get(&format!("/rest/posts?{}", query.replace('N', &name)))));
+                replies.push(client.get(&format!("{post}/{name}")));
                 for value in [json!("x"), json!({ "x": 1 })] {
                     let body = json!({ "title": "t", &name: value }).to_string();
                     let requests = [("POST", "/rest/posts"), ("PUT", &post), ("PATCH", &post)];

@@ -56,6 +56,8 @@ fn filters_and_orders_find_the_right_records() {
         ("preferences.zip=5", "Bob"),
         (r#"preferences.zip="5"&preferences.size.width.gte=7"#, "Ann"),
         ("preferences.hasKey=size", "Ann"),
+        (r#"filter={"preferences.zip":"5"}"#, "Ann"),
+        (r#"name=Bob&filter={"first.in":["B, b"],"first":"B, b","orders.count":1}"#, "Bob"),
         ("preferences.isNull=true", "Cy"),
     ] {
         assert_eq!(admin.column(&format!("/rest/customers?{query}"), "name"), names, "{query}");
@@ -106,6 +108,8 @@ fn links_lead_through_all_pages_and_back() {
     assert_eq!(follow("/db/main/rest/orders?first=1&orderBy=-total&customer.name.ne=a%26b", "next"), ["3", "2", "1"]);
     assert_eq!(follow("/rest/orders?first=1&offset=1&consistency=snapshot", "next"), ["2", "3"]);
     assert_eq!(follow("/rest/orders?last=2", "prev"), ["2 3", "1"]);
+    let ann = admin.column("/rest/customers?name=Ann", "id");
+    assert_eq!(follow(&format!("/rest/customers/{ann}/orders?first=1&orderBy=-total&total.gt=1"), "next"), ["2", "1"]);
     let page = admin.read("/rest/orders?first=1&status=PAID&totalCount=true");
     assert_eq!((&page["totalCount"], &page["pageInfo"]["hasNextPage"]), (&json!(2), &json!(true)));
     assert_eq!(admin.read("/rest/orders").get("totalCount"), None);
@@ -148,6 +152,9 @@ fn a_bad_parameter_is_refused_by_its_name() {
         ("orders.some.status.in=NEW,OLD", "orders.some.status.in", "no value of Status"),
         ("name.regex=(", "name.regex", ""),
         ("preferences.zip.in=1,2", "preferences.zip.in", "no operator of JSON"),
+        (r#"filter={"nmae":1}"#, "filter", "Did you mean name?"),
+        (r#"filter={"name":1}"#, "filter", "filter.name.eq does not fit"),
+        (r#"filter={"name.gt":null}"#, "filter", "isNull"),
         ("where=[]", "where", "no JSON object"),
         (r#"name=a&where={"nmae":{}}"#, "where", "The parameter where.nmae is no field"),
         ("orderBy=nmae", "orderBy", "Did you mean name?"),
@@ -188,7 +195,8 @@ fn what_is_not_there_is_404_or_405() {
     for path in ["/rest", "/rest/", "/rest/orders/", "/rest/orders/7", "/db/none/rest/orders"] {
         problem(&admin.get(path), 404, "NOT_FOUND");
     }
-    problem(&admin.get(&format!("/rest/orders/{ann}")), 404, "NOT_FOUND");
+    assert_eq!(problem(&admin.get(&format!("/rest/orders/{ann}")), 404, "NOT_FOUND")["typeName"], "Order");
+    assert_eq!(problem(&admin.get("/rest/none"), 404, "NOT_FOUND").get("typeName"), None);
     problem(&admin.get(&format!("/rest/orders/{order}/customer")), 404, "NOT_FOUND");
     assert!(detail(&problem(&admin.get("/rest/order"), 404, "NOT_FOUND")).ends_with("Did you mean orders?"));
     assert_eq!(bad_input(&admin.get(&format!("/rest/orders/{order}?status=NEW")))["parameter"], "status");
@@ -196,6 +204,7 @@ fn what_is_not_there_is_404_or_405() {
         (admin.delete("/rest/events?text=a"), "GET, HEAD, POST"),
         (admin.put("/rest/orders", json!({})), "GET, HEAD, POST, PATCH, DELETE"),
         (admin.post(&format!("/rest/orders/{order}"), json!({})), "GET, HEAD, PUT, PATCH, DELETE"),
+        (admin.delete(&format!("/rest/orders/{order}/coupons")), "GET, HEAD"),
         (admin.post("/openapi.json", json!({})), "GET, HEAD"),
     ] {
         problem(&reply, 405, "OPERATION_NOT_ALLOWED");

@@ -47,6 +47,7 @@ fn a_put_brings_a_deleted_record_back_under_its_id() {
     assert_eq!(saved["lines"], json!([{ "quantity": 1, "coupon": { "id": coupon } }]));
     problem(&admin.with("if-none-match", "*").put(&order, saved.clone()), 412, "PRECONDITION_FAILED");
     assert_eq!(answer(&admin.delete(&order), 204), Value::Null);
+    problem(&admin.get(&format!("{order}/coupons")), 404, "NOT_FOUND");
     for reply in [admin.get(&order), admin.delete(&order), admin.patch(&order, json!({ "slot": 1 }))] {
         problem(&reply, 404, "NOT_FOUND");
     }
@@ -139,6 +140,7 @@ fn a_bulk_write_needs_a_filter_that_filters() {
         "",
         "maxAffected=9",
         "where={}",
+        "filter={}",
         "where=null",
         r#"where={"and":[]}"#,
         "region.contains=",

@@ -1,6 +1,6 @@
 //! The data of a GraphQL answer as a REST response. Records are copied as the database wrote them, not parsed.
 
-use super::operation::Action;
+use super::operation::{Action, missing_record};
 use super::parameters;
 use super::request::{RestRequest, tag_version};
 use crate::http::accept::ResponseMediaType;
@@ -32,6 +32,12 @@ struct Envelope<T> {
 struct Roots<T> {
     result: Option<T>,
     created: Option<T>,
+}
+
+#[derive(Deserialize)]
+struct Parent<'a> {
+    #[serde(borrow)]
+    related: Page<'a>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -72,11 +78,15 @@ impl Answer {
     ///
     /// # Errors
     /// 404 and 412 of a read.
-    pub fn of(request: &RestRequest, action: Action, body: &[u8]) -> Result<Answer, Refusal> {
+    pub fn of(request: &RestRequest, action: Action, type_name: &str, body: &[u8]) -> Result<Answer, Refusal> {
+        let missing = || missing_record(type_name, format!("There is no {type_name} with this id."));
         match action {
+            Action::ListRelated => {
+                let Parent { related } = roots(body).result.ok_or_else(missing)?;
+                Ok(page(request, &related))
+            }
             Action::List => Ok(page(request, &roots(body).result.expect("a connection is never null"))),
             Action::Get => {
-                let missing = || Refusal::of(Code::NotFound, format!("{} has no record with this id.", request.plural));
                 conditional(request, record(request, StatusCode::OK, roots(body).result.ok_or_else(missing)?))
             }
             _ => Ok(written(request, roots(body))),
@@ -118,7 +128,7 @@ fn page(request: &RestRequest, page: &Page<'_>) -> Answer {
     let link = |relation: &str, (size_name, cursor_name), cursor: &str| {
         let kept = parameters.iter().filter(|(name, _)| !["first", "after", "last", "before", "offset"].contains(name));
         let query = parameters::encode(kept.chain(size.map(|size| (size_name, size))).chain([(cursor_name, cursor)]));
-        let url = format!("{}?{query}", request.collection_path);
+        let url = format!("{}?{query}", request.path);
         (url.len() <= LINK_BYTES_MAX).then(|| format!("<{url}>; rel=\"{relation}\""))
     };
     let next = info.end_cursor.as_deref().filter(|_| info.has_next_page);

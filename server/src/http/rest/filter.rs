@@ -2,7 +2,7 @@
 //!
 //! The catalog decides only which JSON type a text becomes. The database checks the values.
 
-use super::parameters::{Parameters, RESERVED, invalid, steps};
+use super::parameters::{PARAMETERS_MAX, Parameters, RESERVED, invalid, steps};
 use super::shape::Shape;
 use crate::http::response::Refusal;
 use serde_json::{Map, Value, json};
@@ -23,6 +23,15 @@ pub struct Origin {
     pub parameter: String,
 }
 
+/// The value of a filter.
+#[derive(Clone, Copy)]
+enum Given<'a> {
+    /// Of a parameter of its own.
+    Text(&'a str),
+    /// Of a member of `filter`.
+    Json(&'a Value),
+}
+
 /// What an operator takes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Operand {
@@ -39,7 +48,7 @@ pub enum Operand {
 struct Resolver<'a> {
     catalog: &'a Catalog,
     parameter: &'a str,
-    text: &'a str,
+    given: Given<'a>,
     steps: std::vec::IntoIter<&'a str>,
     /// The members of `where` that lead to the value.
     path: Vec<&'a str>,
@@ -63,24 +72,48 @@ impl Operand {
     }
 }
 
+impl Given<'_> {
+    fn into_json(self, scalar: Scalar) -> Value {
+        match self {
+            Given::Text(text) => typed(scalar, text),
+            Given::Json(value) => value.clone(),
+        }
+    }
+}
+
 impl Filter {
-    /// The conjunction of all filters and `where`; `None` if there is neither.
+    /// The conjunction of all filters, `filter` and `where`; `None` if there is none.
     ///
     /// # Errors
     /// 400 for a parameter that names no field of the caller's, or no operator of that field.
     pub fn of(catalog: &Catalog, collection: &Collection, parameters: &Parameters) -> Result<Option<Filter>, Refusal> {
         let mut filter = Filter::default();
-        for (parameter, text) in parameters.filters() {
-            let steps = steps(parameter, parameter)?.into_iter();
-            let mut resolver = Resolver { catalog, parameter, text, steps, path: Vec::new() };
+        let mut add = |name, given, parameter: &str| {
+            let steps = steps(name, name)?.into_iter();
+            let mut resolver = Resolver { catalog, parameter: name, given, steps, path: Vec::new() };
             let leaf = resolver.object(Shape::Record(collection))?;
-            filter.insert(parameter, &resolver.path, leaf)?;
+            filter.insert(parameter, &resolver.path, leaf)
+        };
+        let members = object(parameters, "filter")?.unwrap_or_default();
+        if members.len() > PARAMETERS_MAX {
+            return Err(invalid("filter", &format!("has more than {PARAMETERS_MAX} members.")));
         }
-        let Some(text) = parameters.get("where") else {
+        for (name, text) in parameters.filters() {
+            add(name, Given::Text(text), name)?;
+        }
+        for (name, value) in &members {
+            // A query would drop the condition.
+            if value.is_null() {
+                return Err(invalid("filter", &format!("has null for {name}. Test for null with isNull.")));
+            }
+            add(name, Given::Json(value), "filter").map_err(|mut refusal| {
+                refusal.extra.insert("parameter", "filter".into());
+                refusal
+            })?;
+        }
+        let Some(conditions) = object(parameters, "where")? else {
             return Ok(Some(filter).filter(|filter| !filter.conditions.is_empty()));
         };
-        let conditions: Map<String, Value> =
-            serde_json::from_str(text).map_err(|error| invalid("where", &format!("is no JSON object: {error}.")))?;
         if filter.conditions.is_empty() {
             let origins = vec![Origin { path: Vec::new(), parameter: "where".to_owned() }];
             return Ok(Some(Filter { conditions, origins }));
@@ -193,10 +226,10 @@ impl<'a> Resolver<'a> {
             return Err(invalid(self.parameter, &format!("must end with {operator}.")));
         }
         self.path.push(operator);
-        Ok(Leaf::Operand(match Operand::of(operator) {
-            Operand::Values if self.text.is_empty() => json!([]),
-            Operand::Values => self.text.split(',').map(|text| typed(scalar, text)).collect(),
-            _ => typed(scalar, self.text),
+        Ok(Leaf::Operand(match (Operand::of(operator), self.given) {
+            (Operand::Values, Given::Text("")) => json!([]),
+            (Operand::Values, Given::Text(text)) => text.split(',').map(|text| typed(scalar, text)).collect(),
+            (_, given) => given.into_json(scalar),
         }))
     }
 
@@ -204,23 +237,31 @@ impl<'a> Resolver<'a> {
     fn json(&mut self, field: &Field) -> Result<Leaf, Refusal> {
         let mut path: Vec<&str> = self.steps.by_ref().collect();
         let is_operator = |of: Vec<String>, step: &str| step != "path" && of.iter().any(|known| known == step);
-        let operator = path.pop_if(|last| is_operator(operators(Scalar::Json), last)).unwrap_or("eq");
+        let operator = path.pop_if(|last| is_operator(operators(Scalar::Json), last));
         // Taken for a member, such an operator would silently match nothing.
-        if let Some(last) = path.last().filter(|last| operator == "eq" && is_operator(operators(Scalar::String), last))
+        if let Some(last) =
+            path.last().filter(|last| operator.is_none() && is_operator(operators(Scalar::String), last))
         {
-            return Err(invalid(self.parameter, &format!("uses {last}, which is no operator of JSON. Use where.")));
+            let predicate = format!("uses {last}, which is no operator of JSON. For a member of that name, add .eq.");
+            return Err(invalid(self.parameter, &predicate));
         }
+        let operator = operator.unwrap_or("eq");
         let scalar = match operator {
             "hasKey" => Scalar::String,
             "isNull" => Scalar::Boolean,
             _ => Scalar::Json,
         };
-        let mut condition = json!({ operator: typed(scalar, self.text) });
+        let mut condition = json!({ operator: self.given.into_json(scalar) });
         if !path.is_empty() {
             condition["path"] = json!(path);
         }
         Ok(Leaf::Conjunct(json!({ &field.name: condition })))
     }
+}
+
+fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, Refusal> {
+    let parsed = parameters.get(name).map(serde_json::from_str).transpose();
+    parsed.map_err(|error| invalid(name, &format!("is no JSON object: {error}.")))
 }
 
 /// The scalar whose operators a plain field has.

@@ -7,18 +7,19 @@ use super::input::{self, Converter, Write};
 use super::parameters::invalid;
 use super::request::{Precondition, RestRequest, parse, parse_object, wrong_method};
 use super::selection::{self, PAGE_INFO};
-use super::shape::Offers;
+use super::shape::{Offers, listed_relations};
 use crate::http::response::Refusal;
 use poem::http::Method;
 use serde_json::{Map, Value, json};
-use vivarium_schema::catalog::{Collection, Scalar};
+use vivarium_schema::catalog::{Collection, Field, Scalar};
 use vivarium_schema::{Catalog, Code, GlobalId, did_you_mean};
 
 /// Selected in front of a single record, for its `ETag`, and taken out of the answer again.
 const VERSION_SELECTION: &str = "_version: _meta { version }";
 
-const LIST_PARAMETERS: [&str; 11] = [
+pub const LIST_PARAMETERS: [&str; 12] = [
     "where",
+    "filter",
     "orderBy",
     "first",
     "after",
@@ -35,6 +36,7 @@ const LIST_PARAMETERS: [&str; 11] = [
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     List,
+    ListRelated,
     Get,
     Create,
     Update,
@@ -58,7 +60,7 @@ pub struct Operation {
 /// A request with the collection that it is about.
 pub struct Target<'a> {
     catalog: &'a Catalog,
-    collection: &'a Collection,
+    pub collection: &'a Collection,
     request: &'a RestRequest,
     pub offers: Offers,
 }
@@ -99,6 +101,14 @@ impl<'a> Target<'a> {
     /// 405 if the collection does not offer it to the caller.
     pub fn action(&self) -> Result<Action, Refusal> {
         let (offers, request) = (self.offers, self.request);
+        if request.relation.is_some() {
+            self.relation()?;
+            return if request.method == Method::GET {
+                Ok(Action::ListRelated)
+            } else {
+                Err(wrong_method("GET, HEAD"))
+            };
+        }
         let only_creates = request.method == Method::PUT && request.precondition()? == Precondition::Absent;
         let (put, puts) = if only_creates { (Action::Insert, offers.create) } else { (Action::Replace, offers.update) };
         let methods = match request.id {
@@ -128,14 +138,15 @@ impl<'a> Target<'a> {
     /// 400; 404 for what is no id of the collection.
     pub fn translate(&self, action: Action) -> Result<Operation, Refusal> {
         self.request.parameters.allow_only(match action {
-            Action::List => &LIST_PARAMETERS,
+            Action::List | Action::ListRelated => &LIST_PARAMETERS,
             Action::Get => &["fields", "consistency", "maxStaleness"],
             Action::Create | Action::Update | Action::Replace | Action::Insert if self.offers.reads() => &["fields"],
-            Action::UpdateMany | Action::DeleteMany => &["where", "maxAffected"],
+            Action::UpdateMany | Action::DeleteMany => &["where", "filter", "maxAffected"],
             _ => &[],
         })?;
         match action {
             Action::List => self.list(),
+            Action::ListRelated => self.list_related(),
             Action::Get => self.get(),
             Action::Create => self.create(),
             Action::Insert => self.insert(),
@@ -145,7 +156,34 @@ impl<'a> Target<'a> {
     }
 
     fn list(&self) -> Result<Operation, Refusal> {
-        let (collection, parameters, mut builder) = (self.collection, &self.request.parameters, self.reader()?);
+        let mut builder = self.reader()?;
+        let selection = self.page(self.collection, &mut builder)?;
+        Ok(builder.finish("query", "result", &self.collection.plural, &selection))
+    }
+
+    fn list_related(&self) -> Result<Operation, Refusal> {
+        let ((field, target), mut builder) = (self.relation()?, self.reader()?);
+        let page = self.page(target, &mut builder)?;
+        let arguments = parenthesized(std::mem::take(&mut builder.arguments));
+        self.by(&mut builder)?;
+        let selection = format!("related: {}{arguments} {{ {page} }}", field.name);
+        Ok(builder.finish("query", "result", &self.collection.singular, &selection))
+    }
+
+    fn relation(&self) -> Result<(&'a Field, &'a Collection), Refusal> {
+        let name = self.request.relation.as_deref().unwrap_or_default();
+        listed_relations(self.catalog, self.collection).find(|(field, _)| field.name == name).ok_or_else(|| {
+            let message = format!(
+                "{} has no relation to many named {name}. Choose other fields with ?fields=.",
+                self.collection.name
+            );
+            Refusal::of(Code::NotFound, message)
+        })
+    }
+
+    /// Adds the arguments of a connection, and returns its selection.
+    fn page(&self, collection: &Collection, builder: &mut Builder) -> Result<String, Refusal> {
+        let parameters = &self.request.parameters;
         if let Some(filter) = Filter::of(self.catalog, collection, parameters)? {
             builder.filter(collection, filter);
         }
@@ -165,8 +203,8 @@ impl<'a> Target<'a> {
             Some("true") => " totalCount",
             Some(_) => return Err(invalid("totalCount", "is true or false.")),
         };
-        let selection = format!("nodes {{ {} }} {PAGE_INFO}{count}", self.selection()?);
-        Ok(builder.finish("query", "result", &collection.plural, &selection))
+        let record = selection::of(self.catalog, collection, parameters.get("fields"))?;
+        Ok(format!("nodes {{ {record} }} {PAGE_INFO}{count}"))
     }
 
     fn get(&self) -> Result<Operation, Refusal> {
@@ -276,7 +314,7 @@ impl<'a> Target<'a> {
         self.request.id.as_deref().filter(is_own).ok_or_else(|| {
             let name = &self.collection.name;
             let message = format!("This is not an id of {name}. The server makes ids; use a filter for other keys.");
-            Refusal::of(Code::NotFound, message)
+            missing_record(name, message)
         })
     }
 
@@ -326,8 +364,7 @@ impl Builder {
     }
 
     fn finish(self, kind: &str, alias: &str, field: &str, selection: &str) -> Operation {
-        let [declarations, arguments] = [self.declarations, self.arguments]
-            .map(|parts| if parts.is_empty() { String::new() } else { format!("({})", parts.join(", ")) });
+        let [declarations, arguments] = [self.declarations, self.arguments].map(parenthesized);
         let directive = self.directive;
         Operation {
             // The name marks it in the statistics of operations.
@@ -336,4 +373,15 @@ impl Builder {
             origins: self.origins,
         }
     }
+}
+
+/// 404 for a record. `type` tells it from that of a collection or a database.
+pub fn missing_record(type_name: &str, message: String) -> Refusal {
+    let mut refusal = Refusal::of(Code::NotFound, message);
+    refusal.extra.insert("type", type_name.into());
+    refusal
+}
+
+fn parenthesized(parts: Vec<String>) -> String {
+    if parts.is_empty() { String::new() } else { format!("({})", parts.join(", ")) }
 }

@@ -8,13 +8,14 @@ use vivarium_schema::{Code, did_you_mean};
 
 /// Twice what common proxies pass on.
 const BYTES_MAX: usize = 16 << 10;
-const PARAMETERS_MAX: usize = 100;
+pub const PARAMETERS_MAX: usize = 100;
 /// The steps of a dotted path. It bounds the recursion over paths.
 const STEPS_MAX: usize = 10;
 
 /// The names that are never those of a filter.
-pub const RESERVED: [&str; 12] = [
+pub const RESERVED: [&str; 13] = [
     "where",
+    "filter",
     "orderBy",
     "first",
     "after",

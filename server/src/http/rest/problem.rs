@@ -111,7 +111,11 @@ impl Error {
             "where" => {
                 let related = |origin: &&Origin| below.starts_with(&origin.path) || origin.path.starts_with(below);
                 let Some(Origin { path, parameter }) = origins.iter().find(related) else { return };
-                let inside = if parameter == "where" { below.get(path.len()..).unwrap_or_default() } else { &[] };
+                let inside = match parameter.as_str() {
+                    "where" => below.get(path.len()..).unwrap_or_default(),
+                    "filter" => below,
+                    _ => &[],
+                };
                 let name = dotted(&[&[json!(parameter)], inside].concat());
                 ("parameter", parameter.clone(), format!("The parameter {name}"))
             }

@@ -28,6 +28,7 @@ struct Exchange<'a> {
 /// What the database made of an operation.
 struct Outcome {
     action: Action,
+    type_name: String,
     answer: vivarium_schema::Response,
     problem: Option<Problem>,
     origins: Vec<Origin>,
@@ -110,7 +111,13 @@ impl Exchange<'_> {
             ..vivarium_schema::Request::default()
         };
         let answer = Box::pin(execution::execute(self.context, self.caller, translated)).await.map_err(Stop::Busy)?;
-        Ok(Outcome { action, problem: Problem::of(&answer), answer, origins: operation.origins })
+        Ok(Outcome {
+            action,
+            type_name: target.collection.name.clone(),
+            problem: Problem::of(&answer),
+            answer,
+            origins: operation.origins,
+        })
     }
 
     fn respond(&self, outcome: Outcome) -> Result<Response, Refusal> {
@@ -119,14 +126,14 @@ impl Exchange<'_> {
             let message = "There is a record with this id already.";
             return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
         }
-        let Outcome { action, answer, problem, origins } = outcome;
+        let Outcome { action, type_name, answer, problem, origins } = outcome;
         let reservation = self.context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
         let mut response = match problem {
             Some(mut problem) => {
                 problem.locate(&request.body, &origins);
                 problem.into_response(request_id)
             }
-            None => Answer::of(request, action, &answer.body)?.into_response(request_id),
+            None => Answer::of(request, action, &type_name, &answer.body)?.into_response(request_id),
         };
         if let Some(reservation) = reservation {
             response.extensions_mut().insert(reservation);

@@ -21,10 +21,13 @@ static PREFER: HeaderName = HeaderName::from_static("prefer");
 pub struct RestRequest {
     /// `GET` stands for `HEAD` too.
     pub method: Method,
-    /// The path up to the collection, as it was sent.
+    pub path: String,
+    /// The path up to the collection.
     pub collection_path: String,
     pub plural: String,
     pub id: Option<String>,
+    /// The field that follows the id.
+    pub relation: Option<String>,
     pub parameters: Parameters,
     pub body: Bytes,
     /// The entity tags of `If-Match`, or `*`.
@@ -54,16 +57,19 @@ impl RestRequest {
     /// 404 for a path of another form; 400, 408, 413, 414 and 415.
     pub async fn read(context: &RequestContext<'_>, request: &mut Request) -> Result<RestRequest, Refusal> {
         let (base, below) = context.route.split(request.uri().path());
-        let (plural, id) = below.split_once('/').map_or((below, None), |(plural, id)| (plural, Some(id)));
+        let mut segments = below.split('/');
+        let (plural, id, relation) = (segments.next().unwrap_or_default(), segments.next(), segments.next());
         // `/rest/orders/` with an id that went missing must not become a request for all orders.
-        if plural.is_empty() || id.is_some_and(|id| id.is_empty() || id.contains('/')) {
-            let message = "Paths are /rest/COLLECTION and /rest/COLLECTION/ID. /openapi.json lists them.";
+        if below.split('/').any(str::is_empty) || segments.next().is_some() {
+            let message = "There is no such path below /rest. /openapi.json lists them.";
             return Err(Refusal::of(Code::NotFound, message));
         }
         let headers = request.headers();
         let mut read = RestRequest {
             method: if is_get(request) { Method::GET } else { request.method().clone() },
+            path: request.uri().path().to_owned(),
             collection_path: format!("{base}/{plural}"),
+            relation: relation.map(str::to_owned),
             plural: plural.to_owned(),
             id: id.map(|id| percent_decode(id).unwrap_or_else(|| id.to_owned())),
             parameters: Parameters::parse(request.uri().query().unwrap_or_default())?,

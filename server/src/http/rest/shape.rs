@@ -57,6 +57,19 @@ impl Offers {
     }
 }
 
+/// The relations that have a path below a record, each with the collection that it leads to.
+pub fn listed_relations<'a>(
+    catalog: &'a Catalog,
+    collection: &'a Collection,
+) -> impl Iterator<Item = (&'a Field, &'a Collection)> {
+    let is_listed = |field: &&Field| collection.operations.get && field.is_to_many() && !field.hidden;
+    collection
+        .fields
+        .iter()
+        .filter(is_listed)
+        .filter_map(|field| Some((field, catalog.collection(field.relation()?.0)?)))
+}
+
 /// Whether a record has the field when `fields` does not choose.
 pub fn is_usual(field: &Field) -> bool {
     !field.hidden && (field.relation().is_none() || matches!(field.kind, FieldKind::ToOne { .. }))

@@ -17,6 +17,7 @@ pub fn shared() -> Map<String, Value> {
         ("path", "id", text(), "The record's id."),
         ("query", "fields", text(), "Paths of fields, separated by commas: `*,a,b.c,_meta`."),
         ("query", "where", text(), "GraphQL's `where`, as JSON."),
+        ("query", "filter", text(), "Filters as a JSON object, with typed values."),
         ("query", "orderBy", text(), "Paths of fields, separated by commas. `-` in front sorts descending."),
         ("query", "first", count(), "The size of the page."),
         ("query", "after", text(), "Begins behind this cursor."),

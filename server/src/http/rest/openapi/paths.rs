@@ -2,8 +2,9 @@
 
 use super::parameters::{filters, named};
 use super::schemas::{Component, Schemas, list, reference};
+use crate::http::rest::operation::LIST_PARAMETERS;
 use crate::http::rest::problem::MEDIA_TYPE;
-use crate::http::rest::shape::Offers;
+use crate::http::rest::shape::{Offers, listed_relations};
 use serde_json::{Map, Value, json};
 use vivarium_schema::catalog::{Collection, capitalize};
 
@@ -18,7 +19,13 @@ struct Writer<'s, 'a> {
 pub fn of<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> impl Iterator<Item = (String, Value)> {
     let mut writer = Writer { schemas, collection, offers: Offers::of(collection) };
     let path = format!("/rest/{}", collection.plural);
-    let items = [(path.clone(), writer.of_collection()), (path + "/{id}", writer.of_record())];
+    let mut items = vec![(path.clone(), writer.of_collection()), (format!("{path}/{{id}}"), writer.of_record())];
+    for (field, target) in listed_relations(writer.schemas.catalog, collection) {
+        // The `-` keeps it apart from the list of a collection called OrderItem.
+        let id = format!("list{}-of-{}", capitalize(&field.name), collection.name);
+        let item = Map::from_iter([("get".to_owned(), writer.list(&id, target, named(&["id"])))]);
+        items.push((format!("{path}/{{id}}/{}", field.name), item));
+    }
     items.into_iter().filter(|(_, item)| !item.is_empty()).map(|(path, item)| (path, item.into()))
 }
 
@@ -27,20 +34,17 @@ pub fn problem() -> Value {
     json!({ "description": "An error.", "content": { MEDIA_TYPE: { "schema": reference("Problem-Details") } } })
 }
 
-impl Writer<'_, '_> {
+impl<'a> Writer<'_, 'a> {
     fn of_collection(&mut self) -> Map<String, Value> {
         let (collection, offers, mut item) = (self.collection, self.offers, Map::new());
         let is_filtered = offers.list || offers.update || offers.delete;
         let filters = if is_filtered { filters(self.schemas, collection) } else { Vec::new() };
         let filtered = |names: &[&str]| [named(names), filters.clone()].concat();
-        let bulk = ["where", "maxAffected", "Idempotency-Key"];
+        let bulk = ["where", "filter", "maxAffected", "Idempotency-Key"];
         let count = || json!({ "200": answer("How many records were written.", reference("Affected-Count"), &[]) });
         if offers.list {
-            let paging = ["where", "orderBy", "first", "after", "last", "before", "offset", "totalCount", "fields"];
-            let parameters = filtered(&[&paging[..], &["consistency", "maxStaleness", "Prefer-Version"]].concat());
-            let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(collection)), &["Link"]) });
             let id = format!("list{}", capitalize(&collection.plural));
-            item.insert("get".into(), self.operation(&id, "Lists records, page by page", parameters, page));
+            item.insert("get".into(), self.list(&id, collection, filters.clone()));
         }
         if offers.create {
             item.insert("post".into(), self.create());
@@ -56,6 +60,12 @@ impl Writer<'_, '_> {
             item.insert("delete".into(), delete);
         }
         item
+    }
+
+    fn list(&mut self, id: &str, listed: &'a Collection, parameters: Vec<Value>) -> Value {
+        let parameters = [named(&LIST_PARAMETERS), named(&["Prefer-Version"]), parameters].concat();
+        let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(listed)), &["Link"]) });
+        self.operation(id, "Lists records, page by page", parameters, page)
     }
 
     fn create(&mut self) -> Value {
