@@ -2,7 +2,7 @@
 
 use crate::app::App;
 use crate::client::*;
-use crate::harness::TestDir;
+use crate::harness::{Server, TestDir};
 use serde_json::json;
 
 const NOTICES: &str =
@@ -45,18 +45,18 @@ fn a_page_of_another_origin_needs_a_preflight_to_write() {
 }
 
 #[test]
-fn before_the_first_key_only_local_callers_are_admins() {
+fn before_the_first_key_rules_hold_for_pages_but_not_for_local_programs() {
     let dir = TestDir::new();
-    let server = dir.serve();
+    let server = Server::start(&["--data", &dir.text("data"), "--schema", &dir.write("schema.graphql", NOTICES)]);
     let local = Client::anonymous(&server);
-    local.create("/rest/tags", json!({ "slug": "a" }));
     local.create("/collections", json!({ "name": "Thing" }));
+    local.create("/rest/things", json!({}));
     let page = local.with("origin", "https://other.example");
     for path in ["/collections", "/db"] {
         problem(&page.get(path), 401, "UNAUTHENTICATED");
     }
-    let graphql = page.get("/graphql?query={tags{totalCount}}").json();
-    assert_eq!(page.get("/rest/tags").status == 200, graphql.get("errors").is_none(), "{graphql}");
+    problem(&page.get("/rest/things"), 404, "NOT_FOUND");
+    page.read("/rest/notices");
 }
 
 #[test]
