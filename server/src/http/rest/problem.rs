@@ -82,11 +82,7 @@ impl Problem {
     }
 
     fn parse(status: StatusCode, body: &[u8]) -> Problem {
-        // An error may quote an input that is nested deeper than the parser goes.
-        let errors = serde_json::from_slice(body).map_or_else(
-            |_| Problem::parse(status, &Refusal::bad_request("The input is nested too deeply.").body("")).errors,
-            |Errors { errors }| errors,
-        );
+        let Errors { errors } = serde_json::from_slice(body).expect("the server wrote these errors");
         Problem { status, errors }
     }
 }

@@ -13,12 +13,14 @@ use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
 pub fn shared() -> Map<String, Value> {
     let (text, count) = (|| scalar(Scalar::String), || json!({ "type": "integer", "minimum": 0 }));
     let one_of = |values: &[&str]| json!({ "type": "string", "enum": values });
+    let like = |pattern: &str| json!({ "type": "string", "pattern": pattern });
+    let paths = || like("^[^.,]+([.,][^.,]+)*$");
     let parameters = [
-        ("path", "id", text(), "The record's id."),
-        ("query", "fields", text(), "Paths of fields, separated by commas: `*,a,b.c,_meta`."),
+        ("path", "id", like("^[A-Za-z0-9_-]+$"), "The record's id."),
+        ("query", "fields", paths(), "Paths of fields, separated by commas: `*,a,b.c,_meta`."),
         ("query", "where", text(), "GraphQL's `where`, as JSON."),
         ("query", "filter", text(), "Filters as a JSON object, with typed values."),
-        ("query", "orderBy", text(), "Paths of fields, separated by commas. `-` in front sorts descending."),
+        ("query", "orderBy", paths(), "Paths of fields, separated by commas. `-` in front sorts descending."),
         ("query", "first", count(), "The size of the page."),
         ("query", "after", text(), "Begins behind this cursor."),
         ("query", "last", count(), "The size of a page at the end, instead of `first`."),
@@ -28,11 +30,11 @@ pub fn shared() -> Map<String, Value> {
         ("query", "consistency", one_of(&["strong", "stale", "snapshot"]), "How fresh the read is."),
         ("query", "maxStaleness", scalar(Scalar::Duration), "The greatest age of a stale read: `PT5S`."),
         ("query", "maxAffected", count(), "Nothing is written if more records match."),
-        ("header", "If-Match", text(), "Only at the version of this `ETag`."),
+        ("header", "If-Match", like(r#"^(\*|(W/)?"[0-9]+(-[0-9a-f]+)?")$"#), "Only at the version of this `ETag`."),
         ("header", "If-None-Match", text(), "With GET, an `ETag` that the client has. With PUT, `*` only creates."),
-        ("header", "Idempotency-Key", text(), "A repetition under the same key gets the first answer."),
+        ("header", "Idempotency-Key", like("^[ -~]{1,255}$"), "A repetition under the same key gets the first answer."),
         ("header", "Prefer", text(), "`return=minimal` answers without a body."),
-        ("header", "Prefer-Version", text(), "A stale read waits for this `Vivarium-Version`."),
+        ("header", "Prefer-Version", like("^[0-9]+$"), "A stale read waits for this `Vivarium-Version`."),
     ];
     let define = |(place, name, schema, description): (&str, &str, Value, &str)| {
         let required = place == "path";
