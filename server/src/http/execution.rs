@@ -101,13 +101,14 @@ pub async fn execute(context: &RequestContext<'_>, caller: &Caller, mut request:
     let (database, admission) = (service.database(caller)?, service.admission());
     let allowance = Allowance::of(service, caller, database);
     let (_within_quota, slot) = allowance.admit(service, caller).await?;
-    (request.timeout, request.cost_max) = (Some(allowance.timeout), allowance.cost_max);
+    let timeout = request.timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
+    (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
     request_id.clone_into(&mut request.request_id);
 
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
     let answer = if request.read_only || !may_mutate(&request.query) {
-        let deadline = began + allowance.timeout;
+        let deadline = began + timeout;
         let start = || {
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
             database.execute(Request { timeout, ..request.clone() }, session)

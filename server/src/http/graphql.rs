@@ -1,4 +1,4 @@
-//! `/graphql`, the data plane: one operation a request.
+//! `/graphql`, the data plane.
 //!
 //! Invariant: every response carries its request id and the version that it read or committed.
 
@@ -8,8 +8,9 @@ use super::context::RequestContext;
 use super::operation::Operation;
 use super::response::{self, Refusal, TIMING, VERSION};
 use super::service::HttpService;
-use super::{execution, stream};
+use super::{batch, execution, stream};
 use crate::auth::Caller;
+use bytes::Bytes;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use vivarium_schema::{Code, Explain};
@@ -35,7 +36,15 @@ pub async fn handle(
     if media == Some(ResponseMediaType::Html) && is_get(&request) && request.uri().query().is_none() {
         return Ok(super::playground::home(context.service.nonce()));
     }
-    let operation = decode(context.service, &mut request).await?;
+    let operation = match (read_body(context.service, &mut request).await?, media) {
+        (Some(body), Some(media)) if batch::is_batch(&body) => {
+            let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
+            return Box::pin(batch::handle(context, caller, &request, (&body, media))).await;
+        }
+        (Some(body), _) => Operation::from_body(&body)?,
+        (None, _) => Operation::from_request(&request)?,
+    };
+    let operation = prepare(context, caller, &request, operation)?;
     let Some(media) = media.filter(|_| !operation.is_subscription()) else {
         return Box::pin(stream::handle(context, caller, &request, operation)).await;
     };
@@ -68,24 +77,34 @@ fn not_acceptable() -> Refusal {
     )
 }
 
-/// Decodes a database request, except for its id.
-async fn decode(service: &HttpService, request: &mut Request) -> Result<vivarium_schema::Request, Refusal> {
-    let operation = match *request.method() {
+/// The body of a POST; `None` for a GET.
+async fn read_body(service: &HttpService, request: &mut Request) -> Result<Option<Bytes>, Refusal> {
+    match *request.method() {
         Method::POST => {
             require_json(request.headers())?;
             let limits = &service.options().http;
-            let body = body::read(request, limits.body_bytes_max, limits.arrival_max())
-                .await
-                .map_err(|error| body_refusal(error, limits.body_bytes_max))?;
-            Operation::from_body(&body)?
+            let body = body::read(request, limits.body_bytes_max, limits.arrival_max()).await;
+            body.map(Some).map_err(|error| body_refusal(error, limits.body_bytes_max))
         }
-        Method::GET | Method::HEAD => Operation::from_request(request)?,
+        Method::GET | Method::HEAD => Ok(None),
         _ => {
             let message = "Send operations with POST, or queries with GET.";
             let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
-            return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("GET, HEAD, POST")));
+            Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("GET, HEAD, POST")))
         }
-    };
+    }
+}
+
+/// The database request of an operation, except for its id.
+pub(super) fn prepare(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    request: &Request,
+    mut operation: Operation,
+) -> Result<vivarium_schema::Request, Refusal> {
+    if let Some(hash) = operation.hash.take() {
+        operation.query = context.service.persisted_queries().resolve(caller, &hash, operation.query)?;
+    }
     Ok(vivarium_schema::Request {
         read_only: is_get(request),
         at_least: prefer_version(request.headers())?,

@@ -10,7 +10,7 @@ use vivarium_schema::{Code, surrogate};
 /// The members of a GraphQL-over-HTTP request, each of the right JSON type.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// The document.
+    /// The document; empty if only its hash was sent.
     pub query: String,
     /// Which of its operations.
     pub operation_name: Option<String>,
@@ -18,6 +18,8 @@ pub struct Operation {
     pub variables: Option<String>,
     /// `extensions.version: true`: the client cannot see headers.
     pub want_version: bool,
+    /// `extensions.persistedQuery.sha256Hash`.
+    pub hash: Option<String>,
 }
 
 /// The raw members of the body, untyped so that an error can name the wrong one.
@@ -46,10 +48,16 @@ struct Parameters {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Extensions<'a> {
-    #[serde(borrow)]
-    persisted_query: Option<&'a RawValue>,
+struct Extensions {
+    persisted_query: Option<PersistedQuery>,
     version: Option<bool>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PersistedQuery {
+    version: Option<u32>,
+    sha256_hash: Option<String>,
 }
 
 impl Operation {
@@ -62,7 +70,7 @@ impl Operation {
             None => return Err(wrong("The body is empty. Send {\"query\": \"...\"} as JSON.")),
             Some(b'[') => {
                 return Err(wrong(
-                    "Batches are not served. Send one operation a request; one operation may have several root fields.",
+                    "Batches are served only over HTTP, as one list of objects, and answered only as JSON.",
                 ));
             }
             Some(b'{') => {}
@@ -71,10 +79,11 @@ impl Operation {
         let members: Members<'_> = serde_json::from_slice(body)
             .map_err(|error| wrong(format!("The body is not the JSON of a GraphQL request: {error}.")))?;
         let extensions = members.extensions.map(|raw| object("extensions", raw.get())).transpose()?;
-        let want_version = read_extensions(extensions)?;
-        let Some(query) = members.query else { return Err(missing_query()) };
+        let (want_version, hash) = read_extensions(extensions)?;
+        let query = members.query.map(|query| string("query", query)).transpose()?;
         Ok(Operation {
-            query: string("query", query)?,
+            query: query.or(hash.as_ref().map(|_| String::new())).ok_or_else(missing_query)?,
+            hash,
             operation_name: name(members.operation_name.map(|raw| string("operationName", raw)).transpose()?),
             variables: members.variables.map(|raw| object("variables", raw.get()).map(str::to_owned)).transpose()?,
             want_version,
@@ -89,19 +98,28 @@ impl Operation {
         let parameters: Parameters =
             request.params().map_err(|error| wrong(format!("The query string cannot be read: {error}.")))?;
         let extensions = json_parameter("extensions", parameters.extensions)?;
-        let want_version = read_extensions(extensions.as_deref())?;
-        let Some(query) = parameters.query.filter(|query| !query.is_empty()) else { return Err(missing_query()) };
+        let (want_version, hash) = read_extensions(extensions.as_deref())?;
+        let query = parameters.query.filter(|query| !query.is_empty());
         Ok(Operation {
-            query,
+            query: query.or(hash.as_ref().map(|_| String::new())).ok_or_else(missing_query)?,
+            hash,
             operation_name: name(parameters.operation_name),
             variables: json_parameter("variables", parameters.variables)?,
             want_version,
         })
     }
+
+    /// For a transport without persisted queries.
+    ///
+    /// # Errors
+    /// `PERSISTED_QUERY_NOT_SUPPORTED` if the operation has a hash.
+    pub fn without_hash(self) -> Result<Operation, Refusal> {
+        if self.hash.is_some() { Err(persisted_query_not_supported()) } else { Ok(self) }
+    }
 }
 
 impl From<Operation> for vivarium_schema::Request {
-    fn from(Operation { query, operation_name, variables, want_version }: Operation) -> Self {
+    fn from(Operation { query, operation_name, variables, want_version, .. }: Operation) -> Self {
         Self { query, operation_name, variables, want_version, ..Self::default() }
     }
 }
@@ -144,19 +162,22 @@ fn json_parameter(name: &str, text: Option<String>) -> Result<Option<String>, Re
     object(name, raw.get()).map(|object| Some(object.to_owned()))
 }
 
-fn read_extensions(extensions: Option<&str>) -> Result<bool, Refusal> {
-    let Some(text) = extensions.filter(|text| *text != "{}") else { return Ok(false) };
-    let extensions: Extensions<'_> =
+/// Whether the version is wanted, and the hash of a persisted query.
+fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), Refusal> {
+    let Some(text) = extensions.filter(|text| *text != "{}") else { return Ok((false, None)) };
+    let extensions: Extensions =
         serde_json::from_str(text).map_err(|error| wrong(format!("\"extensions\" cannot be read: {error}.")))?;
-    if extensions.persisted_query.is_some() {
-        // Apollo's clients look for exactly this message and then send the whole query.
-        return Err(Refusal::new(
-            StatusCode::BAD_REQUEST,
-            Code::PersistedQueryNotSupported,
-            "PersistedQueryNotSupported",
-        ));
-    }
-    Ok(extensions.version.unwrap_or(false))
+    let hash = match extensions.persisted_query {
+        None => None,
+        Some(PersistedQuery { version: Some(1), sha256_hash: Some(hash) }) => Some(hash),
+        Some(_) => return Err(persisted_query_not_supported()),
+    };
+    Ok((extensions.version.unwrap_or(false), hash))
+}
+
+/// Apollo's clients look for exactly this message, and then send whole queries.
+fn persisted_query_not_supported() -> Refusal {
+    Refusal::new(StatusCode::BAD_REQUEST, Code::PersistedQueryNotSupported, "PersistedQueryNotSupported")
 }
 
 #[cfg(test)]
@@ -186,7 +207,7 @@ mod tests {
                 .unwrap();
         assert_eq!(
             operation,
-            Operation { query: "{a}".into(), operation_name: None, variables: None, want_version: false }
+            Operation { query: "{a}".into(), operation_name: None, variables: None, want_version: false, hash: None }
         );
     }
 
@@ -227,10 +248,15 @@ mod tests {
     }
 
     #[test]
-    fn persisted_queries_are_refused_with_their_own_code() {
-        let refusal =
-            Operation::from_body(br#"{"extensions":{"persistedQuery":{"version":1,"sha256Hash":"00"}}}"#).unwrap_err();
-        assert_eq!(refusal.code, Code::PersistedQueryNotSupported);
+    fn a_hash_stands_for_the_query_where_it_is_supported() {
+        let read = |version: u32| {
+            let extensions = format!(r#"{{"persistedQuery":{{"version":{version},"sha256Hash":"00"}}}}"#);
+            Operation::from_body(format!(r#"{{"extensions":{extensions}}}"#).as_bytes())
+        };
+        assert_eq!(read(1).unwrap().hash.as_deref(), Some("00"));
+        for refused in [read(2), read(1).and_then(Operation::without_hash)] {
+            assert_eq!(refused.unwrap_err().code, Code::PersistedQueryNotSupported);
+        }
     }
 
     #[test]

@@ -4,6 +4,7 @@ use super::admission::Admission;
 use super::connection::TimeoutExemptions;
 use super::cors::Cors;
 use super::occupancy::Occupancy;
+use super::persisted::PersistedQueries;
 use super::request_id::RequestIds;
 use super::response::Refusal;
 use super::response_memory::ResponseMemory;
@@ -75,6 +76,7 @@ struct Inner {
     passwords: PasswordPool,
     limiter: RateLimiter,
     attempts: AttemptLog,
+    persisted_queries: PersistedQueries,
 }
 
 impl HttpService {
@@ -102,6 +104,7 @@ impl HttpService {
             passwords: PasswordPool::new(limits.hashes_max, limits.hashes_waiting_max),
             limiter: RateLimiter::default(),
             attempts: AttemptLog::default(),
+            persisted_queries: PersistedQueries::default(),
             options,
         };
         HttpService { inner: Arc::new(inner) }
@@ -162,6 +165,9 @@ impl HttpService {
     }
     pub(super) fn attempts(&self) -> &AttemptLog {
         &self.inner.attempts
+    }
+    pub(super) fn persisted_queries(&self) -> &PersistedQueries {
+        &self.inner.persisted_queries
     }
     pub(super) fn admin(&self) -> &AdminSchema {
         &self.inner.admin

@@ -88,7 +88,7 @@ impl ClientMessage {
         };
         Ok(match r#type.as_str() {
             "connection_init" => ClientMessage::Init(credentials(payload)?),
-            "subscribe" => match Operation::from_body(payload.as_bytes()) {
+            "subscribe" => match Operation::from_body(payload.as_bytes()).and_then(Operation::without_hash) {
                 Err(refusal) if refusal.code == Code::BadUserInput => return Err(invalid(refusal.message)),
                 operation => ClientMessage::Subscribe { id: id()?, operation },
             },
