@@ -7,6 +7,7 @@ mod aggregate;
 mod change;
 mod collection;
 mod definition;
+pub(crate) mod federation;
 mod filter;
 mod input;
 mod kv;

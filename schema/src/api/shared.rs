@@ -10,7 +10,7 @@ pub(super) fn is_closed(catalog: &Catalog) -> bool {
     catalog.is_restricted && catalog.collections.is_empty() && catalog.buckets.is_empty()
 }
 
-/// The executable directives.
+/// The executable directives, and `@oneOf`, which tools from before September 2025 do not know.
 pub(super) fn directives(catalog: &Catalog, roots: &[Definition]) -> Vec<Definition> {
     if is_closed(catalog) {
         return Vec::new();
@@ -31,6 +31,8 @@ pub(super) fn directives(catalog: &Catalog, roots: &[Definition]) -> Vec<Definit
                 .described("Makes a retried mutation return the first result."),
         );
     }
+    let one_of = Definition::new(Form::Directive("INPUT_OBJECT"), "oneOf", Vec::new());
+    directives.push(one_of.described("Indicates an Input Object is a OneOf Input Object."));
     directives
 }
 

@@ -1,5 +1,6 @@
 //! One generated API, compiled, and the documents that were prepared against it.
 
+use crate::api::federation;
 use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use crate::plan::document::PreparedDocument;
@@ -9,7 +10,7 @@ use apollo_compiler::schema::Implementers;
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{Name, Schema};
 use quick_cache::{Equivalent, Weighter};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Bytes of a document that count as one prepared plan.
 const DOCUMENT_BYTES: usize = 4 << 10;
@@ -22,6 +23,8 @@ pub(super) struct CompiledApi {
     pub(super) sdl: Arc<str>,
     pub(super) schema: Valid<Schema>,
     pub(super) implementers: HashMap<Name, Implementers>,
+    /// With the fields of federation; compiled when a gateway first asks.
+    subgraph: OnceLock<Valid<Schema>>,
     prepared: BoundedCache<DocumentKey, Arc<PreparedDocument>, PlanWeighter>,
 }
 
@@ -63,6 +66,7 @@ impl CompiledApi {
             sdl: sdl.into(),
             schema,
             implementers,
+            subgraph: OnceLock::new(),
             prepared: bounded_cache(limits.plans_max, PlanWeighter),
         }
     }
@@ -80,7 +84,12 @@ impl CompiledApi {
         if let Some(prepared) = self.prepared.get(&DocumentKeyRef { query, operation }) {
             return Ok((prepared, true));
         }
-        let prepared = Arc::new(PreparedDocument::new(&self.schema, limits, query, operation)?);
+        let schema = if federation::may_be_selected(query) {
+            self.subgraph.get_or_init(|| api::compile(&federation::executable_sdl(&self.catalog, &self.sdl)))
+        } else {
+            &self.schema
+        };
+        let prepared = Arc::new(PreparedDocument::new(schema, limits, query, operation)?);
         let key = DocumentKey { query: query.into(), operation: operation.map(Into::into) };
         self.prepared.insert(key, prepared.clone());
         Ok((prepared, false))

@@ -5,11 +5,13 @@ use super::freshness::Freshness;
 use super::request::{Explain, Request};
 use super::response::Extensions;
 use super::{Database, size};
+use crate::api::federation;
 use crate::plan::Plan;
 use crate::plan::bind::Binder;
 use crate::plan::bound::Bound;
 use crate::plan::document::PreparedDocument;
 use crate::plan::explain::Explainer;
+use crate::plan::tree::{Selected, ServiceField};
 use crate::plan::variables::Variables;
 use crate::query::Planner;
 use crate::query::read::analysis::Analysis;
@@ -100,10 +102,11 @@ impl PreparedOperation {
         Explainer { plan: &self.plan, bound: &self.bound, catalog: &self.caller.schema.catalog }
     }
 
-    /// What `__schema` and `__type` answer, by response key.
+    /// What `__schema`, `__type` and `_service` answer, by response key.
     pub(super) fn introspection(&self) -> Result<Vec<(String, Vec<u8>)>, Failure> {
+        let services = self.plan.services.iter().map(|(key, fields)| (key.clone(), self.service(fields)));
         if !self.plan.introspects {
-            return Ok(Vec::new());
+            return Ok(services.collect());
         }
         let failed = |message: String| Failure::new(Code::BadUserInput, message);
         let (schema, operation) = (&self.caller.api.schema, &self.prepared.operation);
@@ -113,7 +116,18 @@ impl PreparedOperation {
         let answer = introspection::partial_execute(schema, implementers, document, operation, &values)
             .map_err(|error| failed(error.message().to_string()))?;
         let text = |value| serde_json::to_vec(value).expect("introspection answers JSON");
-        Ok(answer.data.iter().flatten().map(|(key, value)| (key.as_str().to_owned(), text(value))).collect())
+        let answers = answer.data.iter().flatten().map(|(key, value)| (key.as_str().to_owned(), text(value)));
+        Ok(services.chain(answers).collect())
+    }
+
+    fn service(&self, fields: &[Selected<ServiceField>]) -> Vec<u8> {
+        let api = &self.caller.api;
+        let value = |field: &Selected<ServiceField>| match field.kind {
+            ServiceField::Typename => federation::SERVICE_TYPE.to_owned(),
+            ServiceField::Sdl => federation::subgraph_sdl(&api.catalog, &api.sdl),
+        };
+        let object: serde_json::Value = fields.iter().map(|field| (field.key.to_string(), value(field))).collect();
+        object.to_string().into_bytes()
     }
 }
 

@@ -321,6 +321,12 @@ impl Binder<'_> {
         let own = |id: GlobalId| self.catalog.collection(id.collection).map(|_| id);
         let id = |input: &Input| match input {
             Input::String(text) => GlobalId::parse(text).and_then(own),
+            // A representation of `_entities`.
+            Input::Object(_) => match (input.field("__typename"), input.field("id")) {
+                (Some(Input::String(name)), Some(Input::String(text))) => GlobalId::parse(text)
+                    .filter(|id| self.catalog.collection(id.collection).is_some_and(|each| each.name == *name)),
+                _ => None,
+            },
             _ => None,
         };
         let limit = IDS_MAX.min(self.limits.page_max);

@@ -4,9 +4,11 @@ use super::collect::CollectedField;
 use super::lines::Lines;
 use super::selection::json_string;
 use super::template::{Template, Templates};
+use super::tree::ServiceField;
 use super::tree::{Freshness, Plan, Root, Selected, Slot};
 use super::variables::Variables;
 use super::{Limits, mutation};
+use crate::api::federation::{ENTITIES, SERVICE, SERVICE_TYPE};
 use crate::catalog::{Catalog, Collection};
 use crate::{Code, Failure, Input};
 use apollo_compiler::executable::{Field, Operation, OperationType, SelectionSet};
@@ -33,6 +35,7 @@ pub(super) struct Builder<'d> {
     /// The current records were reached by a reference, so several parents may share one.
     pub(super) shared: bool,
     introspects: bool,
+    services: Vec<(String, Vec<Selected<ServiceField>>)>,
     pub(super) reads_past: bool,
     pub(super) past_slots: Vec<Range<usize>>,
 }
@@ -71,6 +74,7 @@ impl<'d> Builder<'d> {
             within: Vec::new(),
             shared: false,
             introspects: false,
+            services: Vec::new(),
             reads_past: false,
             past_slots: Vec::new(),
         }
@@ -103,7 +107,7 @@ impl<'d> Builder<'d> {
             level: self.untyped(level),
             age_max: directive("consistency", "maxStaleness").map(|value| self.untyped(value)),
         });
-        let Builder { slots, followed, introspects, reads_past, past_slots, .. } = self;
+        let Builder { slots, followed, introspects, services, reads_past, past_slots, .. } = self;
         let (mutation, subscription) = (operation.is_mutation(), operation.is_subscription());
         Ok(Plan {
             mutation,
@@ -114,6 +118,7 @@ impl<'d> Builder<'d> {
             consistency,
             idempotency,
             introspects,
+            services,
             reads_past,
             past_slots,
         })
@@ -127,14 +132,22 @@ impl<'d> Builder<'d> {
     fn query_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
         Ok(match field.name() {
             "__typename" => Root::Typename(json_string("Query")),
-            "__schema" | "__type" => {
+            "__schema" | "__type" | SERVICE => {
                 if self.conditions.operation.is_mutation() {
                     let message = "Introspection is answered in queries only: ask for it apart from the mutation.";
                     let mut failure = Failure::new(Code::GraphqlValidationFailed, message);
                     failure.locations = vec![super::selection::location(self.lines, field)];
                     return Err(failure);
                 }
-                self.introspects = true;
+                if field.name() == SERVICE {
+                    let kind = |_: &mut Self, field: &CollectedField<'d>| {
+                        Ok(if field.name() == "sdl" { ServiceField::Sdl } else { ServiceField::Typename })
+                    };
+                    let fields = self.members(SERVICE_TYPE, &field.selections(), kind)?;
+                    self.services.push((field.key.to_owned(), fields));
+                } else {
+                    self.introspects = true;
+                }
                 Root::Introspection
             }
             "node" => {
@@ -143,6 +156,11 @@ impl<'d> Builder<'d> {
             }
             "nodes" => {
                 let slot = self.slot(Slot::Ids(self.argument(field.field(), "ids").expect("ids is required")));
+                Root::Nodes { slot, variants: self.variants(slot, field)? }
+            }
+            ENTITIES => {
+                let representations = self.argument(field.field(), "representations").expect("it is required");
+                let slot = self.slot(Slot::Ids(representations));
                 Root::Nodes { slot, variants: self.variants(slot, field)? }
             }
             name => {

@@ -1,6 +1,7 @@
 //! Selection sets flattened: fragments spread, conditions decided, fields of one response key merged.
 
 use super::build::Builder;
+use crate::api::federation::ENTITY_TYPE;
 use crate::{Code, Failure};
 use apollo_compiler::Node;
 use apollo_compiler::ast::DirectiveList;
@@ -110,6 +111,7 @@ impl<'d> Builder<'d> {
 
     fn applies(&self, type_name: &str, condition: &str) -> bool {
         type_name == condition
+            || (condition == ENTITY_TYPE && self.catalog.collection_named(type_name).is_some())
             || match self.schema.types.get(condition) {
                 Some(ExtendedType::Interface(_)) => match self.schema.types.get(type_name) {
                     Some(ExtendedType::Object(object)) => {

@@ -25,10 +25,19 @@ pub(crate) struct Plan {
     pub(crate) idempotency: Option<Template>,
     /// `__schema` or `__type` is selected.
     pub(crate) introspects: bool,
+    /// The selections of `_service`, by response key. Their roots are answered like introspection.
+    pub(crate) services: Vec<(String, Vec<Selected<ServiceField>>)>,
     /// It has an `xHistory` or a `restoreXs` field.
     pub(crate) reads_past: bool,
     /// The slots within `xHistory` fields, to which the rules of the past apply.
     pub(crate) past_slots: Vec<Range<usize>>,
+}
+
+/// A field of federation's `_Service`.
+#[derive(Debug)]
+pub(crate) enum ServiceField {
+    Typename,
+    Sdl,
 }
 
 /// The arguments of `@consistency`.
