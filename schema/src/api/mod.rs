@@ -7,6 +7,7 @@ mod aggregate;
 mod change;
 mod collection;
 mod definition;
+pub(crate) mod federation;
 mod filter;
 mod input;
 mod kv;
@@ -19,6 +20,7 @@ use apollo_compiler::validation::Valid;
 use definition::{Definition, TypeNames};
 use std::collections::BTreeMap;
 
+pub use filter::{list_operators, operators};
 pub(crate) use input::literal;
 
 /// A name collision in the generated API.
