@@ -1,0 +1,104 @@
+// What a call can fail with, and the form of the server's errors.
+
+export type ErrorCode =
+  | 'AFFECTED_LIMIT_EXCEEDED'
+  | 'BAD_USER_INPUT'
+  | 'CHECK_VIOLATION'
+  | 'DEADLINE_EXCEEDED'
+  | 'FORBIDDEN'
+  | 'GRAPHQL_PARSE_FAILED'
+  | 'GRAPHQL_VALIDATION_FAILED'
+  | 'INTERNAL_SERVER_ERROR'
+  | 'INVALID_CURSOR'
+  | 'NOT_FOUND'
+  | 'OPERATION_NOT_ALLOWED'
+  | 'OPERATION_RESOLUTION_FAILURE'
+  | 'PAGE_TOO_LARGE'
+  | 'PERSISTED_QUERY_NOT_FOUND'
+  | 'PERSISTED_QUERY_NOT_SUPPORTED'
+  | 'PRECONDITION_FAILED'
+  | 'QUERY_TOO_COMPLEX'
+  | 'RATE_LIMITED'
+  | 'REFERENCE_VIOLATION'
+  | 'TRANSACTION_CONFLICT'
+  | 'UNAUTHENTICATED'
+  | 'UNAVAILABLE'
+  | 'UNIQUE_VIOLATION';
+
+/** One member of a response's `errors`. */
+export interface ResponseError {
+  message: string;
+  path?: (string | number)[];
+  locations?: { line: number; column: number }[];
+  extensions: {
+    code: ErrorCode;
+    retryable: boolean;
+    requestId: string;
+    /** The fields of a violated constraint. */
+    fields?: string[];
+    /** Where the wrong value is, from the argument down. */
+    inputPath?: (string | number)[];
+    retryAfterMs?: number;
+    [member: string]: unknown;
+  };
+}
+
+export type ResponseErrors = [ResponseError, ...ResponseError[]];
+
+/** The server answered with errors. Nothing of a mutation was written. */
+export class VivariumError extends Error {
+  override readonly name = 'VivariumError';
+  /** The code of the first error. */
+  readonly code: ErrorCode;
+
+  constructor(
+    readonly errors: ResponseErrors,
+    /** The rest of a query in which some fields failed. */
+    readonly data?: unknown,
+  ) {
+    super(errors.map(error => error.message).join('\n'));
+    this.code = errors[0].extensions.code;
+  }
+}
+
+/** No answer of Vivarium arrived. */
+export class NetworkError extends Error {
+  override readonly name = 'NetworkError';
+}
+
+/** A write may or may not have committed. Sending it again with `idempotencyKey` settles that, for at least a day. */
+export class OutcomeUnknownError extends Error {
+  override readonly name = 'OutcomeUnknownError';
+
+  constructor(
+    readonly idempotencyKey: string,
+    cause: unknown,
+  ) {
+    super(`The write may have committed. Send it again with the idempotency key ${idempotencyKey}.`, { cause });
+  }
+}
+
+/** A GraphQL response. */
+export interface Result {
+  data?: unknown;
+  errors?: ResponseErrors;
+  extensions?: { version?: string };
+}
+
+/** Returns `undefined` for any text that is not a response of Vivarium, such as the error page of a proxy. */
+export function parseResult(text: string): Result | undefined {
+  try {
+    const result: Result = JSON.parse(text);
+    const isValid = result.errors ? typeof result.errors[0].extensions.code === 'string' : 'data' in result;
+    return isValid ? result : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The error for a response that has no usable data. */
+export function errorOf(response: Response, text: string): VivariumError | NetworkError {
+  const result = parseResult(text);
+  if (result?.errors) return new VivariumError(result.errors, result.data);
+  return new NetworkError(`${response.url} answered with status ${response.status}: ${text.slice(0, 200)}`);
+}

@@ -1,0 +1,122 @@
+// What the requests of one client share: the nodes, the credential, the retry limits and the newest version seen.
+
+export interface Options {
+  /** The server, as in `https://db.example.com`, or several nodes of one cluster. In a page it may be relative. */
+  url: string | readonly string[];
+  /** The database, unless it is `main` or `url` ends in `/db/NAME`. */
+  database?: string | undefined;
+  /** An API key, a session or a JWT. A function is called before every attempt. */
+  token?: string | (() => Token | Promise<Token>) | undefined;
+  /** How often a request is sent again. Default: 8. */
+  retries?: number | undefined;
+  /** No retry begins later than this after the first attempt. Default: 60,000. */
+  retryWindowMs?: number | undefined;
+  /** How long an attempt waits for its answer, and a subscription for a sign of life. Default: 35,000. */
+  timeoutMs?: number | undefined;
+  /** Whether requests carry the newest version seen as `Prefer-Version`. Default: true. */
+  readYourWrites?: boolean | undefined;
+  /** Called before each wait for a retry or a reconnect. */
+  onRetry?: ((error: Error, delayMs: number) => void) | undefined;
+  /** Replaces the global `fetch`. */
+  fetch?: typeof fetch | undefined;
+}
+
+type Token = string | null | undefined;
+
+const RETRIES = 8;
+const RETRY_WINDOW_MS = 60_000;
+/** Above the server's deadline of 30 seconds, and above two of its keep-alive intervals. */
+const TIMEOUT_MS = 35_000;
+const BACKOFF_MS_MIN = 100;
+const BACKOFF_MS_MAX = 5_000;
+/** `setTimeout` fires at once beyond this. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+export class Session {
+  /** The base URL of the database at each node, without a trailing slash. */
+  readonly nodes: readonly [string, ...string[]];
+  readonly timeoutMs: number;
+  /** The node that gets the next attempt. */
+  node: string;
+  version: bigint | undefined;
+
+  constructor(private readonly options: Options) {
+    const [first, ...others] = [options.url].flat().map(url => baseUrl(url, options.database));
+    if (first === undefined) throw new TypeError('`url` names no server.');
+    this.nodes = [first, ...new Set(others.filter(url => url !== first))];
+    this.node = first;
+    this.timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX);
+  }
+
+  async token(): Promise<Token> {
+    const { token } = this.options;
+    return typeof token === 'function' ? token() : token;
+  }
+
+  /** The caller's headers, and the session's where the caller gave none. */
+  headers(given: HeadersInit | undefined, token: Token): Headers {
+    const headers = new Headers(given);
+    if (token && !headers.has('authorization')) headers.set('authorization', `Bearer ${token}`);
+    if (this.version !== undefined && this.options.readYourWrites !== false && !headers.has('prefer-version')) {
+      headers.set('prefer-version', String(this.version));
+    }
+    return headers;
+  }
+
+  send(url: string, init: RequestInit): Promise<Response> {
+    // Browsers refuse a call of `fetch` as a method of another object.
+    const send = this.options.fetch ?? fetch;
+    return send(url, init);
+  }
+
+  observe(version: string | null | undefined): void {
+    if (version && /^\d+$/.test(version) && BigInt(version) > (this.version ?? -1n)) this.version = BigInt(version);
+  }
+
+  /** Moves on from a node that failed, unless a concurrent request has done so. */
+  avoid(node: string): void {
+    if (this.node === node) this.node = this.nodes[this.nodes.indexOf(node) + 1] ?? this.nodes[0];
+  }
+
+  /** Exponential backoff with jitter, and at least what the server asked for. */
+  delayMs(failures: number, askedMs: number): number {
+    const ceiling = Math.min(BACKOFF_MS_MIN * 2 ** failures, BACKOFF_MS_MAX);
+    return Math.min(askedMs + (ceiling * (1 + Math.random())) / 2, TIMER_MS_MAX);
+  }
+
+  /** Whether a request may be sent again after this many retries, that long after its first attempt. */
+  mayRetry(retries: number, elapsedMs: number): boolean {
+    return retries < (this.options.retries ?? RETRIES) && elapsedMs <= (this.options.retryWindowMs ?? RETRY_WINDOW_MS);
+  }
+
+  /** Waits before a retry. An abort ends the wait early, and the caller checks for it. */
+  async pause(error: Error, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+    this.options.onRetry?.(error, delayMs);
+    if (signal?.aborted) return;
+    await new Promise<void>(resolve => {
+      const end = () => {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', end);
+        resolve();
+      };
+      const timer = setTimeout(end, delayMs);
+      signal?.addEventListener('abort', end);
+    });
+  }
+}
+
+/** Resolves a URL as `fetch` does. */
+export function absolute(url: string | URL): URL {
+  return new URL(url, globalThis.location?.href);
+}
+
+function baseUrl(url: string, database: string | undefined): string {
+  const { protocol, origin, pathname, username, search } = absolute(url);
+  if (!/^https?:$/.test(protocol) || username || search) {
+    throw new TypeError('`url` must be an http or https URL without a user name or a query.');
+  }
+  const path = pathname.replace(/(?<!^\/db)\/graphql\/?$|\/+$/, '');
+  if (database === undefined) return origin + path;
+  if (!/^[\w-]+$/.test(database)) throw new TypeError(`${JSON.stringify(database)} is not the name of a database.`);
+  return `${origin}${path.replace(/\/db\/[^/]+$/, '')}/db/${database}`;
+}
