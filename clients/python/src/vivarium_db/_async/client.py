@@ -1,0 +1,233 @@
+"""The client of one database."""
+
+import copy
+import os
+import re
+from collections.abc import AsyncGenerator, Mapping, Sequence
+from typing import Any, Self, TypeVar, overload
+
+import httpx
+
+from .._call import Call, graphql_call, json_body, segment
+from .._codec import Codec
+from .._results import CollectionInfo, Message
+from .._session import Key, Session, locate
+from ..errors import SchemaError
+from .bucket import AsyncBucket
+from .collection import AsyncCollection
+from .transport import AsyncTransport
+
+T = TypeVar("T")
+
+APPLY_SCHEMA = """
+mutation ($sdl: String!, $accept: [String!]!) {
+  applySchema(sdl: $sdl, accept: $accept) {
+    __typename
+    ... on InvalidSchema { errors { message line column } }
+    ... on RefusedChange { reason changes { coordinate description } }
+  }
+}
+"""
+CREATE_KEY = """
+mutation ($name: String!, $roles: [String!]!, $cluster: Boolean!) {
+  createKey(name: $name, roles: $roles, cluster: $cluster) { token }
+}
+"""
+
+
+class AsyncVivarium:
+    """A pool of connections to one database, for one caller. It connects with the first request."""
+
+    def __init__(
+        self,
+        url: str | Sequence[str] | None = None,
+        key: Key | None = None,
+        *,
+        database: str | None = None,
+        retries: int = 8,
+        retry_window: float = 60,
+        timeout: float = 35,
+        read_your_writes: bool = True,
+        http: httpx.AsyncClient | None = None,
+    ) -> None:
+        """
+        Args:
+            url: The server, or several nodes of one cluster. Default: `VIVARIUM_URL`, else `http://127.0.0.1:4000`.
+            key: An API key, a session or a JWT, or a function that is asked before every attempt. Default:
+                `VIVARIUM_KEY`; an empty string is no key.
+            database: Default: the `/db/NAME` in `url`, else `VIVARIUM_DATABASE`, else `main`.
+            retries: How often a request is sent again.
+            retry_window: No retry begins more than so many seconds after the first attempt.
+            timeout: The seconds of silence after which an attempt or a subscription's connection is given up.
+            read_your_writes: Whether requests carry the newest version seen as `Prefer-Version`.
+            http: A client of your own, for certificates, proxies or HTTP/2. You close it yourself.
+        """
+        nodes, self.name = locate(url, database)
+        key = os.environ.get("VIVARIUM_KEY", "") if key is None else key
+        session = Session(nodes, key, retries, retry_window, timeout, read_your_writes)
+        self._owns_http = http is None
+        # Each subscription holds a connection, so a limit would let them starve requests.
+        limits = httpx.Limits(max_connections=None, max_keepalive_connections=20)
+        self._transport = AsyncTransport(session, http or httpx.AsyncClient(limits=limits))
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    async def aclose(self) -> None:
+        if self._owns_http:
+            await self._transport.http.aclose()
+
+    @property
+    def url(self) -> str:
+        """The base URL of the database at its first node."""
+        return self._transport.session.nodes[0] + self._prefix
+
+    @property
+    def version(self) -> str | None:
+        """The newest commit version that this client has seen."""
+        version = self._transport.session.version
+        return None if version is None else str(version)
+
+    def observe(self, version: str | None) -> None:
+        """Makes later reads see a version that another client has seen."""
+        self._transport.session.observe(version)
+
+    async def is_ready(self) -> bool:
+        """Whether the node can answer requests. Asks once."""
+        session = self._transport.session
+        try:
+            return (await self._transport.http.get(f"{session.node}/health/ready", timeout=session.timeout)).is_success
+        except httpx.RequestError:
+            return False
+
+    @overload
+    def collection(self, plural: str, *, fields: Sequence[str] = ()) -> AsyncCollection[dict[str, Any]]: ...
+
+    @overload
+    def collection(
+        self, plural: str, model: type[T], *, include: Sequence[str] = (), camel_case: bool = True
+    ) -> AsyncCollection[T]: ...
+
+    def collection(
+        self,
+        plural: str,
+        model: type[Any] | None = None,
+        *,
+        fields: Sequence[str] = (),
+        include: Sequence[str] = (),
+        camel_case: bool = True,
+    ) -> AsyncCollection[Any]:
+        """The records of a collection, as dicts or as instances of a dataclass or a pydantic model. Sends nothing.
+
+        Args:
+            fields: What dicts hold in place of the usual fields, as in `["*", "customer.name"]`.
+            include: The relations of the model to read besides the nearest ones to one, as in `["orders.lines"]`.
+            camel_case: Whether the attribute `placed_at` is the field `placedAt`.
+        """
+        selected, unused = (include, fields) if model else (fields, include)
+        if unused:
+            raise TypeError("`fields` is for dicts, and `include` for models")
+        codec = Codec(model, [selected] if isinstance(selected, str) else selected, camel_case=camel_case)
+        return AsyncCollection(self._transport, self._prefix, plural, codec)
+
+    def bucket(self, name: str) -> AsyncBucket:
+        """A key-value bucket. It needs no declaration."""
+        return AsyncBucket(self._transport, f"{self._prefix}/kv/{segment(name)}")
+
+    async def graphql(
+        self,
+        query: str,
+        variables: Mapping[str, Any] | None = None,
+        *,
+        operation_name: str | None = None,
+        idempotency_key: str | None = None,
+    ) -> dict[str, Any]:
+        """Runs a query or a mutation as one transaction and returns its `data`. Raises if the response has errors."""
+        return await self._data(
+            graphql_call(f"{self._prefix}/graphql", query, variables, operation_name, idempotency_key)
+        )
+
+    def subscribe(
+        self,
+        query: str,
+        variables: Mapping[str, Any] | None = None,
+        *,
+        after: str | None = None,
+        operation_name: str | None = None,
+    ) -> AsyncGenerator[Message, None]:
+        """The messages of a live query, or of a change stream after a version. Iterating connects."""
+        if not re.search(r"\bsubscription\b", query):
+            raise ValueError("the operation is not a subscription")
+        call = graphql_call(f"{self._prefix}/graphql", query, variables, operation_name)
+        call.effect = "read"
+        return self._transport.subscribe(call, after)
+
+    async def admin(self, query: str, variables: Mapping[str, Any] | None = None) -> dict[str, Any]:
+        """Runs an operation of the control plane, `/admin/graphql`."""
+        call = graphql_call(f"{self._prefix}/admin/graphql", query, variables)
+        if call.effect != "read":
+            call = Call("POST", call.path, "plain write", call.body, is_graphql=True)
+        return await self._data(call)
+
+    async def apply_schema(self, sdl: str, *, accept: Sequence[str] = ()) -> None:
+        """Makes `sdl` the whole schema. A breaking change raises `SchemaError`, unless `accept` has its coordinate."""
+        result = (await self.admin(APPLY_SCHEMA, {"sdl": sdl, "accept": list(accept)}))["applySchema"]
+        if result["__typename"] != "AppliedSchema":
+            lines = [f"line {error['line']}: {error['message']}" for error in result.get("errors", [])]
+            lines += [f"{change['coordinate']}: {change['description']}" for change in result.get("changes", [])]
+            raise SchemaError("\n".join([result.get("reason", "the schema is invalid"), *lines]))
+
+    async def create_key(self, name: str, *roles: str, cluster: bool = False) -> str:
+        """Returns the secret of a new API key. The first key closes the server to callers without one."""
+        data = await self.admin(CREATE_KEY, {"name": name, "roles": roles, "cluster": cluster})
+        return str(data["createKey"]["token"])
+
+    async def collections(self) -> list[CollectionInfo]:
+        nodes = (await self._transport.send(Call("GET", f"{self._prefix}/collections"))).json()["nodes"]
+        return [CollectionInfo(node["name"], node["plural"], node["fields"]) for node in nodes]
+
+    async def create_collection(
+        self,
+        name: str,
+        fields: Mapping[str, str] | None = None,
+        *,
+        plural: str | None = None,
+        directives: str | None = None,
+    ) -> AsyncCollection[dict[str, Any]]:
+        """Adds a collection, named by its type or its plural. `fields` are SDL; without them it has `data: JSON`."""
+        given = {"name": name, "fields": fields, "plural": plural, "directives": directives}
+        body = json_body({member: value for member, value in given.items() if value is not None})
+        response = await self._transport.send(Call("POST", f"{self._prefix}/collections", "plain write", body))
+        return self.collection(response.json()["plural"])
+
+    async def drop_collection(self, name: str) -> None:
+        """Removes a collection and deletes its records."""
+        await self._transport.send(Call("DELETE", f"{self._prefix}/collections/{segment(name)}", "plain write"))
+
+    def database(self, name: str) -> Self:
+        """A client of another database, which shares the connections and the key of this one. Sends nothing."""
+        other = copy.copy(self)
+        other.name, other._owns_http = name, False
+        return other
+
+    async def databases(self) -> list[str]:
+        return [node["name"] for node in (await self._transport.send(Call("GET", "/db"))).json()["nodes"]]
+
+    async def create_database(self, name: str) -> Self:
+        await self._transport.send(Call("POST", "/db", "plain write", json_body({"name": name})))
+        return self.database(name)
+
+    async def drop_database(self, name: str) -> None:
+        """Takes a database offline. Its data is deleted after 7 days."""
+        await self._transport.send(Call("DELETE", f"/db/{segment(name)}", "plain write"))
+
+    @property
+    def _prefix(self) -> str:
+        return "" if self.name == "main" else f"/db/{segment(self.name)}"
+
+    async def _data(self, call: Call) -> dict[str, Any]:
+        data: dict[str, Any] = (await self._transport.send(call)).json()["data"]
+        return data

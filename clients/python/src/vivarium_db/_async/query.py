@@ -1,0 +1,86 @@
+"""The records that match a filter."""
+
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+from .._call import Call, json_body
+from .._codec import Codec
+from .._results import Page
+from .transport import AsyncTransport
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, repr=False)
+class AsyncQuery(Generic[T]):
+    """Iterating reads the records page by page, each time anew."""
+
+    _transport: AsyncTransport
+    _codec: Codec[T]
+    _path: str
+    _filters: dict[str, str]
+    _reading: dict[str, str]
+    """The parameters of order and freshness."""
+    _limit: int | None
+    _page_size: int
+
+    async def __aiter__(self) -> AsyncIterator[T]:
+        left, after = self._limit, None
+        while left is None or left > 0:
+            page = await self._page(self._page_size if left is None else min(left, self._page_size), after)
+            for record in page.records:
+                yield record
+            if page.next_cursor is None:
+                return
+            left, after = None if left is None else left - len(page.records), page.next_cursor
+
+    def __bool__(self) -> bool:
+        raise TypeError("a query is neither true nor false: use first() or count()")
+
+    async def all(self) -> list[T]:
+        return [record async for record in self]
+
+    async def first(self) -> T | None:
+        return next(iter((await self._page(1, None)).records), None)
+
+    async def page(self, after: str | None = None) -> Page[T]:
+        """The first `page_size` records, or those behind the `next_cursor` of another page."""
+        return await self._page(self._page_size if self._limit is None else min(self._limit, self._page_size), after)
+
+    async def count(self) -> int:
+        """How many records match, whatever `limit` is."""
+        params = self._filters | self._reading | {"first": "0", "fields": "id", "totalCount": "true"}
+        return int((await self._transport.send(Call("GET", self._path, params=params))).json()["totalCount"])
+
+    async def patch(
+        self,
+        changes: Mapping[str, Any] | None = None,
+        /,
+        *,
+        max_affected: int | None = None,
+        idempotency_key: str | None = None,
+        **more: Any,
+    ) -> int:
+        """Changes all records that match and returns their number. More than `max_affected` (1,000) are refused."""
+        body = json_body(self._codec.encode_changes({**(changes or {}), **more}))
+        return await self._write("PATCH", body, max_affected, idempotency_key)
+
+    async def delete(self, *, max_affected: int | None = None, idempotency_key: str | None = None) -> int:
+        """Deletes all records that match and returns their number. More than `max_affected` (1,000) are refused."""
+        return await self._write("DELETE", None, max_affected, idempotency_key)
+
+    async def _page(self, size: int, after: str | None) -> Page[T]:
+        params = self._filters | self._reading | self._codec.params | {"first": str(size)}
+        if after:
+            params["after"] = after
+        page = (await self._transport.send(Call("GET", self._path, params=params))).json()
+        cursor = page["pageInfo"]["endCursor"] if page["pageInfo"]["hasNextPage"] else None
+        return Page([self._codec.decode(node) for node in page["nodes"]], cursor)
+
+    async def _write(self, method: str, body: bytes | None, max_affected: int | None, key: str | None) -> int:
+        if self._limit is not None:
+            raise ValueError("a write is about all records that match, so its query takes no `limit`")
+        params = self._filters | ({} if max_affected is None else {"maxAffected": str(max_affected)})
+        call = Call(method, self._path, "keyed write", body, params, idempotency_key=key)
+        return int((await self._transport.send(call)).json()["affectedCount"])

@@ -1,0 +1,47 @@
+"""Keyword filters, such as `total__gte=100`, as parameters of the REST API."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ._codec import Codec
+from ._model import camel_case, is_model
+from ._relations import id_of
+from ._scalars import dumps
+
+OPERATORS = frozenset(
+    {"eq", "ne", "gt", "gte", "lt", "lte", "in", "not_in", "is_null"}
+    | {"contains", "starts_with", "ends_with", "regex", "ignore_case"}
+    | {"has", "has_any", "has_all", "contained_in", "is_empty", "has_key"}
+)
+
+
+def filter_params(codec: Codec[Any], where: Mapping[str, Any] | None, filters: Mapping[str, Any]) -> dict[str, str]:
+    conditions: dict[str, Any] = {}
+    for keyword, value in filters.items():
+        steps = keyword.split("__")
+        operator = steps.pop() if len(steps) > 1 and steps[-1] in OPERATORS else "eq"
+        if value is None:
+            # Ignoring the filter would widen a bulk write.
+            if operator not in ("eq", "ne"):
+                raise ValueError(f"{keyword} is None: leave the filter out, or use is_null")
+            operator, value = "is_null", operator == "eq"
+        path = ".".join([*codec.path(steps), camel_case(operator)])
+        if path in conditions:
+            raise ValueError(f"two filters are {path}")
+        conditions[path] = _operand(value)
+    params = {"filter": dumps(conditions)} if conditions else {}
+    return params if where is None else params | {"where": dumps(where)}
+
+
+def order_params(codec: Codec[Any], order_by: str | Sequence[str]) -> dict[str, str]:
+    keys = [
+        ("-" if key.startswith("-") else "") + ".".join(codec.path(key.removeprefix("-").replace("__", ".").split(".")))
+        for key in ([order_by] if isinstance(order_by, str) else order_by)
+    ]
+    return {"orderBy": ",".join(keys)} if keys else {}
+
+
+def _operand(value: Any) -> Any:
+    if isinstance(value, list | tuple | set | frozenset):
+        return [_operand(element) for element in value]
+    return id_of(value) if is_model(type(value)) else value

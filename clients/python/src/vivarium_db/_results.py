@@ -1,0 +1,76 @@
+"""The values that calls return, apart from records."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Generic, Literal, TypeVar
+
+from .errors import ResponseError
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Meta:
+    """What the server knows of a record. A model gets it in an attribute of this type, whatever that is called."""
+
+    version: str
+    created_at: datetime
+    updated_at: datetime
+
+
+@dataclass(frozen=True)
+class Page(Generic[T]):
+    records: list[T]
+    next_cursor: str | None
+    """The `after` of the next page, or None on the last."""
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A key of a bucket with its value."""
+
+    key: str
+    value: Any
+    version: str
+    expires_at: datetime | None
+
+
+@dataclass(frozen=True)
+class CollectionInfo:
+    name: str
+    plural: str
+    fields: dict[str, str]
+    """The type and directives of each field, in SDL."""
+
+
+@dataclass(frozen=True)
+class Message:
+    """One result of a subscription."""
+
+    data: dict[str, Any]
+    errors: Sequence[ResponseError]
+    """The errors of fields that are null in `data`."""
+    version: str
+    """The snapshot of a live query's result, or the resume token of a change stream."""
+
+
+@dataclass(frozen=True)
+class Change(Generic[T]):
+    kind: Literal["CREATED", "ENTERED", "UPDATED", "LEFT", "DELETED", "EXPIRED"]
+    id: str
+    record: T | None
+    """The record just after the commit."""
+    previous: T | None
+    """The record just before it."""
+    changed_fields: list[str]
+    """Under the schema's names."""
+
+
+@dataclass(frozen=True)
+class ChangeBatch(Generic[T]):
+    """The changes of whole commits, in their order."""
+
+    changes: list[Change[T]]
+    version: str
+    """The `after` that resumes behind this batch."""

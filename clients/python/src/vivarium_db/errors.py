@@ -1,0 +1,155 @@
+"""What a call can fail with. Each error code of the server has a class, and all derive from `VivariumError`."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+
+class VivariumError(Exception):
+    """The base of this package's errors."""
+
+
+class NetworkError(VivariumError):
+    """No answer of Vivarium arrived, and nothing was written."""
+
+
+class OutcomeUnknownError(VivariumError):
+    """A write may or may not have committed. Sending it again with `idempotency_key`, if it has one, settles that."""
+
+    def __init__(self, message: str, idempotency_key: str | None = None) -> None:
+        super().__init__(message)
+        self.idempotency_key = idempotency_key
+
+
+class NotLoadedError(VivariumError, AttributeError):
+    """A program used a related record that was not read."""
+
+
+class StartError(VivariumError):
+    """`start` got no running server."""
+
+
+class SchemaError(VivariumError):
+    """A schema is invalid, or a change of it was refused."""
+
+
+class ResponseError(VivariumError):
+    """The server answered with an error. Nothing of a write was kept."""
+
+    def __init__(self, message: str, details: Mapping[str, Any] | None = None, status: int = 200) -> None:
+        super().__init__(message)
+        self.status = status
+        self.details = dict(details or {})
+        """All members of the error, under the server's names: `fields`, `pointer`, `currentVersion`, ..."""
+        self.code: str = self.details.get("code", "")
+        self.retryable: bool = self.details.get("retryable", False)
+        self.request_id: str | None = self.details.get("requestId")
+        self.others: Sequence[ResponseError] = ()
+        """The further errors of the same response."""
+        self.data: Any = None
+        """The rest of a GraphQL query in which some fields failed."""
+
+    @property
+    def errors(self) -> Sequence["ResponseError"]:
+        """All errors of the response, beginning with this one."""
+        return [self, *self.others]
+
+
+class InvalidOperationError(ResponseError):
+    """The GraphQL document does not parse, does not fit the schema, or names no operation."""
+
+
+class BadUserInputError(ResponseError):
+    """A value or a parameter is wrong."""
+
+
+class QueryTooComplexError(ResponseError):
+    """The operation is over a limit."""
+
+
+class PageTooLargeError(ResponseError):
+    """More records at once than the server allows."""
+
+
+class InvalidCursorError(ResponseError):
+    """A cursor or a resume token is invalid or too old."""
+
+
+class UnauthenticatedError(ResponseError):
+    """The key is invalid, or the route needs one."""
+
+
+class ForbiddenError(ResponseError):
+    """No rule or privilege allows this."""
+
+
+class RateLimitedError(ResponseError):
+    """Too many requests or subscriptions."""
+
+
+class NotFoundError(ResponseError):
+    """The record, collection or database is absent, or hidden from the caller."""
+
+
+class UniqueViolationError(ResponseError):
+    """Another record has this value, or the name is taken."""
+
+
+class ReferenceViolationError(ResponseError):
+    """Other records refer to this one."""
+
+
+class CheckViolationError(ResponseError):
+    """A `@check` does not hold."""
+
+
+class PreconditionFailedError(ResponseError):
+    """The record or entry is not at the version that the write expects."""
+
+
+class AffectedLimitExceededError(ResponseError):
+    """The write would change more records than it may."""
+
+
+class TransactionConflictError(ResponseError):
+    """Others kept changing the same records."""
+
+
+class DeadlineExceededError(ResponseError):
+    """The operation took longer than the server allows."""
+
+
+class UnavailableError(ResponseError):
+    """The node has no leader, is overloaded or is stopping."""
+
+
+class OperationNotAllowedError(ResponseError):
+    """The route or the collection does not offer this operation."""
+
+
+class InternalServerError(ResponseError):
+    """A bug or damaged data. The server's log has it under `request_id`."""
+
+
+BY_CODE: Mapping[str, type[ResponseError]] = {
+    "AFFECTED_LIMIT_EXCEEDED": AffectedLimitExceededError,
+    "BAD_USER_INPUT": BadUserInputError,
+    "CHECK_VIOLATION": CheckViolationError,
+    "DEADLINE_EXCEEDED": DeadlineExceededError,
+    "FORBIDDEN": ForbiddenError,
+    "GRAPHQL_PARSE_FAILED": InvalidOperationError,
+    "GRAPHQL_VALIDATION_FAILED": InvalidOperationError,
+    "INTERNAL_SERVER_ERROR": InternalServerError,
+    "INVALID_CURSOR": InvalidCursorError,
+    "NOT_FOUND": NotFoundError,
+    "OPERATION_NOT_ALLOWED": OperationNotAllowedError,
+    "OPERATION_RESOLUTION_FAILURE": InvalidOperationError,
+    "PAGE_TOO_LARGE": PageTooLargeError,
+    "PRECONDITION_FAILED": PreconditionFailedError,
+    "QUERY_TOO_COMPLEX": QueryTooComplexError,
+    "RATE_LIMITED": RateLimitedError,
+    "REFERENCE_VIOLATION": ReferenceViolationError,
+    "TRANSACTION_CONFLICT": TransactionConflictError,
+    "UNAUTHENTICATED": UnauthenticatedError,
+    "UNAVAILABLE": UnavailableError,
+    "UNIQUE_VIOLATION": UniqueViolationError,
+}
