@@ -87,7 +87,7 @@ def test_a_stream_outlives_its_key_only_if_there_is_a_new_one() -> None:
     with vivarium_db.start(SCHEMA) as db:
         db.create_key("root", "admin", cluster=True)
         keys = [db.create_key(name, "admin") for name in ("old", "new")]
-        revoke = "mutation ($name: String!) { revokeKey(name: $name) { __typename } }"
+        revoke = "mutation ($name: String!) { revokeKey(name: $name) }"
         with Vivarium(db.url, lambda: keys[0]) as client:
             stream = client.subscribe("subscription { tagChanges { kind } }")
             next(stream)

@@ -33,6 +33,10 @@ export class FaultyProxy {
     return proxy;
   }
 
+  disconnect(): void {
+    this.listener.closeAllConnections();
+  }
+
   /** The value of a header in each request so far. */
   sent(name: string): unknown[] {
     return this.requests.map(headers => headers[name]);

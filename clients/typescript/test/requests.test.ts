@@ -47,6 +47,7 @@ test('a commit whose answer is lost is not repeated by a server that was killed 
   const created = connect({ url: proxy.url, retries: 20 }).request(Create, { text: 'killed' });
   await until('the commit', () => count(server, 'killed'));
   await server.stop('SIGKILL');
+  proxy.disconnect();
   await server.start();
   await created;
   assert.ok(proxy.requests.length > 1);

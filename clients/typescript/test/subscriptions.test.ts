@@ -96,6 +96,7 @@ test('what a reconnect cannot mend is thrown', async () => {
 test('a stream outlives its credential if there is a new one, and ends if not', async t => {
   const server = await startServer(t);
   const key = (...args: string[]) => vivarium('key', ...args, '--url', server.origin);
+  key('create', 'root', '--role', 'admin');
   let token = key('create', 'first', '--role', 'admin');
   const second = key('create', 'second', '--role', 'admin');
   const db = connect({ url: server.origin, token: () => token });
@@ -105,6 +106,6 @@ test('a stream outlives its credential if there is a new one, and ends if not', 
   key('revoke', 'first');
   await db.request(Create, { text: 'renewed' });
   assert.deepEqual((await stream.next()).value?.data.noteChanges, [{ note: { text: 'renewed' } }]);
-  key('rotate', 'second', '--no-grace');
+  key('revoke', 'second');
   await assert.rejects(stream.next(), { code: 'UNAUTHENTICATED' });
 });

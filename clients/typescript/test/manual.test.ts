@@ -1,0 +1,131 @@
+// The examples of the README and of docs/clients.md, compiled and run in a project that has installed the packed package.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { after, type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { type ApolloClient, gql, type TypedDocumentNode } from '@apollo/client';
+import type { Client as UrqlClient } from '@urql/core';
+import Relay from 'relay-runtime';
+import { vivarium } from '../../../server/tests/clients/src/server.js';
+import { direct, startServer } from './notes.js';
+import { FaultyProxy } from './proxy.js';
+
+const SHOP = '../../examples/shop';
+const MANUAL = '../../docs/clients.md';
+// Below this package, so that the examples find its GraphQL libraries.
+const project = resolve('build/project');
+const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
+
+function run(command: string, args: string[], cwd = project, env = process.env): string {
+  try {
+    return execFileSync(command, args, { cwd, env, encoding: 'utf8', stdio: 'pipe', timeout: 120_000 });
+  } catch (error) {
+    assert.fail(`${error}\n${(error as { stdout: string }).stdout}`);
+  }
+}
+
+function blocks(path: string, language: string): string {
+  const found = [...readFileSync(path, 'utf8').matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))];
+  assert.ok(found.length > 0);
+  return found.map(match => match[1]).join('\n');
+}
+
+const write = (name: string, text: string) => writeFileSync(join(project, name), text);
+
+rmSync(project, { recursive: true, force: true });
+mkdirSync(join(project, 'src'), { recursive: true });
+write('package.json', '{ "type": "module" }');
+run('npm', ['pack', '--pack-destination', project], '.');
+run('npm', ['install', '--offline', '--no-audit', '--no-fund', `./vivarium-db-client-${version}.tgz`]);
+write('readme.ts', blocks('README.md', 'ts'));
+write('manual.ts', blocks(MANUAL, 'ts'));
+const compilerOptions = { strict: true, module: 'NodeNext', target: 'ES2022', skipLibCheck: true, types: ['node'] };
+write('tsconfig.json', JSON.stringify({ compilerOptions, files: ['readme.ts', 'manual.ts'] }));
+run(resolve('node_modules/.bin/tsc'), ['-p', '.']);
+
+const server = await startServer(undefined, `${SHOP}/schema.graphql`);
+after(() => server.stop());
+vivarium('import', `${SHOP}/Category.jsonl`, `${SHOP}/Product.jsonl`, '--url', server.origin);
+
+const ADD_STOCK = `mutation StockMutation {
+  updateProduct(by: { sku: "POT-TER-14" }, increment: { stock: 1 }) { product { id stock price } }
+}`;
+const PAGE = `query ($after: String) {
+  products(first: 2, after: $after, orderBy: { title: ASC }) {
+    edges { cursor node { id parcel { grams } } }
+    pageInfo { endCursor hasNextPage }
+    aggregate { count }
+  }
+}`;
+
+interface Page {
+  products: { edges: unknown[]; pageInfo: { endCursor: string } };
+}
+
+async function stock(): Promise<number> {
+  const query = '{ product(by: { sku: "POT-TER-14" }) { stock } }';
+  return (await direct(server).request<{ product: { stock: number } }>(query)).product.stock;
+}
+
+/** The manual's clients, behind a proxy that loses their first answer. */
+async function clients(t: TestContext): Promise<{ apollo: ApolloClient; urql: UrqlClient; relay: Relay.Environment }> {
+  const proxy = await FaultyProxy.start(t, server);
+  proxy.faults.push('lose');
+  process.env.VIVARIUM_URL = proxy.url;
+  return import(`${pathToFileURL(join(project, 'manual.js'))}?${t.name}`);
+}
+
+test('the package has the version of the server', () => {
+  assert.equal(vivarium('--version'), `vivarium ${version}`);
+  assert.ok(readFileSync('README.md', 'utf8').includes(`vivarium-db-client-${version}.tgz`));
+});
+
+test('the examples of the README run', async () => {
+  const before = await stock();
+  const printed = run(process.execPath, ['readme.js'], project, { ...process.env, VIVARIUM_URL: server.origin });
+  assert.match(printed, new RegExp(`^${before + 5}\n.*breaks its check.*'UPDATED'.*stock: ${before} `, 'ms'));
+});
+
+test('Apollo Client commits once and joins pages', async t => {
+  const [{ apollo }, before] = [await clients(t), await stock()];
+  await apollo.mutate({ mutation: gql(ADD_STOCK) });
+  assert.equal(await stock(), before + 1);
+
+  const query: TypedDocumentNode<Page, { after?: string | undefined }> = gql(PAGE);
+  const { data } = await apollo.query({ query });
+  await apollo.query({ query, variables: { after: data?.products.pageInfo.endCursor }, fetchPolicy: 'network-only' });
+  await apollo.query({ query: gql('{ products(first: 1, orderBy: { sku: ASC }) { nodes { id parcel { alive } } } }') });
+  assert.equal(apollo.readQuery({ query })?.products.edges.length, 4);
+});
+
+test('urql commits once and joins pages without a warning', async t => {
+  const warn = t.mock.method(console, 'warn');
+  const [{ urql }, before] = [await clients(t), await stock()];
+  assert.equal((await urql.mutation(ADD_STOCK, {})).error, undefined);
+  assert.equal(await stock(), before + 1);
+
+  const first = await urql.query<Page>(PAGE, {});
+  const both = await urql.query<Page>(PAGE, { after: first.data?.products.pageInfo.endCursor });
+  assert.equal(both.data?.products.edges.length, 4);
+  assert.equal(warn.mock.callCount(), 0);
+});
+
+test('Relay compiles with the types of scalars, and commits once', async t => {
+  write('relay.config.json', blocks(MANUAL, 'json'));
+  write('schema.graphql', await (await fetch(`${server.origin}/schema.graphql`)).text());
+  write('src/Stock.ts', `graphql\`${ADD_STOCK}\`;`);
+  run(resolve('node_modules/.bin/relay-compiler'), ['--noWatchman']);
+  const artifact = join(project, 'src/__generated__/StockMutation.graphql');
+  assert.match(readFileSync(`${artifact}.ts`, 'utf8'), /readonly price: string;/);
+  run(resolve('node_modules/.bin/tsc'), ['--ignoreConfig', '--noCheck', '--module', 'NodeNext', `${artifact}.ts`]);
+  const { default: mutation } = await import(pathToFileURL(`${artifact}.js`).href);
+
+  const [{ relay }, before] = [await clients(t), await stock()];
+  await new Promise((onCompleted, onError) =>
+    Relay.commitMutation(relay, { mutation, variables: {}, onCompleted, onError }),
+  );
+  assert.equal(await stock(), before + 1);
+});
