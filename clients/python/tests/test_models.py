@@ -189,11 +189,15 @@ def test_save_writes_the_difference_of_a_relation_to_many(db: Vivarium) -> None:
 
 
 def test_an_included_relation_is_never_a_part(db: Vivarium) -> None:
-    tags = db.collection("tags", Tag).create_many(Tag(str(number)) for number in range(30))
+    tags = db.collection("tags", Tag).create_many(Tag(str(number)) for number in range(300))
     ann = db.collection("customers", Customer).create(Customer("Ann"))
-    order = db.collection("orders", Order, include=["tags"]).create(Order(Decimal(1), ann, tags=tags))
+    orders = db.collection("orders", Order, include=["tags"])
+    order = orders.create(Order(Decimal(1), ann, tags=tags))
+    assert order.tags == orders.get(order).tags == orders.find().all()[0].tags == tags
+    assert len(db.collection("orders", fields=["tags"]).get(order.id)["tags"]["nodes"]) == len(tags)
+    [nested] = db.collection("customers", Customer, include=["orders.tags"]).get(ann).orders
     with pytest.raises(errors.NotLoadedError):
-        len(order.tags)
+        len(nested.tags)
 
 
 def test_pydantic_models_have_aliases_relations_and_validation(db: Vivarium) -> None:

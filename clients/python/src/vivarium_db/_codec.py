@@ -45,6 +45,11 @@ class Codec(Generic[T]):
                 model = model if step in QUANTIFIERS else None
         return names
 
+    def fields_below(self, name: str) -> list[str]:
+        """The paths that a read asks for within one field."""
+        split = (path.partition(".") for path in self.fields)
+        return [rest or "*" for first, _, rest in split if first == name]
+
     def decode(self, record: dict[str, Any]) -> T:
         return cast(T, record if self.model is None else self._decode_model(self.model, record))
 
@@ -52,7 +57,8 @@ class Codec(Generic[T]):
         """A whole record. None in a new model is left out, so that the server's defaults apply."""
         if isinstance(record, Mapping):
             # A page of a relation is no input, and `_meta` is the server's.
-            return self.encode_changes({name: one for name, one in record.items() if not _is_output(name, one)})
+            inputs = {name: value for name, value in record.items() if name != "_meta" and not is_page(value)}
+            return self.encode_changes(inputs)
         if not is_model(type(record)):
             raise TypeError(f"a {type(record).__name__} is not a dict, a dataclass or a pydantic model")
         return self._encode_model(record, is_new=is_new)
@@ -165,16 +171,17 @@ class Codec(Generic[T]):
         return encoded
 
 
+def is_page(value: object) -> bool:
+    """Whether a value has the form of a relation to many."""
+    return isinstance(value, Mapping) and value.keys() == {"nodes", "pageInfo"}
+
+
 def _leads_to_records(kind: Any, above: tuple[type, ...] = ()) -> bool:
     """Other models are read whole, because their field may be `JSON`, which has no parts to select."""
     if not is_model(kind) or kind in above:
         return False
     declared = attributes(kind)
     return "id" in declared or any(_leads_to_records(inner.kind, (*above, kind)) for inner in declared.values())
-
-
-def _is_output(name: str, value: object) -> bool:
-    return name == "_meta" or (isinstance(value, Mapping) and value.keys() == {"nodes", "pageInfo"})
 
 
 def _is_read_unasked(relation: Attribute, above: tuple[type, ...]) -> bool:

@@ -31,7 +31,7 @@ class Unread(Related[T]):
     """A relation to many that was not read. Records can be appended to it."""
 
     def _refuse(self, *_: object) -> NoReturn:
-        raise NotLoadedError("this relation was not read: it is not in `include`, or has more than a page of records")
+        raise NotLoadedError("this relation was not read: it is not in `include`, or is too large")
 
     __iter__ = __reversed__ = __len__ = __contains__ = __getitem__ = __setitem__ = __delitem__ = _refuse
     clear = remove = pop = index = count = _refuse

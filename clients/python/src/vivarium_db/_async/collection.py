@@ -1,7 +1,7 @@
 """The records of one collection."""
 
 from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from typing import Any, Generic, Literal, TypeVar
 
 from .. import _changes
@@ -10,8 +10,9 @@ from .._codec import Codec
 from .._filters import filter_params, order_params
 from .._relations import Ref, id_of
 from .._results import Change, ChangeBatch
-from ..errors import NotLoadedError, PreconditionFailedError
+from ..errors import NetworkError, NotLoadedError, PreconditionFailedError, ResponseError
 from .query import AsyncQuery
+from .reader import AsyncReader
 from .transport import AsyncTransport
 
 T = TypeVar("T")
@@ -26,11 +27,13 @@ class AsyncCollection(Generic[T]):
     def __init__(self, transport: AsyncTransport, prefix: str, plural: str, codec: Codec[T]) -> None:
         self._transport, self._codec = transport, codec
         self._path, self._graphql = f"{prefix}/rest/{segment(plural)}", f"{prefix}/graphql"
+        self._reader = AsyncReader(transport, self._path, codec)
         self.name = plural
 
     async def get(self, record: T | Ref | str | None) -> T:
         """Raises `NotFoundError` if there is no such record."""
-        return await self._record(Call("GET", self._path_of(record), params=self._codec.params))
+        response = await self._transport.send(Call("GET", self._path_of(record), params=self._codec.params))
+        return await self._reader.read(response.json())
 
     def find(
         self,
@@ -51,7 +54,7 @@ class AsyncCollection(Generic[T]):
             raise ValueError("`page_size` must be positive, and `limit` not negative")
         reading = order_params(self._codec, order_by) | ({"consistency": consistency} if consistency else {})
         params = filter_params(self._codec, where, filters)
-        return AsyncQuery(self._transport, self._codec, self._path, params, reading, limit, page_size)
+        return AsyncQuery(self._reader, params, reading, limit, page_size)
 
     async def create(self, record: T | Mapping[str, Any], *, idempotency_key: str | None = None) -> T:
         """Returns the new record, with its id and its defaults."""
@@ -64,7 +67,7 @@ class AsyncCollection(Generic[T]):
         """Creates all or none, at most 1,000."""
         body = [self._codec.encode(record, is_new=True) for record in records]
         created = await self._json(self._write("POST", self._path, body, key=idempotency_key))
-        return [self._codec.decode(record) for record in created]
+        return [await self._written(record) for record in created]
 
     async def insert(self, *records: T | Mapping[str, Any], idempotency_key: str | None = None) -> None:
         """As `create_many`, but reads nothing back. That is quicker, and works for a caller that may only create."""
@@ -138,7 +141,13 @@ class AsyncCollection(Generic[T]):
         return Call(method, path, "keyed write", json_body(body), self._codec.params, if_match(version), key)
 
     async def _record(self, call: Call) -> T:
-        return self._codec.decode(await self._json(call))
+        return await self._written(await self._json(call))
+
+    async def _written(self, record: dict[str, Any]) -> T:
+        # These errors would say that the write has failed. The relation then stays incomplete.
+        with suppress(NetworkError, ResponseError):
+            await self._reader.complete(record)
+        return self._codec.decode(record)
 
     async def _json(self, call: Call) -> Any:
         response = await self._transport.send(call)

@@ -5,9 +5,8 @@ from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
 from .._call import Call, json_body
-from .._codec import Codec
 from .._results import Page
-from .transport import AsyncTransport
+from .reader import AsyncReader
 
 T = TypeVar("T")
 
@@ -16,9 +15,7 @@ T = TypeVar("T")
 class AsyncQuery(Generic[T]):
     """Iterating reads the records page by page, each time anew."""
 
-    _transport: AsyncTransport
-    _codec: Codec[T]
-    _path: str
+    _reader: AsyncReader[T]
     _filters: dict[str, str]
     _reading: dict[str, str]
     """The parameters of order and freshness."""
@@ -51,7 +48,9 @@ class AsyncQuery(Generic[T]):
     async def count(self) -> int:
         """How many records match, whatever `limit` is."""
         params = self._filters | self._reading | {"first": "0", "fields": "id", "totalCount": "true"}
-        return int((await self._transport.send(Call("GET", self._path, params=params))).json()["totalCount"])
+        return int(
+            (await self._reader.transport.send(Call("GET", self._reader.path, params=params))).json()["totalCount"]
+        )
 
     async def patch(
         self,
@@ -63,7 +62,7 @@ class AsyncQuery(Generic[T]):
         **more: Any,
     ) -> int:
         """Changes all records that match and returns their number. More than `max_affected` (1,000) are refused."""
-        body = json_body(self._codec.encode_changes({**(changes or {}), **more}))
+        body = json_body(self._reader.codec.encode_changes({**(changes or {}), **more}))
         return await self._write("PATCH", body, max_affected, idempotency_key)
 
     async def delete(self, *, max_affected: int | None = None, idempotency_key: str | None = None) -> int:
@@ -71,16 +70,16 @@ class AsyncQuery(Generic[T]):
         return await self._write("DELETE", None, max_affected, idempotency_key)
 
     async def _page(self, size: int, after: str | None) -> Page[T]:
-        params = self._filters | self._reading | self._codec.params | {"first": str(size)}
+        params = self._filters | self._reading | self._reader.codec.params | {"first": str(size)}
         if after:
             params["after"] = after
-        page = (await self._transport.send(Call("GET", self._path, params=params))).json()
+        page = (await self._reader.transport.send(Call("GET", self._reader.path, params=params))).json()
         cursor = page["pageInfo"]["endCursor"] if page["pageInfo"]["hasNextPage"] else None
-        return Page([self._codec.decode(node) for node in page["nodes"]], cursor)
+        return Page([await self._reader.read(node) for node in page["nodes"]], cursor)
 
     async def _write(self, method: str, body: bytes | None, max_affected: int | None, key: str | None) -> int:
         if self._limit is not None:
             raise ValueError("a write is about all records that match, so its query takes no `limit`")
         params = self._filters | ({} if max_affected is None else {"maxAffected": str(max_affected)})
-        call = Call(method, self._path, "keyed write", body, params, idempotency_key=key)
-        return int((await self._transport.send(call)).json()["affectedCount"])
+        call = Call(method, self._reader.path, "keyed write", body, params, idempotency_key=key)
+        return int((await self._reader.transport.send(call)).json()["affectedCount"])

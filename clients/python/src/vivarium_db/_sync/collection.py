@@ -2,7 +2,7 @@
 """The records of one collection."""
 
 from collections.abc import Generator, Iterable, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Any, Generic, Literal, TypeVar
 
 from .. import _changes
@@ -11,8 +11,9 @@ from .._codec import Codec
 from .._filters import filter_params, order_params
 from .._relations import Ref, id_of
 from .._results import Change, ChangeBatch
-from ..errors import NotLoadedError, PreconditionFailedError
+from ..errors import NetworkError, NotLoadedError, PreconditionFailedError, ResponseError
 from .query import Query
+from .reader import Reader
 from .transport import Transport
 
 T = TypeVar("T")
@@ -27,11 +28,13 @@ class Collection(Generic[T]):
     def __init__(self, transport: Transport, prefix: str, plural: str, codec: Codec[T]) -> None:
         self._transport, self._codec = transport, codec
         self._path, self._graphql = f"{prefix}/rest/{segment(plural)}", f"{prefix}/graphql"
+        self._reader = Reader(transport, self._path, codec)
         self.name = plural
 
     def get(self, record: T | Ref | str | None) -> T:
         """Raises `NotFoundError` if there is no such record."""
-        return self._record(Call("GET", self._path_of(record), params=self._codec.params))
+        response = self._transport.send(Call("GET", self._path_of(record), params=self._codec.params))
+        return self._reader.read(response.json())
 
     def find(
         self,
@@ -52,7 +55,7 @@ class Collection(Generic[T]):
             raise ValueError("`page_size` must be positive, and `limit` not negative")
         reading = order_params(self._codec, order_by) | ({"consistency": consistency} if consistency else {})
         params = filter_params(self._codec, where, filters)
-        return Query(self._transport, self._codec, self._path, params, reading, limit, page_size)
+        return Query(self._reader, params, reading, limit, page_size)
 
     def create(self, record: T | Mapping[str, Any], *, idempotency_key: str | None = None) -> T:
         """Returns the new record, with its id and its defaults."""
@@ -63,7 +66,7 @@ class Collection(Generic[T]):
         """Creates all or none, at most 1,000."""
         body = [self._codec.encode(record, is_new=True) for record in records]
         created = self._json(self._write("POST", self._path, body, key=idempotency_key))
-        return [self._codec.decode(record) for record in created]
+        return [self._written(record) for record in created]
 
     def insert(self, *records: T | Mapping[str, Any], idempotency_key: str | None = None) -> None:
         """As `create_many`, but reads nothing back. That is quicker, and works for a caller that may only create."""
@@ -135,7 +138,13 @@ class Collection(Generic[T]):
         return Call(method, path, "keyed write", json_body(body), self._codec.params, if_match(version), key)
 
     def _record(self, call: Call) -> T:
-        return self._codec.decode(self._json(call))
+        return self._written(self._json(call))
+
+    def _written(self, record: dict[str, Any]) -> T:
+        # These errors would say that the write has failed. The relation then stays incomplete.
+        with suppress(NetworkError, ResponseError):
+            self._reader.complete(record)
+        return self._codec.decode(record)
 
     def _json(self, call: Call) -> Any:
         response = self._transport.send(call)
