@@ -127,7 +127,7 @@ def test_databases_and_collections_are_made_and_dropped_with_a_secret(monkeypatc
             blog.create_collection("Person", {"name": "String! @unique"}, plural="folks").create({"name": "Ann"})
             with pytest.raises(errors.NotFoundError):
                 stranger.collection("posts").get(post)
-            with pytest.raises(errors.ForbiddenError):
+            with pytest.raises(errors.UnauthenticatedError):
                 blog.databases()
             blog.drop_collection("posts")
             assert blog.collections() == [vivarium_db.CollectionInfo("Person", "folks", {"name": "String! @unique"})]

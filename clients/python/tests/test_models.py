@@ -164,6 +164,7 @@ def test_what_was_not_read_raises_and_survives_a_save(db: Vivarium) -> None:
         _ = bob.referrer.name
     with pytest.raises(errors.NotLoadedError, match="include"):
         list(bob.orders)
+    assert bob.orders != []
     customers.save(copy.deepcopy(bob))
     bob = db.collection("customers", Customer, include=["orders", "referrer"]).get(bob)
     assert bob.referrer

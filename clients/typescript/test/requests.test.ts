@@ -119,13 +119,18 @@ test('a node that is down is left for the next, and alone is a NetworkError', as
 
 test('an abort ends an attempt and a wait with its reason', async t => {
   const proxy = await FaultyProxy.start(t, server);
-  const db = connect({ url: proxy.url });
-  for (const fault of ['stall', { status: 503, headers: { 'retry-after': '50' } }] as const) {
-    proxy.faults.push(fault);
-    await assert.rejects(db.request(Count, { text: '' }, { signal: AbortSignal.timeout(200) }), {
-      name: 'TimeoutError',
-    });
+  proxy.faults.push('stall', { status: 503, headers: { 'retry-after': '50' } });
+  let isWaiting = false;
+  const db = connect({ url: proxy.url, onRetry: () => (isWaiting = true) });
+  const began = performance.now();
+  for (const isDue of [() => proxy.requests.length === 1, () => isWaiting]) {
+    const controller = new AbortController();
+    const error = failure(db.request(Count, { text: '' }, { signal: controller.signal }));
+    await until('the moment to abort', isDue);
+    controller.abort('enough');
+    assert.equal(await error, 'enough');
   }
+  assert.ok(performance.now() - began < 30_000);
   assert.equal(proxy.requests.length, 2);
 });
 

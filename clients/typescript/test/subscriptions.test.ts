@@ -28,7 +28,7 @@ test('a change stream has every change once across cut connections, a kill and a
       if (isRestart) await until('the stream to catch up', () => received.length === index);
       const restarted = isRestart && server.stop(index === 20 ? 'SIGKILL' : 'SIGTERM').then(() => server.start());
       await Promise.all([db.request(Create, { text }), restarted]);
-      // Several changes in one message would never get past the cuts.
+      // One change a message, so that the stream meets every cut.
       if (index < 20) await until('the change', () => received.length > index);
     }
   };

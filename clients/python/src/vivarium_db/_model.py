@@ -33,7 +33,7 @@ def is_model(kind: object) -> bool:
 
 
 def attributes(model: Any) -> dict[str, Attribute]:
-    # The cache's own signature takes no class, for mypy.
+    """By name. This wraps the cache because mypy does not take a class for `Hashable`."""
     return _attributes(model)
 
 

@@ -36,6 +36,12 @@ class Unread(Related[T]):
     __iter__ = __reversed__ = __len__ = __contains__ = __getitem__ = __setitem__ = __delitem__ = _refuse
     clear = remove = pop = index = count = _refuse
 
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Unread) and self.copy() == other.copy()
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
     def __repr__(self) -> str:
         return "<not read>"
 

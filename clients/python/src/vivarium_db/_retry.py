@@ -41,7 +41,7 @@ class Retry:
     def delay(self, node: str, error: Failure, response: httpx.Response | None) -> float:
         """The seconds to wait after a failed attempt. Raises if there is to be no further one."""
         status = None if response is None else response.status_code
-        if self._refuses_version(error):
+        if response is not None and "prefer-version" in response.request.headers and _refuses_version(error):
             # The database was restored to an earlier state, so the version would be refused until the next write.
             self._session.version = None
             return 0
@@ -71,15 +71,15 @@ class Retry:
         ceiling = min(BACKOFF_SECONDS_MIN * 2.0 ** min(self._failures, 16), BACKOFF_SECONDS_MAX)
         return random.uniform(ceiling / 2, ceiling)
 
-    def _refuses_version(self, error: Failure) -> bool:
-        is_about_version = isinstance(error, BadUserInputError) and str(error).startswith("Prefer-Version")
-        return is_about_version and self._session.version is not None
-
 
 def broken(node: str, cause: httpx.RequestError) -> NetworkError:
     error = NetworkError(f"the connection to {node} failed: {str(cause) or type(cause).__name__}")
     error.__cause__ = cause
     return error
+
+
+def _refuses_version(error: Failure) -> bool:
+    return isinstance(error, BadUserInputError) and str(error).startswith("Prefer-Version")
 
 
 def _is_retryable(error: Failure) -> bool:
