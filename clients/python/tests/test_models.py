@@ -39,6 +39,18 @@ class Customer:
 
 
 @dataclass
+class Street:
+    street: str
+
+
+@dataclass
+class Resident:
+    id: str
+    address: Street
+    referrer: str
+
+
+@dataclass
 class Tag:
     name: str
     id: str | None = None
@@ -138,6 +150,21 @@ def test_save_keeps_what_the_model_lacks(db: Vivarium) -> None:
     assert (stored["name"], stored["address"], stored["points"]) == ("Anna", None, 5)
 
 
+def test_save_keeps_the_rest_of_an_embedded_value(db: Vivarium) -> None:
+    ann = db.collection("customers", Customer).create(Customer("Ann", address=Address("A", "1")))
+    bob = db.collection("customers", Customer).create(Customer("Bob", address=Address("B", "2"), referrer=ann))
+    residents = db.collection("customers", Resident)
+    resident = residents.get(bob.id)
+    assert resident.referrer == ann.id
+    resident.address.street = "C"
+    residents.save(resident)
+    parts = db.collection("customers", fields=["address.street", "referrer.name"])
+    part = parts.get(bob.id)
+    part["address"]["street"] += "D"
+    assert parts.save(part)["referrer"]["name"] == "Ann"
+    assert db.collection("customers", Customer).get(bob).address == Address("CD", "2")
+
+
 def test_an_attribute_that_holds_a_model_is_a_relation(db: Vivarium) -> None:
     customers, orders = db.collection("customers", Customer), db.collection("orders", Order)
     ann, tag = Customer("Ann"), db.collection("tags", Tag).create(Tag("a"))
@@ -148,6 +175,7 @@ def test_an_attribute_that_holds_a_model_is_a_relation(db: Vivarium) -> None:
     orders.save(order)
     [found] = orders.find(customer=ann, customer__name="Ann", status=Status.NEW)
     assert (found.customer.name, found.status, found.lines) == ("Ann", Status.NEW, [Line(tag, 2)])
+    assert (orders.find(customer__in=[ann]).count(), orders.find(customer__ne=ann).count()) == (1, 0)
     found.status, found.customer = Status.PAID, customers.create(Customer("Bob"))
     orders.save(found)
     bob = db.collection("customers", Customer, include=["orders"]).get(found.customer)

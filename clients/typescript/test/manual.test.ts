@@ -97,7 +97,9 @@ test('Apollo Client commits once and joins pages', async t => {
   const query: TypedDocumentNode<Page, { after?: string | undefined }> = gql(PAGE);
   const { data } = await apollo.query({ query });
   await apollo.query({ query, variables: { after: data?.products.pageInfo.endCursor }, fetchPolicy: 'network-only' });
-  await apollo.query({ query: gql('{ products(first: 1, orderBy: { sku: ASC }) { nodes { id parcel { alive } } } }') });
+  await apollo.query({
+    query: gql('{ products(first: 1, orderBy: [{ title: ASC }]) { nodes { id parcel { alive } } } }'),
+  });
   assert.equal(apollo.readQuery({ query })?.products.edges.length, 4);
 });
 

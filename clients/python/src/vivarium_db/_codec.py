@@ -78,6 +78,12 @@ class Codec(Generic[T]):
             return [self.encode_value(element, kind, is_new=is_new) for element in value]
         return value
 
+    def overlay(self, stored: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
+        """The stored record with these values. An embedded value that is read in part keeps its other fields."""
+        if self.model is not None:
+            return self._overlay_model(self.model, stored, values)
+        return _overlay_paths([path.split(".") for path in self.fields], stored, values)
+
     def version(self, record: object) -> str | None:
         """The version at which a record was read, if it has its `Meta`."""
         if isinstance(record, Mapping):
@@ -144,6 +150,8 @@ class Codec(Generic[T]):
             return stub(attribute.kind, value["id"])
         if is_model(attribute.kind):
             return self._decode_model(attribute.kind, value)
+        if attribute.kind is str and isinstance(value, dict) and value.keys() == {"id"}:
+            return value["id"]
         return _scalars.decode(attribute.kind, value)
 
     def _encode_model(self, record: object, *, is_new: bool) -> dict[str, Any]:
@@ -160,6 +168,15 @@ class Codec(Generic[T]):
                 encoded[self._name(attribute)] = links
         return encoded
 
+    def _overlay_model(self, model: type, stored: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
+        result = stored | values
+        for attribute in attributes(model).values():
+            name = self._name(attribute)
+            is_embedded = is_model(attribute.kind) and not attribute.is_relation
+            if is_embedded and isinstance(stored.get(name), dict) and isinstance(values.get(name), dict):
+                result[name] = self._overlay_model(attribute.kind, stored[name], values[name])
+        return result
+
     def _encode_mapping(self, model: Any, values: Mapping[str, Any]) -> dict[str, Any]:
         declared = attributes(model) if is_model(model) else {}
         encoded = {}
@@ -174,6 +191,18 @@ class Codec(Generic[T]):
 def is_page(value: object) -> bool:
     """Whether a value has the form of a relation to many."""
     return isinstance(value, Mapping) and value.keys() == {"nodes", "pageInfo"}
+
+
+def _overlay_paths(paths: list[list[str]], stored: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
+    result = stored | values
+    for name, value in values.items():
+        below = [rest for first, *rest in paths if first == name and rest]
+        if below and isinstance(value, dict):
+            # A write takes a related record by its id alone.
+            result[name] = (
+                {"id": value["id"]} if "id" in value else _overlay_paths(below, stored.get(name) or {}, value)
+            )
+    return result
 
 
 def _leads_to_records(kind: Any, above: tuple[type, ...] = ()) -> bool:

@@ -13,19 +13,23 @@ OPERATORS = frozenset(
     | {"contains", "starts_with", "ends_with", "regex", "ignore_case"}
     | {"has", "has_any", "has_all", "contained_in", "is_empty", "has_key"}
 )
+LISTS = (list, tuple, set, frozenset)
 
 
 def filter_params(codec: Codec[Any], where: Mapping[str, Any] | None, filters: Mapping[str, Any]) -> dict[str, str]:
     conditions: dict[str, Any] = {}
     for keyword, value in filters.items():
         steps = keyword.split("__")
-        operator = steps.pop() if len(steps) > 1 and steps[-1] in OPERATORS else "eq"
+        operator = steps.pop() if len(steps) > 1 and steps[-1] in OPERATORS else None
         if value is None:
             # Ignoring the filter would widen a bulk write.
-            if operator not in ("eq", "ne"):
+            if operator not in (None, "eq", "ne"):
                 raise ValueError(f"{keyword} is None: leave the filter out, or use is_null")
-            operator, value = "is_null", operator == "eq"
-        path = ".".join([*codec.path(steps), camel_case(operator)])
+            operator, value = "is_null", operator != "ne"
+        names = codec.path(steps)
+        if _names_records(value) and names[-1] != "id":
+            names.append("id")
+        path = ".".join([*names, camel_case(operator)] if operator else names)
         if path in conditions:
             raise ValueError(f"two filters are {path}")
         conditions[path] = _operand(value)
@@ -41,7 +45,11 @@ def order_params(codec: Codec[Any], order_by: str | Sequence[str]) -> dict[str, 
     return {"orderBy": ",".join(keys)} if keys else {}
 
 
+def _names_records(value: Any) -> bool:
+    return any(map(_names_records, value)) if isinstance(value, LISTS) else is_model(type(value))
+
+
 def _operand(value: Any) -> Any:
-    if isinstance(value, list | tuple | set | frozenset):
+    if isinstance(value, LISTS):
         return [_operand(element) for element in value]
     return id_of(value) if is_model(type(value)) else value

@@ -131,7 +131,7 @@ class AsyncCollection(Generic[T]):
             stored = (await self._transport.send(Call("GET", path, params={"fields": "*,_meta"}))).json()
             try:
                 version = expected or stored["_meta"]["version"]
-                return await self._record(self._write("PUT", path, stored | values, version))
+                return await self._record(self._write("PUT", path, self._codec.overlay(stored, values), version))
             except PreconditionFailedError:
                 attempts += 1
                 if expected or attempts == SAVE_ATTEMPTS_MAX:

@@ -128,7 +128,7 @@ class Collection(Generic[T]):
             stored = (self._transport.send(Call("GET", path, params={"fields": "*,_meta"}))).json()
             try:
                 version = expected or stored["_meta"]["version"]
-                return self._record(self._write("PUT", path, stored | values, version))
+                return self._record(self._write("PUT", path, self._codec.overlay(stored, values), version))
             except PreconditionFailedError:
                 attempts += 1
                 if expected or attempts == SAVE_ATTEMPTS_MAX:
