@@ -52,10 +52,10 @@ class Client:
 class Node:
     """A server with `rows` records. A folder that an earlier run filled is used again."""
 
-    def __init__(self, binary: str, folder: Path, rows: int, *options: str) -> None:
+    def __init__(self, binary: str, folder: Path, rows: int, *options: str, schema: str = SCHEMA) -> None:
         self.binary, self.folder, self.rows, self.options = binary, folder, rows, options
         self.folder.mkdir(parents=True, exist_ok=True)
-        (self.folder / "schema.graphql").write_text(SCHEMA)
+        (self.folder / "schema.graphql").write_text(schema)
         self.start()
 
     def start(self) -> None:
@@ -163,19 +163,19 @@ def free_address() -> str:
         return f"127.0.0.1:{listener.getsockname()[1]}"
 
 
-def start_cluster(binary: str, folder: Path, rows: int, cleanup: ExitStack) -> list[Node]:
+def start_cluster(binary: str, folder: Path, rows: int, cleanup: ExitStack, size: int = 3, schema: str = SCHEMA) -> list[Node]:
     nodes: list[Node] = []
     command = ["init"]
-    for name in ("node-1", "node-2", "node-3"):
+    for name in (f"node-{number + 1}" for number in range(size)):
         address = free_address()
         listen = ["--cluster-listen", address]
         output = subprocess.check_output([binary, "cluster", *command, "--data", folder / name / "data", *listen], text=True)
         if not nodes:
             command = ["join", "--member", address, "--token", output.strip()]
-        nodes.append(Node(binary, folder / name, rows, *listen))
+        nodes.append(Node(binary, folder / name, rows, *listen, schema=schema))
         cleanup.callback(nodes[-1].stop, signal.SIGTERM)
     deadline = time.monotonic() + 60
-    while nodes[0].cluster("members { part }")["members"] != [{"part": "VOTER"}] * 3:
+    while nodes[0].cluster("members { part }")["members"] != [{"part": "VOTER"}] * size:
         assert time.monotonic() < deadline, "not all nodes became voters"
         time.sleep(SAMPLE_SECONDS)
     return nodes
