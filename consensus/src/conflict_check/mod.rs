@@ -6,6 +6,7 @@
 mod read_set;
 mod retry_queue;
 mod window;
+mod write_log;
 mod write_set;
 
 pub use read_set::ReadSet;

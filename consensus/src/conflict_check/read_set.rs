@@ -127,11 +127,6 @@ impl SpaceReads {
         &self.ranges
     }
 
-    /// True if nothing was read.
-    pub fn is_empty(&self) -> bool {
-        self.keys.is_empty() && self.ranges.is_empty()
-    }
-
     /// True if `key` lies in a scanned range.
     pub fn range_covers(&self, key: &[u8]) -> bool {
         self.range_over(key).is_some()

@@ -2,19 +2,20 @@
 //!
 //! Invariant: it holds every write after its floor. A transaction whose snapshot is below the floor is rejected.
 
-use super::read_set::{ReadSet, SPACES, SpaceReads, space_index};
+use super::read_set::ReadSet;
 use super::retry_queue::ContendedRange;
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
-use vivarium_storage::key::successor;
-use vivarium_storage::{Key, KeyRange, Space, Version};
+use super::write_log::{Geometry, WriteLog};
+use std::collections::VecDeque;
+use vivarium_storage::{Key, Space, Version};
 
 /// How long writes are remembered. Longer than any request may take.
 const WINDOW_MICROS: u64 = 5 * 60 * 1_000_000;
 /// Memory for remembered writes: some six seconds of importing 10,000 documents of five keys a second.
 const WINDOW_BYTES_MAX: usize = 32 << 20;
-/// Memory per key beyond its bytes: two pointers, reference counts, the version and a share of a tree node.
+/// Memory per key beyond its bytes: its entry in the write log, whose capacity may be twice its length, and padding.
 const KEY_OVERHEAD_BYTES: usize = 96;
+/// Memory per commit, likewise.
+const COMMIT_BYTES: usize = 2 * size_of::<Commit>();
 
 /// Why a transaction cannot commit.
 #[derive(Debug)]
@@ -28,35 +29,24 @@ pub(crate) struct Conflict {
 /// The keys that recent commits wrote.
 pub(crate) struct ConflictWindow {
     floor: Version,
-    newest: LastWrites,
-    commits: VecDeque<CommitKeys>,
-    /// Keys written since the window was opened, forgotten ones included.
-    keys_written: u64,
+    writes: WriteLog,
+    commits: VecDeque<Commit>,
     bytes: usize,
     bytes_max: usize,
 }
 
-type LastWrites = [BTreeMap<Arc<[u8]>, Version>; SPACES];
-
-struct CommitKeys {
+struct Commit {
     version: Version,
-    keys: Vec<(Space, Arc<[u8]>)>,
-    /// [`ConflictWindow::keys_written`] before this commit.
-    written_before: u64,
+    /// [`WriteLog::end`] before this commit.
+    first_write: u64,
     bytes: usize,
 }
 
 impl ConflictWindow {
     /// An empty window of a leader whose log ends with `floor`.
     pub fn new(floor: Version) -> ConflictWindow {
-        ConflictWindow {
-            floor,
-            newest: Default::default(),
-            commits: VecDeque::new(),
-            keys_written: 0,
-            bytes: 0,
-            bytes_max: WINDOW_BYTES_MAX,
-        }
+        let writes = WriteLog::new(floor.0, Geometry::DEFAULT);
+        ConflictWindow { floor, writes, commits: VecDeque::new(), bytes: 0, bytes_max: WINDOW_BYTES_MAX }
     }
 
     /// Finds a read that was overwritten after `snapshot`; `None` guarantees that there is none. The read set must be
@@ -65,16 +55,10 @@ impl ConflictWindow {
         if snapshot < self.floor {
             return Some(Conflict { version: self.floor, contended: None });
         }
-        let since = self.commits.partition_point(|commit| commit.version <= snapshot);
-        if since == self.commits.len() {
-            return None;
-        }
-        let keys_since = self.keys_written - self.commits[since].written_before;
-        let spaces = read_set.by_space().filter(|(_, reads)| !reads.is_empty());
-        spaces.into_iter().find_map(|(space, reads)| {
-            self.key_written(space, reads, snapshot)
-                .or_else(|| self.range_written(space, reads, since, keys_since))
-                .map(|(version, range)| Conflict { version, contended: Some(ContendedRange { space, range }) })
+        let since = self.commits.get(self.commits.partition_point(|commit| commit.version <= snapshot))?.first_write;
+        read_set.by_space().find_map(|(space, reads)| {
+            let (version, range) = self.writes.find(space, reads, since)?;
+            Some(Conflict { version, contended: Some(ContendedRange { space, range }) })
         })
     }
 
@@ -82,82 +66,22 @@ impl ConflictWindow {
     pub fn add(&mut self, version: Version, keys: Vec<(Space, Key)>) {
         let newest = self.commits.back().map_or(self.floor, |commit| commit.version);
         assert!(version > newest, "commit {version} follows {newest}");
-        let mut written = CommitKeys {
-            version,
-            keys: Vec::with_capacity(keys.len()),
-            written_before: self.keys_written,
-            bytes: size_of::<CommitKeys>(),
-        };
+        let bytes = COMMIT_BYTES + keys.iter().map(|(_, key)| key.len() + KEY_OVERHEAD_BYTES).sum::<usize>();
+        self.commits.push_back(Commit { version, first_write: self.writes.end(), bytes });
+        self.bytes += bytes;
         for (space, key) in keys {
-            let key: Arc<[u8]> = key.into();
-            written.bytes += key.len() + KEY_OVERHEAD_BYTES;
-            self.newest[space_index(space)].insert(key.clone(), version);
-            written.keys.push((space, key));
+            self.writes.push(version, space, key);
         }
-        self.keys_written += written.keys.len() as u64;
-        self.bytes += written.bytes;
-        self.commits.push_back(written);
         self.evict(version);
     }
 
-    fn key_written(&self, space: Space, reads: &SpaceReads, snapshot: Version) -> Option<(Version, KeyRange)> {
-        let newest = &self.newest[space_index(space)];
-        reads.keys().iter().find_map(|key| {
-            let version = newest.get(&**key).filter(|version| **version > snapshot)?;
-            Some((*version, KeyRange { start: key.clone(), end: successor(key) }))
-        })
-    }
-
-    /// Checks the keys within each range, or the keys written since the snapshot if those are fewer.
-    fn range_written(
-        &self,
-        space: Space,
-        reads: &SpaceReads,
-        since: usize,
-        keys_since: u64,
-    ) -> Option<(Version, KeyRange)> {
-        let first = self.commits.get(since)?;
-        let mut budget = keys_since;
-        for range in reads.ranges() {
-            let keys = self.newest[space_index(space)]
-                .range::<[u8], _>((std::ops::Bound::Included(&*range.start), std::ops::Bound::Excluded(&*range.end)));
-            for (_, version) in keys {
-                if *version >= first.version {
-                    return Some((*version, range.clone()));
-                }
-                if budget == 0 {
-                    return self.written_in_range(space, reads, since);
-                }
-                budget -= 1;
-            }
-        }
-        None
-    }
-
-    fn written_in_range(&self, space: Space, reads: &SpaceReads, since: usize) -> Option<(Version, KeyRange)> {
-        let written = self.commits.range(since..).flat_map(|commit| {
-            let of_space = commit.keys.iter().filter(move |(of, _)| *of == space);
-            of_space.map(|(_, key)| (commit.version, key))
-        });
-        written.into_iter().find_map(|(version, key)| Some((version, reads.range_over(key)?.clone())))
-    }
-
     fn evict(&mut self, now: Version) {
-        while let Some(oldest) = self.commits.front() {
-            let aged = oldest.version.0.saturating_add(WINDOW_MICROS) < now.0;
-            if !aged && self.bytes <= self.bytes_max {
-                return;
-            }
-            let oldest = self.commits.pop_front().expect("it was looked at");
+        let is_aged = |commit: &Commit| commit.version.0.saturating_add(WINDOW_MICROS) < now.0;
+        while let Some(oldest) = self.commits.pop_front_if(|oldest| is_aged(oldest) || self.bytes > self.bytes_max) {
             self.floor = oldest.version;
             self.bytes -= oldest.bytes;
-            for (space, key) in oldest.keys {
-                let newest = &mut self.newest[space_index(space)];
-                if newest.get(&key) == Some(&oldest.version) {
-                    newest.remove(&key);
-                }
-            }
         }
+        self.writes.truncate_before(self.commits.front().map_or(self.writes.end(), |oldest| oldest.first_write));
     }
 }
 
@@ -165,6 +89,8 @@ impl ConflictWindow {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use vivarium_storage::KeyRange;
+    use vivarium_storage::runtime::Runtime;
 
     impl ConflictWindow {
         fn admits(&self, snapshot: Version, read_set: &ReadSet) -> bool {
@@ -241,12 +167,69 @@ mod tests {
         fn a_small_window_refuses_more_and_never_admits_a_conflict(case in case(), bytes_max in 0usize..3000) {
             let window = filled(&case, ConflictWindow { bytes_max, ..ConflictWindow::new(Version(0)) });
             prop_assert!(window.bytes <= bytes_max);
-            let known: usize = window.newest.iter().map(BTreeMap::len).sum();
-            let record: usize = window.commits.iter().map(|commit| commit.keys.len()).sum();
-            prop_assert!(known <= record);
+            prop_assert!(window.writes.len() * KEY_OVERHEAD_BYTES <= window.bytes);
             let admits = window.admits(Version(case.snapshot), &read_set(&case));
             prop_assert!(!(admits && conflicts(&case)));
             prop_assert_eq!(admits, Version(case.snapshot) >= window.floor && !conflicts(&case));
+        }
+    }
+
+    /// Keys that begin one another, short ones and ones that differ around the end of the prefix that the log compares first.
+    fn random_key(runtime: &Runtime) -> Key {
+        let padding = std::iter::repeat_n(1, [0, 13][runtime.random() as usize % 2]);
+        padding.chain((0..1 + runtime.random() % 4).map(|_| [0, 1, 0xFF][runtime.random() as usize % 3])).collect()
+    }
+
+    fn random_reads(runtime: &Runtime) -> ReadSet {
+        let mut read_set = ReadSet::default();
+        for _ in 0..runtime.random() % 4 {
+            let (space, start) = (space(runtime.random().is_multiple_of(2)), random_key(runtime));
+            match runtime.random() % 8 {
+                0 => read_set.range(space, KeyRange { start, end: random_key(runtime) }),
+                1..4 => read_set.range(space, KeyRange::prefix(&start)),
+                _ => read_set.key(space, &start),
+            }
+        }
+        read_set.normalize();
+        read_set
+    }
+
+    #[test]
+    fn the_window_agrees_with_a_list_of_all_writes() {
+        let mut conflicts = 0;
+        for (seed, (buckets, block)) in (0..12).zip([(1, 1), (8, 7), (64, 16), (1 << 10, 512)].into_iter().cycle()) {
+            let (runtime, writes) = (Runtime::seeded(seed), WriteLog::new(seed, Geometry { buckets, block }));
+            let mut window = ConflictWindow { writes, bytes_max: 8_000, ..ConflictWindow::new(Version(0)) };
+            let mut all: Vec<(Version, (Space, Key))> = Vec::new();
+            for version in (1..=500).map(Version) {
+                let snapshot = Version(version.0.saturating_sub(1 + runtime.random() % 24)).max(window.floor);
+                let read_set = random_reads(&runtime);
+                let since = &all[all.partition_point(|(version, _)| *version <= snapshot)..];
+                let mut expected = since.iter().filter(|(_, (space, key))| read_set.covers(*space, key));
+                match window.find_conflict(snapshot, &read_set) {
+                    None => assert_eq!(expected.next(), None, "seed {seed}, commit {version}"),
+                    Some(Conflict { version, contended }) => {
+                        let contended = contended.unwrap();
+                        assert!(expected.any(|(at, key)| *at == version && contended.covers(key)), "seed {seed}");
+                        conflicts += 1;
+                    }
+                }
+                let write = |_| (space(runtime.random().is_multiple_of(2)), random_key(&runtime));
+                let keys: Vec<_> = (0..runtime.random() % 6).map(write).collect();
+                all.extend(keys.iter().map(|key| (version, key.clone())));
+                window.add(version, keys);
+            }
+            assert!(window.floor > Version(400), "the window has evicted");
+        }
+        assert!((1_000..5_000).contains(&conflicts), "{conflicts} of 6,000 commits conflict");
+    }
+
+    #[test]
+    #[cfg(all(not(madsim), debug_assertions))]
+    fn planted_bugs_are_detected() {
+        for bug in ["window-01", "window-02"] {
+            let test = "conflict_check::window::tests::the_window_agrees_with_a_list_of_all_writes";
+            vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
         }
     }
 
@@ -263,7 +246,7 @@ mod tests {
         window.add(Version(1), vec![(Space::Document, key(1))]);
         window.add(Version(WINDOW_MICROS + 2), vec![(Space::Document, key(2))]);
         assert_eq!((window.floor, window.commits.len()), (Version(1), 1));
-        assert!(!window.newest[space_index(Space::Document)].contains_key(&*key(1)));
+        assert_eq!(window.writes.len(), 1);
     }
 
     #[test]

@@ -1,0 +1,204 @@
+//! The keys that recent commits wrote, in commit order: hash chains find a key, and sorted blocks a range.
+//!
+//! A search goes from the newest write back to its snapshot, so its cost depends on the writes since then and not on the
+//! size of the log. Dropping the oldest writes touches no chain. Hashes only select candidates: every result is exact.
+
+use super::read_set::SpaceReads;
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::OnceLock;
+use vivarium_storage::key::successor;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{Key, KeyRange, Space, Version};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// The number of a write since the log was made, from 0.
+type Sequence = u64;
+
+/// The sizes of the indexes of a [`WriteLog`].
+#[derive(Clone, Copy)]
+pub(super) struct Geometry {
+    /// Hash chains; a power of two.
+    pub buckets: usize,
+    /// Writes that are sorted together.
+    pub block: u16,
+}
+
+/// Recent writes, oldest first.
+pub(super) struct WriteLog {
+    writes: VecDeque<Write>,
+    /// The number of the front of `writes`.
+    first: Sequence,
+    /// For each chain, the number after that of its newest write; 0 if it has none.
+    heads: Vec<Sequence>,
+    /// From the block of `first` on: the offsets of a block's writes by space and key, once a range has needed them.
+    orders: VecDeque<OnceLock<Box<[u16]>>>,
+    block: u64,
+    seed: u64,
+}
+
+struct Write {
+    key: Key,
+    version: Version,
+    /// The head of its chain before it.
+    previous: Sequence,
+    prefix: Prefix,
+}
+
+/// A space and the first 15 bytes of a key, padded with zeros. Prefixes ascend with their keys, and settle most
+/// comparisons without a look at the key's memory.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Prefix(u128);
+
+/// The ranges of a read set in one space.
+struct Ranges<'a> {
+    reads: &'a SpaceReads,
+    /// The prefixes of the start and the end of each.
+    bounds: Vec<(Prefix, Prefix)>,
+}
+
+impl Geometry {
+    /// A full conflict window has about four writes in each chain. Larger blocks help old snapshots, and smaller ones
+    /// recent snapshots, since the newest block is not sorted.
+    pub const DEFAULT: Geometry = Geometry { buckets: 1 << 16, block: 512 };
+}
+
+impl WriteLog {
+    /// An empty log. `seed` keeps clients from choosing keys that share a chain.
+    pub fn new(seed: u64, Geometry { buckets, block }: Geometry) -> WriteLog {
+        assert!(buckets.is_power_of_two(), "a mask selects the chain");
+        let (writes, orders) = (VecDeque::new(), VecDeque::new());
+        WriteLog { writes, first: 0, heads: vec![0; buckets], orders, block: block.into(), seed }
+    }
+
+    /// The number that the next write gets.
+    pub fn end(&self) -> Sequence {
+        self.first + self.writes.len() as u64
+    }
+
+    /// How many writes it holds.
+    #[cfg(test)]
+    pub fn len(&self) -> usize {
+        self.writes.len()
+    }
+
+    /// Appends a write.
+    pub fn push(&mut self, version: Version, space: Space, key: Key) {
+        let (sequence, bucket) = (self.end(), self.bucket(space, &key));
+        if sequence.is_multiple_of(self.block) {
+            self.orders.push_back(OnceLock::new());
+        }
+        let previous = std::mem::replace(&mut self.heads[bucket], sequence + 1);
+        // A planted bug: a write hides the earlier ones of its chain.
+        let previous = if mutant("window-01") { 0 } else { previous };
+        self.writes.push_back(Write { prefix: Prefix::of(space, &key), key, version, previous });
+    }
+
+    /// Forgets the writes before `sequence`.
+    pub fn truncate_before(&mut self, sequence: Sequence) {
+        self.orders.drain(..self.blocks_before(sequence));
+        self.writes.drain(..self.offset(sequence));
+        self.first = sequence;
+    }
+
+    /// Finds a write from `since` on into `reads`, which must be normalized. Returns its version, and the key or range
+    /// that was read.
+    pub fn find(&self, space: Space, reads: &SpaceReads, since: Sequence) -> Option<(Version, KeyRange)> {
+        let written = reads.keys().iter().find_map(|key| self.newest_write(space, key, since));
+        if let Some(Write { key, version, .. }) = written {
+            return Some((*version, KeyRange { start: key.clone(), end: successor(key) }));
+        }
+        if reads.ranges().is_empty() {
+            return None;
+        }
+        let bounds = |range: &KeyRange| (Prefix::of(space, &range.start), Prefix::of(space, &range.end));
+        let ranges = Ranges { reads, bounds: reads.ranges().iter().map(bounds).collect() };
+        let mut blocks = (since / self.block..self.end().div_ceil(self.block)).rev();
+        let (write, range) = blocks.find_map(|number| {
+            let block = number * self.block..(number + 1) * self.block;
+            let wanted = block.start.max(since)..block.end.min(self.end());
+            let is_whole = self.first <= block.start && block.end <= self.end();
+            let comparisons = reads.ranges().len() as u64 * u64::from(self.block.ilog2());
+            if is_whole && comparisons < wanted.end - wanted.start {
+                self.search_block(&ranges, block.start, since)
+            } else {
+                self.scan(&ranges, wanted)
+            }
+        })?;
+        Some((write.version, range.clone()))
+    }
+
+    fn newest_write(&self, space: Space, key: &Key, since: Sequence) -> Option<&Write> {
+        let mut head = self.heads[self.bucket(space, key)];
+        while head > since {
+            let write = self.get(head - 1);
+            if write.key == *key && write.prefix == Prefix::of(space, key) {
+                return Some(write);
+            }
+            head = write.previous;
+        }
+        None
+    }
+
+    /// Looks each write up in the ranges.
+    fn scan<'a>(&self, ranges: &Ranges<'a>, writes: Range<Sequence>) -> Option<(&Write, &'a KeyRange)> {
+        let mut newest_first = self.writes.range(self.offset(writes.start)..self.offset(writes.end)).rev();
+        newest_first.find_map(|write| {
+            let (start, _) = ranges.bounds.get(ranges.bounds.partition_point(|(_, end)| *end < write.prefix))?;
+            if *start <= write.prefix { Some((write, ranges.reads.range_over(&write.key)?)) } else { None }
+        })
+    }
+
+    /// Looks each range up in the whole block that begins at `start`.
+    fn search_block<'a>(
+        &self,
+        ranges: &Ranges<'a>,
+        start: Sequence,
+        since: Sequence,
+    ) -> Option<(&Write, &'a KeyRange)> {
+        let sequence = |offset: &u16| start + u64::from(*offset);
+        let sort_key = |offset: &u16| {
+            let write = self.get(sequence(offset));
+            (write.prefix, &*write.key)
+        };
+        let order = self.orders[self.blocks_before(start)].get_or_init(|| {
+            let mut offsets: Box<[u16]> = (0..self.block as u16).collect();
+            // A planted bug: a block is searched in the order in which it was written.
+            if !mutant("window-02") {
+                offsets.sort_unstable_by_key(sort_key);
+            }
+            offsets
+        });
+        ranges.reads.ranges().iter().zip(&ranges.bounds).find_map(|(range, (low, high))| {
+            let from = order.partition_point(|offset| sort_key(offset) < (*low, &*range.start));
+            let within = order[from..].iter().take_while(|offset| sort_key(offset) < (*high, &*range.end));
+            within.map(sequence).find(|sequence| *sequence >= since).map(|sequence| (self.get(sequence), range))
+        })
+    }
+
+    fn get(&self, sequence: Sequence) -> &Write {
+        &self.writes[self.offset(sequence)]
+    }
+
+    fn offset(&self, sequence: Sequence) -> usize {
+        (sequence - self.first) as usize
+    }
+
+    /// How many blocks of the log end at or before `sequence`.
+    fn blocks_before(&self, sequence: Sequence) -> usize {
+        (sequence / self.block - self.first / self.block) as usize
+    }
+
+    fn bucket(&self, space: Space, key: &[u8]) -> usize {
+        xxh3_64_with_seed(key, self.seed ^ space as u64) as usize & (self.heads.len() - 1)
+    }
+}
+
+impl Prefix {
+    fn of(space: Space, key: &[u8]) -> Prefix {
+        let (mut bytes, length) = ([0; 16], key.len().min(15));
+        bytes[0] = space as u8;
+        bytes[1..=length].copy_from_slice(&key[..length]);
+        Prefix(u128::from_be_bytes(bytes))
+    }
+}
