@@ -3,6 +3,7 @@
 //! No entry is applied before it is durable locally, and no vote or acknowledgement is sent before it is durable. A
 //! panic inside raft-rs fails the group permanently, but not the process.
 
+use super::coalesce::coalesce;
 use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, HEARTBEAT_TICKS};
 use super::liveness::Liveness;
 use super::log::RaftStorage;
@@ -414,7 +415,7 @@ impl Group {
                 log.commit_to(log.persisted);
             }
         }
-        messages
+        coalesce(messages, self.raw.raft.max_msg_size)
     }
 
     /// Runs a step of raft-rs. Its invariants panic; a panic breaks this group and nothing else.

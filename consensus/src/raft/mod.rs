@@ -1,6 +1,7 @@
 //! The only place that names raft-rs. Everything else speaks of a `Group`, its `Ready` and its `Payload`s.
 
 mod backpressure;
+mod coalesce;
 mod divergence;
 mod election;
 mod entry;

@@ -1,5 +1,6 @@
 //! The output of a group: records to log, entries to apply, and messages to send now or once the records are durable.
 
+use super::coalesce::coalesce;
 use super::entry::{self, Committed, Payload};
 use super::group::{Group, TakenReady, UnsyncedReady};
 use super::log;
@@ -87,6 +88,7 @@ impl Group {
         } else {
             self.unsynced.push_back(UnsyncedReady { number: ready.number, writes, messages: requires_sync });
         }
+        ready.messages = coalesce(ready.messages, self.raw.raft.max_msg_size);
         let last = raw.entries().last().map(|entry| (entry.index, entry.term));
         self.taken = Some(TakenReady { ready: raw, checkpoint, last, durable });
         ready

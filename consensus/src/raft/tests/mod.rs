@@ -32,6 +32,8 @@ struct Cluster {
     dir: TempDir,
     nodes: BTreeMap<u64, Node>,
     messages: VecDeque<Message>,
+    /// How many messages were delivered.
+    delivered: usize,
     cut_off: BTreeSet<u64>,
     /// Nodes with stalled disks.
     stalled: BTreeSet<u64>,
@@ -124,6 +126,7 @@ impl Cluster {
             dir,
             nodes,
             messages: VecDeque::new(),
+            delivered: 0,
             cut_off: BTreeSet::new(),
             stalled: BTreeSet::new(),
             divergences: Vec::new(),
@@ -156,6 +159,7 @@ impl Cluster {
                 if self.cut_off.contains(&to) {
                     continue;
                 }
+                self.delivered += 1;
                 match self.node(to).group.divergence(&message) {
                     None => drop(self.node(to).group.step(Input::Message(message)).unwrap()),
                     Some(divergence) => {
@@ -207,6 +211,22 @@ fn three_nodes_elect_a_leader_and_apply_the_same() {
         assert_eq!(node.group.voters(), [1, 2, 3]);
         assert!(!node.group.is_sole_voter());
     }
+}
+
+#[test]
+fn proposals_that_arrive_together_cost_the_messages_of_one() {
+    let mut cluster = Cluster::new(3);
+    let leader = cluster.elect();
+    let delivered = [1, 20].map(|proposals| {
+        cluster.delivered = 0;
+        for number in 0..proposals {
+            cluster.node(leader).group.propose(vec![1, number]).unwrap().unwrap();
+        }
+        cluster.settle();
+        cluster.delivered
+    });
+    assert_eq!(delivered, [8, 8], "for each follower: the entries, the commit index, and an answer to each");
+    assert!(cluster.nodes.values().all(|node| node.commands().len() == 21));
 }
 
 #[test]
