@@ -8,6 +8,7 @@ use super::chunks::{Chunk, Chunks, HEADER, KIND_BEGIN, KIND_END, KIND_ROWS, Row,
 use super::fjall::{Rows, Table};
 use super::header::{KEY_CHANGE_COVERAGE, REQUIRED_LEVEL_KEY, encode_position, put_position};
 use super::lost::LOST_PREFIX;
+use super::shards::{Holdings, KEY_HOLDINGS, ShardSet, restrict_row};
 use super::snapshot::Snapshot;
 use super::store::{StagedTables, Store};
 use super::{META_INTERNAL_END, Position, Space, StoreOptions};
@@ -29,6 +30,9 @@ pub struct Export {
     next: Next,
     rows: Option<Rows>,
     filter: Option<CellFilter>,
+    shards: ShardSet,
+    /// The row that names the shards has been written, or is not needed.
+    has_named_shards: bool,
     number: u32,
     chain: u32,
     count: u64,
@@ -46,16 +50,34 @@ enum Next {
 }
 
 impl Snapshot {
-    /// All that this snapshot sees, and the history that may still be read, as chunks.
+    /// The shards that this snapshot holds, with the history that may still be read, as chunks.
     pub fn export(self: Arc<Snapshot>) -> Export {
-        let watermark = self.watermark();
-        Export { snapshot: self, watermark, next: Next::Begin, rows: None, filter: None, number: 0, chain: 0, count: 0 }
+        Export {
+            watermark: self.watermark(),
+            next: Next::Begin,
+            rows: None,
+            filter: None,
+            shards: self.holdings.held,
+            has_named_shards: self.holdings.is_complete(),
+            number: 0,
+            chain: 0,
+            count: 0,
+            snapshot: self,
+        }
     }
     /// Exports the snapshot without recent history: after a restore, only its own version and the history of
     /// collections with a [`super::Retention`] are readable.
     pub fn export_newest(self: Arc<Snapshot>) -> Export {
         let watermark = self.watermark().max(self.version());
         Export { watermark, ..self.export() }
+    }
+    /// True if a read can reach this row of a history table, in a store with that watermark.
+    pub(super) fn needs_history(&self, table: Table, row_key: &[u8], watermark: Version) -> Result<bool> {
+        if table != Table::Past {
+            return Ok(history_end(row_key).is_none_or(|end| end > watermark));
+        }
+        let (space, key, end) = split_past_key(row_key)?;
+        Ok(self.retained.needs(space, &key, end, watermark))
     }
 }
 
@@ -79,6 +101,15 @@ impl Export {
     pub fn retain(self, keep: impl Fn(Space, &[u8]) -> bool + Send + Sync + 'static) -> Export {
         assert!(self.watermark >= self.snapshot.version(), "a filtered export has no history");
         Export { filter: Some(Box::new(keep)), ..self }
+    }
+    /// Leaves out all shards but `wanted`. The restored store holds those of them that the snapshot holds.
+    ///
+    /// # Panics
+    /// If a chunk was taken already.
+    pub fn only_shards(self, wanted: ShardSet) -> Export {
+        assert!(self.number == 0, "the shards are chosen before the export begins");
+        let shards = self.shards & wanted;
+        Export { shards, has_named_shards: shards == ShardSet::ALL, ..self }
     }
     /// True when the last chunk was given out.
     pub fn is_over(&self) -> bool {
@@ -126,21 +157,33 @@ impl Export {
         let mut body = vec![table.tag()];
         let enough = if buggify("buggify: a chunk of a checkpoint is tiny") { body.len() + 1 } else { CHUNK_BYTES };
         while body.len() < enough {
-            let Some(row) = rows.next() else { break };
-            let (key, value) = row?;
+            let row = rows.next().transpose()?;
+            // The row belongs in `meta`, which is the first table, at its place in the order of keys.
+            if !self.has_named_shards && row.as_ref().is_none_or(|(key, _)| **key >= *KEY_HOLDINGS) {
+                self.has_named_shards = true;
+                self.push_row(&mut body, KEY_HOLDINGS, &Holdings::only(self.shards).encode());
+            }
+            let Some((key, value)) = row else { break };
             if !self.includes(table, &key, &value)? {
                 continue;
             }
-            let key_bytes = u16::try_from(key.len()).expect("a key is below 64 KiB");
-            let value_bytes = u32::try_from(value.len()).expect("a value is below 4 GiB");
-            body.extend_from_slice(&key_bytes.to_le_bytes());
-            body.extend_from_slice(&value_bytes.to_le_bytes());
-            body.extend_from_slice(&key);
-            body.extend_from_slice(&value);
-            self.count += 1;
+            if self.shards == ShardSet::ALL {
+                self.push_row(&mut body, &key, &value);
+            } else if let Some(value) = restrict_row(table, &key, value, self.shards)? {
+                self.push_row(&mut body, &key, &value);
+            }
         }
         self.rows = Some(rows);
         Ok(body)
+    }
+    fn push_row(&mut self, body: &mut Vec<u8>, key: &[u8], value: &[u8]) {
+        let key_bytes = u16::try_from(key.len()).expect("a key is below 64 KiB");
+        let value_bytes = u32::try_from(value.len()).expect("a value is below 4 GiB");
+        body.extend_from_slice(&key_bytes.to_le_bytes());
+        body.extend_from_slice(&value_bytes.to_le_bytes());
+        body.extend_from_slice(key);
+        body.extend_from_slice(value);
+        self.count += 1;
     }
     /// Expired history is left out whether or not it was compacted, so that the stream depends on the log alone.
     fn includes(&self, table: Table, key: &[u8], value: &[u8]) -> Result<bool> {
@@ -158,7 +201,7 @@ impl Export {
                     && keeps(space, &key)
                     && !mutant("past-04")
             }
-            None => history_end(key).is_none_or(|end| end > self.watermark),
+            None => self.snapshot.needs_history(table, key, self.watermark)?,
         })
     }
     fn close(&mut self, kind: u8, body: &[u8]) -> Vec<u8> {

@@ -42,8 +42,11 @@ impl CountDeltas {
 }
 
 impl Snapshot {
-    /// A collection's document count at this snapshot, if known.
+    /// A collection's document count at this snapshot, if known. A store that lacks shards knows none.
     pub fn known_count(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
+        if !self.holdings.is_complete() {
+            return None;
+        }
         let prefix = prefix(database, collection);
         let base_counts =
             self.engine.base_counts.0.lock().unwrap_or_else(PoisonError::into_inner).get(&prefix).copied()?;
@@ -53,7 +56,7 @@ impl Snapshot {
     /// Records the result of a full count at this snapshot.
     pub fn cache_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
         let prefix = prefix(database, collection);
-        let Ok(count) = i64::try_from(count) else { return };
+        let Some(count) = i64::try_from(count).ok().filter(|_| self.holdings.is_complete()) else { return };
         let base_counts = count - self.count_deltas.of(&prefix);
         self.engine.base_counts.0.lock().unwrap_or_else(PoisonError::into_inner).insert(prefix, base_counts);
     }

@@ -250,6 +250,10 @@ impl Tables {
         let end = end.max(start);
         self.rows(view.0.range(self.keyspace(table), start..end))
     }
+    /// Rows from `start` (included) to the end of the table.
+    pub fn range_from(&self, view: &View, table: Table, start: &[u8]) -> Rows {
+        self.rows(view.0.range(self.keyspace(table), start..))
+    }
     pub fn all(&self, view: &View, table: Table) -> Rows {
         self.rows(view.0.iter(self.keyspace(table)))
     }
@@ -392,8 +396,8 @@ impl DoubleEndedIterator for Rows {
     }
 }
 
-/// Drops history rows that ended at or before a version. Each key ends with that version and is written once, so
-/// dropping it cannot resurrect an older value.
+/// Drops history rows that ended at or before a version. Each key ends with that version, so an older value that
+/// dropping it uncovers has expired too.
 struct ExpiredHistory {
     table: Table,
     droppable: Arc<Mutex<Droppable>>,

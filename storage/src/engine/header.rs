@@ -67,7 +67,7 @@ impl Header {
         if self.watermark > before.watermark {
             tables.put(batch, Table::Meta, KEY_WATERMARK, &self.watermark.0.to_be_bytes());
         }
-        if self.position.version != before.position.version {
+        if self.change_coverage() != before.change_coverage() {
             tables.put(batch, Table::Meta, KEY_CHANGE_COVERAGE, &self.change_coverage());
         }
         tables.put(batch, Table::Meta, KEY_POSITION, &encode_position(self.position));

@@ -17,6 +17,7 @@ mod lost;
 mod pending;
 mod ranges;
 mod retention;
+mod shards;
 mod snapshot;
 mod store;
 #[cfg(test)]
@@ -36,6 +37,9 @@ pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 pub use lost::LostVersions;
 pub use retention::{RETENTION_PREFIX, Retention};
+pub use shards::{
+    ChunkOutcome, ChunkRequest, Holdings, ScanPage, Shard, ShardChunk, ShardReader, ShardRefusal, ShardSet,
+};
 pub use snapshot::{ScanRows, Snapshot};
 pub use store::Store;
 pub use verify::{TableVerification, Verification};

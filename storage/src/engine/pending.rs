@@ -43,7 +43,8 @@ impl<'a> PendingWrites<'a> {
 
     /// Adds the writes of one entry on top of the earlier ones.
     pub fn add(&mut self, mutations: &'a [Mutation], version: Version) -> Result<()> {
-        for mutation in mutations {
+        let holdings = &self.before.holdings;
+        for mutation in mutations.iter().filter(|mutation| holdings.applies(mutation.space, &mutation.key)) {
             self.add_write(mutation, version)?;
         }
         // A planted bug: the changes of a whole batch get the version of its last entry.

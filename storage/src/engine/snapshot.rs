@@ -6,6 +6,7 @@ use super::counts::{BaseCounts, CountDeltas};
 use super::fjall::{Bytes, Rows, Table, Tables, View};
 use super::header::Header;
 use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
+use super::shards::Holdings;
 use super::{META_INTERNAL_END, Position, Scan, Space};
 use crate::runtime::sometimes;
 use crate::{CollectionId, DatabaseId, Document, DocumentId, Error, Key, KeyRange, Result, Version};
@@ -35,6 +36,7 @@ pub struct Snapshot {
     pub(super) retained: Arc<Retained>,
     pub(super) catalogs: Arc<BTreeMap<DatabaseId, Version>>,
     pub(super) count_deltas: CountDeltas,
+    pub(super) holdings: Arc<Holdings>,
     /// The number of the apply that published it.
     pub(super) apply: u64,
 }

@@ -8,6 +8,7 @@ use super::fjall::{Table, TableOptions, Tables, View};
 use super::header::{Header, put_position, write_format};
 use super::pending::PendingWrites;
 use super::retention::Retained;
+use super::shards::{Holdings, Rewrite, SkippedWrites};
 use super::snapshot::{Engine, Snapshot};
 use super::{Apply, CATALOG, Position, Space, StoreOptions, Usage, catalog_database};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
@@ -55,6 +56,7 @@ struct HistoryGc {
 struct ApplyState {
     /// The watermark that the next apply writes.
     watermark_next: Version,
+    skipped: SkippedWrites,
     stopped: Option<String>,
 }
 
@@ -72,6 +74,8 @@ impl Store {
         let view = tables.view();
         let retained = Retained::load(&tables, &view)?;
         let catalogs = catalogs(&tables, &view)?;
+        let holdings = Arc::new(Holdings::load(&tables, &view).map_err(|error| error.within(dir))?);
+        let skipped = SkippedWrites::new(header.position.index);
         // What was read from the journal of a killed process may not have reached the disk.
         tables.persist()?;
         tables.allow_dropping(header.watermark, retained.clone());
@@ -86,14 +90,15 @@ impl Store {
             closed: watch::Sender::new(()),
         });
         let (catalogs, count_deltas) = (Arc::new(catalogs), CountDeltas::default());
-        let snapshot = Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, apply: 0 };
+        let snapshot =
+            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, apply: 0 };
         Ok(Store {
             inner: Arc::new(Inner {
                 dir: dir.into(),
                 #[cfg(not(madsim))]
                 history_gc: (options.workers > 0).then(|| HistoryGc::start(engine.clone())),
                 engine,
-                applier: Mutex::new(ApplyState { watermark_next: header.watermark, stopped: None }),
+                applier: Mutex::new(ApplyState { watermark_next: header.watermark, skipped, stopped: None }),
                 published: Mutex::new(Arc::new(snapshot)),
                 size: Mutex::new(size),
             }),
@@ -142,6 +147,7 @@ impl Store {
         let before = self.snapshot();
         let fresh: Vec<_> = entries.iter().filter(|entry| entry.position.index > before.position().index).collect();
         let Some(last) = fresh.last() else { return Ok(()) };
+        applier.skipped.record(&before.holdings, &fresh);
         let outcome = self.apply_fresh(&applier, &before, &fresh, last.position);
         outcome.inspect_err(|error| applier.stopped = Some(error.to_string()))
     }
@@ -180,10 +186,30 @@ impl Store {
                 Space::Meta | Space::KeyValue => {}
             }
         }
-        let view = engine.tables.view();
-        let snapshot = Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, apply };
+        let (view, holdings) = (engine.tables.view(), before.holdings.clone());
+        let snapshot =
+            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, apply };
         *self.published() = Arc::new(snapshot);
         Ok(())
+    }
+    /// Runs `prepare` between two applies. If it succeeds and changes the holdings, commits its batch and publishes a
+    /// snapshot. Every rewrite that writes rows moves a cursor of the holdings.
+    pub(super) fn rewrite<T>(
+        &self,
+        prepare: impl FnOnce(&Snapshot, &mut SkippedWrites, &mut Rewrite) -> Result<T>,
+    ) -> Result<T> {
+        let mut applier = self.applier();
+        if let Some(reason) = &applier.stopped {
+            return Err(Error::Stopped(reason.clone()));
+        }
+        let before = self.snapshot();
+        let mut rewrite = Rewrite::new(&before);
+        let prepared = prepare(&before, &mut applier.skipped, &mut rewrite)?;
+        if rewrite.holdings != *before.holdings {
+            let committed = rewrite.commit(&before, &mut applier.skipped);
+            *self.published() = Arc::new(committed.inspect_err(|error| applier.stopped = Some(error.to_string()))?);
+        }
+        Ok(prepared)
     }
     /// A view of everything that is applied. Costs a pointer.
     pub fn snapshot(&self) -> Arc<Snapshot> {

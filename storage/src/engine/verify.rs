@@ -97,8 +97,8 @@ impl TableVerification {
     }
 }
 
-fn verify_row(table: Table, key: &Bytes, value: &Bytes) -> Result<()> {
-    if table == Table::Meta && **key < *super::META_INTERNAL_END {
+pub(super) fn verify_row(table: Table, key: &[u8], value: &Bytes) -> Result<()> {
+    if table == Table::Meta && key < super::META_INTERNAL_END {
         return Ok(());
     }
     let cell = Cell::decode(value)?;

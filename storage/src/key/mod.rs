@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
+pub(crate) use tuple::{leading_direction, leading_uuid};
 
 /// The longest key that the store takes (fjall panics past 65,535).
 pub const KEY_BYTES_MAX: usize = 4096;
@@ -94,6 +95,13 @@ impl KeyRange {
     /// True when `key` lies in the range.
     pub fn covers(&self, key: &[u8]) -> bool {
         *self.start <= *key && *key < *self.end
+    }
+    /// True when all keys of the range begin with the first `bytes` of its start.
+    pub fn is_within_prefix(&self, bytes: usize) -> bool {
+        let Some(prefix) = self.start.get(..bytes) else { return false };
+        // The end of `KeyRange::prefix(prefix)`, without allocating it.
+        let Some(last) = prefix.iter().rposition(|byte| *byte != u8::MAX) else { return true };
+        self.end.starts_with(prefix) || self.end.split_last() == Some((&(prefix[last] + 1), &prefix[..last]))
     }
     /// True when no key can lie in the range.
     pub fn is_empty(&self) -> bool {

@@ -86,6 +86,18 @@ pub fn split<'k>(bytes: &mut &'k [u8], direction: Direction) -> Result<&'k [u8]>
     }
 }
 
+/// The direction of the element that `bytes` begin with. Every tag is below `0x80`, so an inverted one is not.
+pub(crate) fn leading_direction(bytes: &[u8]) -> Option<Direction> {
+    bytes.first().map(|tag| if *tag < 0x80 { Direction::Ascending } else { Direction::Descending })
+}
+
+/// The element that `bytes` begin with, in either direction, if it is a UUID.
+pub(crate) fn leading_uuid(bytes: &[u8]) -> Option<DocumentId> {
+    let &[tag, id @ ..] = bytes.first_chunk::<17>()?;
+    let mask = [0x00, 0xFF].into_iter().find(|mask| tag ^ mask == UUID)?;
+    Some(DocumentId(id.map(|byte| byte ^ mask)))
+}
+
 /// A number as `mantissa / 10^scale`, where both are small: what [`decode`] gives, without its cost. `None` for
 /// numbers of more digits, and for what is no number at all.
 pub fn short_number(element: &[u8], direction: Direction) -> Option<(i64, u32)> {

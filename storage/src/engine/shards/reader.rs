@@ -1,0 +1,135 @@
+//! Reads some shards of a store at one version. The plain reads of a snapshot see whatever rows the store has.
+//!
+//! A reader returns no row of another shard, so the readers of disjoint sets add up to the whole, each row once.
+
+use super::set::{Shard, ShardSet};
+use crate::engine::{Bytes, Cell, ChangePage, CommitChanges, Scan};
+use crate::runtime::mutant;
+use crate::{CollectionId, DatabaseId, Key, KeyRange, Result, Snapshot, Space, Version, key};
+use serde::{Deserialize, Serialize};
+
+/// Why a store cannot answer for some shards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShardRefusal {
+    /// It does not hold these: ask another one.
+    NotHeld(ShardSet),
+    /// It has not applied enough of the log yet.
+    Behind,
+}
+
+/// Shards that a snapshot holds, at a version that it has applied. Key-value pairs have no history, so they are read
+/// as of [`Snapshot::version`], which may be later.
+pub struct ShardReader<'a> {
+    snapshot: &'a Snapshot,
+    shards: ShardSet,
+    at: Version,
+}
+
+/// A part of the rows of a scan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScanPage {
+    /// In the order of the scan. It may be empty although more follow.
+    pub rows: Vec<(Bytes, Cell)>,
+    /// The scan for the remaining rows; `None` at the end of the range or at the limit.
+    pub rest: Option<Scan>,
+}
+
+impl Snapshot {
+    /// A reader of `shards` as of version `at`.
+    ///
+    /// # Errors
+    /// The reason why this store cannot answer.
+    pub fn read_shards(&self, shards: ShardSet, at: Version) -> std::result::Result<ShardReader<'_>, ShardRefusal> {
+        self.check_held(shards)?;
+        // A planted bug: a replica answers before it has applied the version.
+        if at > self.version() && !mutant("shard-01") {
+            return Err(ShardRefusal::Behind);
+        }
+        Ok(ShardReader { snapshot: self, shards, at })
+    }
+
+    pub(super) fn check_held(&self, shards: ShardSet) -> std::result::Result<(), ShardRefusal> {
+        let mut missing = shards - self.holdings.held;
+        // Planted bugs: a store answers for shards that it deletes, or still copies.
+        if mutant("shard-03") {
+            missing = missing - self.holdings.released;
+        }
+        if mutant("shard-04") {
+            missing = missing - self.holdings.copying;
+        }
+        if missing.is_empty() { Ok(()) } else { Err(ShardRefusal::NotHeld(missing)) }
+    }
+}
+
+impl ShardReader<'_> {
+    /// As [`Snapshot::get_many`].
+    ///
+    /// # Errors
+    /// As [`Snapshot::get_many`].
+    ///
+    /// # Panics
+    /// If a key is not of the reader's shards.
+    pub fn get_many(&self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        assert!(keys.iter().all(|key| self.has(space, key)), "a reader is opened with the shards of its keys");
+        self.snapshot.get_many(space, keys, self.at)
+    }
+
+    /// The first rows of a scan that are of the reader's shards; only those count towards its limit. Reads about
+    /// `bytes_max` bytes of rows, those of other shards included, and at least one row.
+    ///
+    /// # Errors
+    /// As [`Snapshot::scan`].
+    pub fn scan(&self, space: Space, scan: &Scan, bytes_max: usize) -> Result<ScanPage> {
+        // A planted bug: rows of other shards count towards the limit.
+        let limit = if scan.limit == 0 || mutant("shard-06") { scan.limit } else { usize::MAX };
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        for row in self.snapshot.scan(space, &Scan { limit, ..scan.clone() }, self.at)? {
+            let (key, cell) = row?;
+            if bytes >= bytes_max.max(1) {
+                let range = match scan.reverse {
+                    false => KeyRange { start: (*key).into(), end: scan.range.end.clone() },
+                    true => KeyRange { start: scan.range.start.clone(), end: key::successor(&key) },
+                };
+                let rest = Scan { range, reverse: scan.reverse, limit: scan.limit - rows.len() };
+                return Ok(ScanPage { rows, rest: Some(rest) });
+            }
+            bytes += key.len() + cell.value.len();
+            if self.has(space, &key) {
+                rows.push((key, cell));
+                if rows.len() == scan.limit {
+                    break;
+                }
+            }
+        }
+        Ok(ScanPage { rows, rest: None })
+    }
+
+    /// As [`Snapshot::changes`], up to the reader's version. Changes of other shards count towards `limit`.
+    ///
+    /// # Errors
+    /// As [`Snapshot::changes`].
+    pub fn changes(&self, collection: (DatabaseId, CollectionId), after: Version, limit: usize) -> Result<ChangePage> {
+        let mut page = self.snapshot.changes(collection, after, self.at, limit)?;
+        page.commits.retain_mut(|commit| {
+            commit.changes.retain(|change| self.shards.contains(Shard::of_record(change.id)));
+            !commit.changes.is_empty()
+        });
+        Ok(page)
+    }
+
+    /// As [`Snapshot::versions`], up to the reader's version.
+    ///
+    /// # Errors
+    /// As [`Snapshot::versions`].
+    ///
+    /// # Panics
+    /// If the document is not of the reader's shards.
+    pub fn versions(&self, key: &[u8], limit: usize) -> Result<Vec<CommitChanges>> {
+        assert!(self.has(Space::Document, key), "a reader is opened with the shards of its keys");
+        self.snapshot.versions(key, self.at, limit)
+    }
+
+    fn has(&self, space: Space, key: &[u8]) -> bool {
+        Shard::of_key(space, key).is_some_and(|shard| self.shards.contains(shard))
+    }
+}

@@ -1,0 +1,58 @@
+//! A change to the store that no log entry makes. It is one atomic batch, and leaves the position where it is.
+
+use super::{Holdings, SkippedWrites};
+use crate::engine::counts::CountDeltas;
+use crate::engine::fjall::{Batch, Bytes};
+use crate::engine::header::Header;
+use crate::runtime::mutant;
+use crate::{Result, Snapshot, Space};
+use std::sync::Arc;
+
+/// The batch, and the state of the store after it.
+pub(in crate::engine) struct Rewrite {
+    pub batch: Batch,
+    pub header: Header,
+    pub holdings: Holdings,
+    pub count_deltas: CountDeltas,
+    /// The newest cells that the batch removes, for the caches.
+    pub removed: Vec<(Space, Bytes)>,
+}
+
+impl Rewrite {
+    /// A rewrite of the newest snapshot that changes nothing yet.
+    pub fn new(before: &Snapshot) -> Rewrite {
+        Rewrite {
+            batch: before.engine.tables.batch(),
+            header: before.header,
+            holdings: Holdings::clone(&before.holdings),
+            count_deltas: before.count_deltas.clone(),
+            removed: Vec::new(),
+        }
+    }
+
+    /// Commits the batch, and returns the snapshot to publish.
+    pub fn commit(self, before: &Snapshot, skipped: &mut SkippedWrites) -> Result<Snapshot> {
+        let Rewrite { mut batch, header, holdings, count_deltas, removed } = self;
+        let (engine, apply) = (before.engine.clone(), before.apply + 1);
+        header.write(&before.header, &engine.tables, &mut batch);
+        holdings.write(&engine.tables, &mut batch);
+        engine.documents.begin(apply);
+        engine.unique_entries.begin(apply);
+        engine.tables.commit(batch)?;
+        // A planted bug: deleted cells stay in the caches, where they are found when their shard returns.
+        for (space, key) in removed.iter().filter(|_| !mutant("copy-08")) {
+            match space {
+                Space::Document => engine.documents.replace(key, None),
+                Space::Index => engine.unique_entries.replace(key, None),
+                Space::Meta | Space::KeyValue => {}
+            }
+        }
+        // The writes that were kept so far were selected by the old holdings.
+        if (holdings.copying, &holdings.copied) != (before.holdings.copying, &before.holdings.copied) {
+            skipped.reset(header.position.index);
+        }
+        let (view, holdings) = (engine.tables.view(), Arc::new(holdings));
+        let (catalogs, retained) = (before.catalogs.clone(), before.retained.clone());
+        Ok(Snapshot { engine, view, header, catalogs, retained, count_deltas, holdings, apply })
+    }
+}
