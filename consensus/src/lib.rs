@@ -2,7 +2,7 @@
 //!
 //! A commit is one log entry. It is acknowledged once a majority has it on disk and this node has applied it. Each
 //! folder uses only those after it: `node`, `membership`, `transaction`, `running_node`, `rpc`, `recovery`,
-//! `raft_loop`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `raft`, `transport`.
+//! `raft_loop`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `shards`, `raft`, `transport`.
 
 mod address_book;
 mod conflict_check;
@@ -18,6 +18,7 @@ mod raft_loop;
 mod recovery;
 mod rpc;
 mod running_node;
+pub mod shards;
 mod state_machine;
 mod state_transfer;
 mod store_repair;

@@ -1,0 +1,142 @@
+//! The shard map: for each node the shards that it holds, copies and is to have. One row: docs/format.md, "Shards".
+//!
+//! Invariant: some node holds each shard, and no node both holds and copies one.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+use vivarium_storage::engine::ShardSet;
+use vivarium_storage::{Error, Result};
+
+const FORMAT: u8 = 1;
+/// `[node u64][holds u64][copies u64][target u64]`
+const ASSIGNMENT_BYTES: usize = 32;
+
+/// How many nodes are to hold each shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replicas {
+    /// Every node.
+    All = 0,
+    /// One node: no failure is survived.
+    One = 1,
+    /// Three nodes, of which one may fail.
+    Three = 3,
+    /// Five nodes, of which two may fail.
+    Five = 5,
+}
+
+/// The shards of one node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Assignment {
+    /// It answers for these.
+    pub holds: ShardSet,
+    /// It copies these from another node.
+    pub copies: ShardSet,
+    /// It is to hold these once all moves are done.
+    pub target: ShardSet,
+}
+
+/// Where the shards are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShardMap {
+    /// The wanted number of replicas. A cluster with fewer nodes has one on each.
+    pub replicas: Replicas,
+    /// No move begins, and no replica is removed.
+    pub is_paused: bool,
+    /// By node id. A node without an entry has no shard.
+    pub(super) nodes: BTreeMap<u64, Assignment>,
+}
+
+impl ShardMap {
+    /// The key of its row in [`vivarium_storage::Space::Meta`].
+    pub const KEY: &[u8] = &[0x0f];
+
+    /// The map of a cluster that has no row: each of `nodes` holds everything.
+    ///
+    /// # Panics
+    /// Without a node.
+    pub fn fully_replicated(nodes: impl IntoIterator<Item = u64>) -> ShardMap {
+        let all = Assignment { holds: ShardSet::ALL, copies: ShardSet::EMPTY, target: ShardSet::ALL };
+        let nodes: BTreeMap<_, _> = nodes.into_iter().map(|node| (node, all)).collect();
+        assert!(!nodes.is_empty(), "a cluster has a node");
+        ShardMap { replicas: Replicas::All, is_paused: false, nodes }
+    }
+
+    /// The shards of a node.
+    pub fn assignment(&self, node: u64) -> Assignment {
+        self.nodes.get(&node).copied().unwrap_or_default()
+    }
+
+    /// The nodes that have shards or are to get some, ascending.
+    pub fn assignments(&self) -> impl Iterator<Item = (u64, Assignment)> {
+        self.nodes.iter().map(|(node, assignment)| (*node, *assignment))
+    }
+
+    /// Takes the report of a node that its store holds `held`. Only shards that it was told to copy count, so a late
+    /// report does not bring back a replica that was removed.
+    pub fn cut_over(&mut self, node: u64, held: ShardSet) {
+        if let Some(Assignment { holds, copies, .. }) = self.nodes.get_mut(&node) {
+            (*holds, *copies) = (*holds | (*copies & held), *copies - held);
+        }
+    }
+
+    /// The value of its row.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut row = vec![FORMAT, self.replicas as u8, u8::from(self.is_paused)];
+        for (node, Assignment { holds, copies, target }) in self.assignments() {
+            row.extend([node, holds.0, copies.0, target.0].map(u64::to_be_bytes).as_flattened());
+        }
+        row
+    }
+
+    /// Reads what [`ShardMap::encode`] wrote.
+    ///
+    /// # Errors
+    /// `Corrupt`.
+    pub fn decode(row: &[u8]) -> Result<ShardMap> {
+        let decode = || {
+            let (&[FORMAT, replicas, paused], rest) = row.split_first_chunk()? else { return None };
+            let replicas = Replicas::EACH.into_iter().find(|known| *known as u8 == replicas)?;
+            let nodes = rest.as_chunks::<ASSIGNMENT_BYTES>().0.iter().map(|bytes| {
+                let [node, holds, copies, target] =
+                    [0, 1, 2, 3].map(|nth| u64::from_be_bytes(bytes.as_chunks().0[nth]));
+                (node, Assignment { holds: ShardSet(holds), copies: ShardSet(copies), target: ShardSet(target) })
+            });
+            let map = ShardMap { replicas, is_paused: paused == 1, nodes: nodes.collect() };
+            // Stray bytes, and nodes that repeat or are out of order, encode differently.
+            (map.is_consistent() && map.encode() == row).then_some(map)
+        };
+        let detail = || format!("{} bytes in format {:?}", row.len(), row.first());
+        decode().ok_or_else(|| Error::Corrupt { what: "shard map", path: "store".into(), detail: detail() })
+    }
+
+    /// True if the invariant holds.
+    pub(super) fn is_consistent(&self) -> bool {
+        let held = self.nodes.values().fold(ShardSet::EMPTY, |held, node| held | node.holds);
+        held == ShardSet::ALL && self.nodes.values().all(|node| (node.holds & node.copies).is_empty())
+    }
+}
+
+impl Replicas {
+    pub(super) const EACH: [Replicas; 4] = [Replicas::All, Replicas::One, Replicas::Three, Replicas::Five];
+
+    /// How many replicas each shard has on this many nodes.
+    pub fn on(self, nodes: usize) -> usize {
+        if self == Replicas::All { nodes } else { nodes.min(self as usize) }
+    }
+}
+
+impl FromStr for Replicas {
+    type Err = String;
+    fn from_str(text: &str) -> std::result::Result<Replicas, String> {
+        let reason = match text {
+            "all" => return Ok(Replicas::All),
+            "1" => return Ok(Replicas::One),
+            "3" => return Ok(Replicas::Three),
+            "5" => return Ok(Replicas::Five),
+            "2" => "2 replicas stop at the first failure",
+            "4" => "4 replicas survive no more failures than 3",
+            _ => "this number of replicas is not supported",
+        };
+        Err(format!("{reason}: choose 1, 3, 5 or all"))
+    }
+}
