@@ -21,19 +21,19 @@ const DATA_DEFAULT: &str = "./vivarium-demo";
 /// Several nodes have a folder each in this one.
 const CLUSTER_DATA_DEFAULT: &str = "./vivarium-demo-cluster";
 
-const SCHEMA: &str = include_str!("../../../../examples/shop/schema.graphql");
+const SCHEMA: &str = include_str!("../../../demo/shop/schema.graphql");
 /// The database of the app in `examples/todos`.
 const TODOS: &str = "todos";
-const TODOS_SCHEMA: &str = include_str!("../../../../examples/todos/schema.graphql");
+const TODOS_SCHEMA: &str = include_str!("../../../demo/todos.graphql");
 
 /// The shop's records, in the order in which they are imported.
 const RECORDS: &[(&str, &str)] = &[
-    ("Category", include_str!("../../../../examples/shop/Category.jsonl")),
-    ("Product", include_str!("../../../../examples/shop/Product.jsonl")),
-    ("Customer", include_str!("../../../../examples/shop/Customer.jsonl")),
-    ("Order", include_str!("../../../../examples/shop/Order.jsonl")),
-    ("OrderLine", include_str!("../../../../examples/shop/OrderLine.jsonl")),
-    ("Review", include_str!("../../../../examples/shop/Review.jsonl")),
+    ("Category", include_str!("../../../demo/shop/Category.jsonl")),
+    ("Product", include_str!("../../../demo/shop/Product.jsonl")),
+    ("Customer", include_str!("../../../demo/shop/Customer.jsonl")),
+    ("Order", include_str!("../../../demo/shop/Order.jsonl")),
+    ("OrderLine", include_str!("../../../demo/shop/OrderLine.jsonl")),
+    ("Review", include_str!("../../../demo/shop/Review.jsonl")),
 ];
 
 /// Serve sample data from a separate data folder.
