@@ -32,8 +32,8 @@ pub use events::RaftEvent;
 pub use events::set_listener;
 pub use log_holds::LogHolder;
 pub use membership::{
-    Connection, LoggedCommit, Member, MemberState, NODES_MAX, RecoveryReport, Restored, Token, initialise, join,
-    recover, restore, restore_and_replay, token,
+    Connection, LoggedCommit, Member, MemberState, NODES_MAX, RecoveryReport, Restored, Token, found_or_join,
+    initialise, is_replicated, join, recover, restore, restore_and_replay, token,
 };
 pub use node::{LogGap, LogPage, Node};
 pub use options::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX};

@@ -19,10 +19,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use vivarium_consensus::{Node, NodeOptions};
+use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
 use vivarium_schema::Database;
 use vivarium_schema::database;
 use vivarium_storage::DataFolder;
@@ -34,6 +34,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const SCHEMA_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The interval of "still waiting" log messages.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// The delay of the first such message for a wait that is normal at founding.
+const FIRST_LOG_DELAY: Duration = Duration::from_secs(2);
 
 /// Threads for Raft, peer connections and liveness probes. They never wait for an fsync; the second keeps running while
 /// the first reads the log for a lagging node.
@@ -104,12 +106,21 @@ async fn serve(
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
     let mut listener = Listener::open(socket, &settings.http, tls, &options.runtime.priority_threads())
         .map_err(|error| Failure::new(Exit::Address, error.to_string()))?;
+    let signals = ShutdownSignal::install(settings.until_input_ends)?;
+    // A new folder may wait for its peers indefinitely, and scripts wait for this line.
+    if settings.join_token.is_some() {
+        announce(listener.address(), &settings)?;
+    }
+    let (opening, opened) = oneshot::channel();
+    let signals = tokio::spawn(exit_on_signal(signals, opened));
     let node = listener.refuse_during(open(&settings, options), &settings.http).await?;
+    drop(opening);
+    let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
     let metrics = listener.metrics();
     let admin = admin::schema(state.clone(), Arc::clone(&metrics.operations));
     let service = HttpService::new(state, admin, metrics, providers, ServiceOptions::of(&settings));
-    let ended = serve_node(&settings, schema, after_start, listener, service).await;
+    let ended = serve_node(&settings, schema, after_start, listener, service, signals).await;
     // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;
     ended?;
@@ -122,6 +133,7 @@ async fn serve_node(
     after_start: Option<AfterStart>,
     listener: Listener,
     service: HttpService,
+    signals: ShutdownSignal,
 ) -> Result<(), Failure> {
     let address = listener.address();
     let state = service.state().clone();
@@ -129,7 +141,7 @@ async fn serve_node(
     let mut tasks = JoinSet::new();
     tasks.spawn(service.clone().maintain());
     tasks.spawn(disk_space::watch(settings.data.clone(), service.metrics()));
-    tasks.spawn(supervise(state.node().clone(), ShutdownSignal::install(settings.until_input_ends)?, stop.clone()));
+    tasks.spawn(supervise(state.node().clone(), signals, stop.clone()));
     tasks.spawn(admin::audit_members(state.clone()));
     let registration = local_servers::register(address, &settings.data);
     let shutdown_requested = shutdown_requested(stopping.clone(), service.clone(), registration);
@@ -137,7 +149,7 @@ async fn serve_node(
 
     // A cluster node announces itself now, even if it still waits for peers. A standalone node first completes the
     // steps that can fail.
-    if settings.cluster.is_some() {
+    if settings.cluster.is_some() && settings.join_token.is_none() {
         announce(address, settings)?;
     }
     let mut stopped = stopping.clone();
@@ -192,6 +204,9 @@ async fn start(
     address: SocketAddr,
     state: &AppState,
 ) -> Result<(), Failure> {
+    if settings.join_token.is_some() {
+        wait_until_replicated(state.node()).await;
+    }
     let began = Instant::now();
     let mut logged_at = None::<Instant>;
     loop {
@@ -217,6 +232,21 @@ async fn start(
             tokio::task::spawn_blocking(move || after_start(address)).await.expect("the start hook does not panic")
         }
         None => Ok(()),
+    }
+}
+
+/// Keeps the database closed while its cluster has a single voter.
+async fn wait_until_replicated(node: &Node) {
+    let mut log_at = Instant::now() + FIRST_LOG_DELAY;
+    while !is_replicated(&node.status()) {
+        if Instant::now() >= log_at {
+            log_at = Instant::now() + LOG_INTERVAL;
+            tracing::warn!(
+                "waiting for a second voter: with a join token, a cluster of one serves no clients. Start the other nodes, \
+                 or serve this one without the token"
+            );
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -275,6 +305,10 @@ async fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {
 }
 
 async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, Failure> {
+    if let Some((cluster, token)) = options.cluster.as_ref().zip(settings.join_token.as_ref()) {
+        let joined = found_or_join(&options.dir, cluster, token, &options.runtime).await;
+        joined.map_err(|error| folder_failure(&settings.data, &error))?;
+    }
     let node = Node::open(options).await.map_err(|error| folder_failure(&settings.data, &error))?;
     let status = node.status();
     if settings.cluster.is_none() && status.voters != [status.node] {
@@ -360,6 +394,18 @@ async fn explain_empty(url: &str, database: &Database) {
              type Artist @collection {{\n      id: ID!\n      name: String! @unique\n    }}\n\nand apply it:\n\n    \
              vivarium schema apply --url {url} schema.graphql\n\nor open {url} in a browser."
         ));
+    }
+}
+
+/// Ends the process if a signal comes before the sender of `opened` is dropped; opening a folder survives a crash at any
+/// point. The default action would not do: the kernel withholds it from the first process of a container.
+async fn exit_on_signal(mut signals: ShutdownSignal, opened: oneshot::Receiver<()>) -> ShutdownSignal {
+    tokio::select! {
+        name = signals.next() => {
+            tracing::info!(signal = name, "stopping before the data folder is open");
+            std::process::exit(0)
+        }
+        _ = opened => signals,
     }
 }
 

@@ -169,7 +169,7 @@ async fn change(
     }
 }
 
-async fn read_table(transaction: &mut Transaction) -> Result<MemberTable> {
+pub(super) async fn read_table(transaction: &mut Transaction) -> Result<MemberTable> {
     let rows = transaction.scan_many(Space::Meta, &[member_scan()]).await?;
     let mut member_table = MemberTable::default();
     for (key, cell) in rows.into_iter().flatten() {

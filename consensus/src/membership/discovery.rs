@@ -2,7 +2,7 @@
 //! announcing a new address, and to find peers at seed addresses after all nodes have moved.
 
 use crate::running_node::RunningNode;
-use crate::transport::Endpoint;
+use crate::transport::{Endpoint, UNASSIGNED};
 use vivarium_storage::runtime::sometimes;
 
 /// Checks whether another process with this node's id runs at its registered address, and returns the reason to stop if
@@ -27,11 +27,11 @@ pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> 
         }
         match transport.find(address).await {
             Ok(Endpoint::Node(id)) if id == node.identity.node => return Some(duplicate(id, address)),
+            Ok(Endpoint::Itself | Endpoint::Node(UNASSIGNED)) => {}
             Ok(Endpoint::Node(id)) => {
                 sometimes("a node is found at an address that the operator named");
                 node.address_book.learn(id, address);
             }
-            Ok(Endpoint::Itself) => {}
             Err(error) => tracing::debug!(address, error, "no node of the cluster is there"),
         }
     }

@@ -1,4 +1,4 @@
-//! Cluster membership: joining, removal, replacement, feature negotiation, forced recovery and restore.
+//! Cluster membership: founding, joining, removal, replacement, feature negotiation, forced recovery and restore.
 //!
 //! The member table in the store is authoritative; the leader reconciles the Raft configuration with it.
 
@@ -9,6 +9,7 @@ mod feature_negotiation;
 #[cfg(not(madsim))]
 mod fixture;
 mod forced_recovery;
+mod founding;
 mod join;
 mod members;
 mod replace;
@@ -20,6 +21,8 @@ pub(crate) use changes::{REMOVED, admit_member, check_not_removed, replace_membe
 pub(crate) use discovery::{discover_peers, find_duplicate};
 pub(crate) use feature_negotiation::{FeatureLevelNegotiator, members_below};
 pub use forced_recovery::{RecoveryReport, recover};
+pub(crate) use founding::answer_probe;
+pub use founding::{found_or_join, is_replicated};
 pub(crate) use join::prepare;
 pub use join::{initialise, join, token};
 pub use members::{Connection, Member, MemberState};

@@ -6,6 +6,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use std::fmt;
 use std::str::FromStr;
 use uuid::Uuid;
+use vivarium_storage::runtime::Runtime;
 
 const PREFIX: &str = "vivarium-";
 /// Cluster id, secret, and a checksum that catches copying mistakes.
@@ -19,10 +20,24 @@ pub struct Token {
 }
 
 impl Token {
+    /// The token of a cluster that is yet to be founded.
+    pub fn generate(runtime: &Runtime) -> Token {
+        Token { cluster: Uuid::from_bytes(runtime.document_id().0), secret: Secret(random_secret(runtime)) }
+    }
+
     /// The cluster's id.
     pub fn cluster(&self) -> Uuid {
         self.cluster
     }
+}
+
+/// The secret of a new cluster.
+pub(super) fn random_secret(runtime: &Runtime) -> [u8; 32] {
+    let mut secret = [0; 32];
+    for part in secret.chunks_exact_mut(8) {
+        part.copy_from_slice(&runtime.random().to_le_bytes());
+    }
+    secret
 }
 
 impl fmt::Debug for Token {

@@ -2,7 +2,7 @@
 
 use super::lifecycle::NodeLifecycle;
 use crate::conflict_check::Contender;
-use crate::membership::{REMOVED, admit_member, replace_member, update_address};
+use crate::membership::{REMOVED, admit_member, answer_probe, replace_member, update_address};
 use crate::progress::RETRY_WITHOUT_LEADER;
 use crate::raft::Message;
 use crate::raft_loop::CommitRequest;
@@ -133,6 +133,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             let id = replace_member(node, old, join_id, &address, level, deadline).await?;
             Ok(assignment(node, id))
         }
+        Request::Probe(address) => answer_probe(node, &address, deadline).await,
         Request::Snapshot(_) | Request::FeatureLevel => unreachable!("handled by the caller"),
         Request::Clock => Ok(Response::Clock(node.clock.local_time())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),

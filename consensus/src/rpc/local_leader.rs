@@ -29,6 +29,7 @@ impl LeaderClient {
             | Request::Replace { .. }
             | Request::Snapshot(_)
             | Request::Announce(_)
+            | Request::Probe(_)
             | Request::FeatureLevel
             | Request::Clock => {
                 unreachable!("these are answered elsewhere")

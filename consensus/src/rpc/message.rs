@@ -42,6 +42,8 @@ pub(crate) enum Request {
     FeatureLevel,
     /// Report the wall clock of the receiver.
     Clock,
+    /// Report whether the receiver is new or a member, and which member has this address.
+    Probe(String),
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -112,6 +114,7 @@ enum RequestKind {
     QueuedCommit { snapshot: u64, read_set: ReadSet, queue_position: QueuePosition },
     FeatureLevel,
     Clock,
+    Probe(String),
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -151,6 +154,7 @@ impl Request {
             }
             Request::FeatureLevel => (RequestKind::FeatureLevel, &[]),
             Request::Clock => (RequestKind::Clock, &[]),
+            Request::Probe(address) => (RequestKind::Probe(address.clone()), &[]),
             Request::Remove(node) => (RequestKind::Remove(*node), &[]),
             Request::Transfer(to) => (RequestKind::Transfer(*to), &[]),
             Request::Snapshot(bytes) => (RequestKind::Snapshot, bytes),
@@ -179,6 +183,7 @@ impl Request {
         let request = match head.kind {
             RequestKind::FeatureLevel => Request::FeatureLevel,
             RequestKind::Clock => Request::Clock,
+            RequestKind::Probe(address) => Request::Probe(address),
             RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
             RequestKind::QueuedCommit { snapshot, read_set, queue_position } => {
                 commit(snapshot, read_set, Some(queue_position))?

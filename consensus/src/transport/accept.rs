@@ -149,7 +149,12 @@ async fn serve(inbound: Arc<InboundConnections>, number: u64, stream: TcpStream,
     let (mut incoming, mut outgoing) = halves(stream);
     let from = match accept(local, &mut incoming, &mut outgoing).await {
         Ok(from) => from,
-        Err(disconnect) => return inbound.log_disconnect(0, remote, &disconnect),
+        Err(disconnect) => {
+            if matches!(&disconnect, DisconnectReason::Refusing(refusal, _) if refusal.reason == Reason::OtherNode) {
+                inbound.receiver.misdialled();
+            }
+            return inbound.log_disconnect(0, remote, &disconnect);
+        }
     };
     inbound.identify_peer(number, from);
     inbound.peers.on_inbound_connection(from);

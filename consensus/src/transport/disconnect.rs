@@ -1,5 +1,6 @@
 //! Why a connection failed or ended, with advice for the operator. Each reason is logged at most every 30 seconds.
 
+use super::UNASSIGNED;
 use super::frame::{Hello, MalformedFrame, PROTOCOLS, Reason, Refusal};
 use super::handshake::Credentials;
 use std::collections::BTreeMap;
@@ -138,6 +139,9 @@ impl Reason {
             Reason::ProtocolTooNew => format!(
                 "node {from} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade this node"
             ),
+            Reason::OtherNode if *node == UNASSIGNED => {
+                format!("node {from} looks for node {to} at this address, where the data folder is new")
+            }
             Reason::OtherNode => {
                 format!("node {from} looks for node {to} at this address, which is node {node}: correct its address")
             }
@@ -178,6 +182,9 @@ impl Refusal {
             Reason::ProtocolTooNew => format!(
                 "node {node} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade node {node}"
             ),
+            Reason::OtherNode if *node == UNASSIGNED => {
+                format!("the data folder at the address of node {to} is new, and waits to replace it")
+            }
             Reason::OtherNode => {
                 format!(
                     "the address belongs to node {node}, not to node {to}: correct the address of node {to}, or, if \

@@ -3,11 +3,11 @@
 //! A proof is an HMAC-SHA-256, keyed by the secret, over the side, the hello, and the acceptor's protocol, id and
 //! nonce. It is valid once, in one direction, for these two nodes and this protocol.
 
-use super::Secret;
 use super::connection::{Incoming, Outgoing};
 use super::disconnect::{DisconnectReason, refusal};
 use super::frame::{Challenge, Frame, HANDSHAKE_FRAME_BYTES_MAX, Hello, MAGIC, PROTOCOLS, Reason};
 use super::tls::Tls;
+use super::{Secret, UNASSIGNED};
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -115,6 +115,8 @@ impl Credentials {
             Some(Reason::ProtocolTooNew)
         } else if hello.cluster != self.cluster {
             Some(Reason::OtherCluster)
+        } else if hello.from != 0 && self.node == UNASSIGNED {
+            Some(Reason::OtherNode)
         } else if hello.from != 0 && hello.epoch != self.epoch && !mutant("epoch-01") {
             // A non-member is exempt: it receives the epoch with its node id.
             Some(Reason::OtherEpoch)

@@ -42,6 +42,9 @@ use vivarium_storage::wal::GroupId;
 /// How often a request's wait policy is re-evaluated: a fraction of an election timeout.
 const WAIT_POLICY_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The id under which a new folder listens until it has one. It takes connections of non-members only.
+pub(crate) const UNASSIGNED: u64 = u64::MAX;
+
 /// The 32 secret bytes of a cluster. Never printed.
 #[derive(Clone)]
 pub(crate) struct Secret(pub [u8; 32]);
@@ -99,6 +102,8 @@ pub(crate) trait InboundHandler: Send + Sync + 'static {
     fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture;
     /// A peer says that this node was removed from the cluster, which is final. Must not block.
     fn removed(&self, by: u64);
+    /// A caller looked for another node of this cluster at this address. It is not authenticated. Must not block.
+    fn misdialled(&self) {}
 }
 
 /// Why a request has no response.

@@ -15,7 +15,7 @@ pub struct ServerArgs {
     #[arg(long, env = "VIVARIUM_DATABASE", value_name = "NAME")]
     pub database: Option<String>,
     /// A file with the API key [default: the key in VIVARIUM_KEY, or else a local server's own admin key]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, env = "VIVARIUM_KEY_FILE", value_name = "FILE")]
     key_file: Option<PathBuf>,
     /// Trust the certificate authorities in this PEM file instead of the system's
     #[arg(long, env = "VIVARIUM_CA_FILE", value_name = "FILE")]

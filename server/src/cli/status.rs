@@ -1,7 +1,7 @@
 //! `vivarium status`: the status of a node.
 
 use super::server_args::ServerArgs;
-use crate::terminal::{Failure, output};
+use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -14,6 +14,9 @@ pub struct Status {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    /// Only check readiness, without a key: exit with 0 if the node is ready, 1 if it is not, 3 if it does not answer
+    #[arg(long, conflicts_with = "json")]
+    ready: bool,
 }
 
 #[derive(Deserialize)]
@@ -36,6 +39,12 @@ impl Status {
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), Failure> {
         let client = self.server.client()?;
+        if self.ready {
+            return match client.not_ready_reason()? {
+                None => output::data("ready"),
+                Some(reason) => Err(Failure::new(Exit::Found, format!("{} is not ready: {reason}", client.url()))),
+            };
+        }
         let mut response: StatusResponse = client.admin(STATUS, &json!({}))?;
         // Without a leader a node can report its status, but not the current schema version.
         let (version, unknown) = match client.admin::<SchemaResponse>("{ schema { version } }", &json!({})) {

@@ -30,6 +30,9 @@ const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// Longer than any operation's timeout, so that the server's own error arrives first.
 const ANSWER_MAX: Duration = Duration::from_secs(600);
 
+/// The timeout of a readiness probe: a node that opens its folder answers after two seconds.
+const PROBE_MAX: Duration = Duration::from_secs(4);
+
 /// The idle timeout within a response body.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -223,8 +226,30 @@ impl Client {
 
     /// Whether the server's readiness probe succeeds.
     pub fn is_ready(&self) -> bool {
-        let answer = self.agent.get(format!("{}/health/ready", self.target.base)).call();
-        answer.is_ok_and(|response| response.status().as_u16() == 200)
+        matches!(self.not_ready_reason(), Ok(None))
+    }
+
+    /// Why the server's readiness probe fails; `None` if it succeeds.
+    ///
+    /// # Errors
+    /// When the server is unreachable.
+    pub fn not_ready_reason(&self) -> Result<Option<String>, Failure> {
+        let request = self.agent.get(format!("{}/health/ready", self.target.base));
+        let answer = request.config().timeout_global(Some(PROBE_MAX)).build().call();
+        let mut response = answer.map_err(|error| self.unreachable(&error))?;
+        let body = response.body_mut().read_to_string().map_err(|error| self.unreachable(&error))?;
+        match response.status().as_u16() {
+            200 if body.trim() == "ready" => Ok(None),
+            // Until its folder is open, a server refuses probes like any other request.
+            503 => match (body.trim().strip_prefix("not ready: "), serde_json::from_str(&body)) {
+                (Some(reason), _) => Ok(Some(reason.to_owned())),
+                (None, Ok(AdminResponse { mut errors, .. })) if !errors.is_empty() => {
+                    Ok(Some(errors.remove(0).message))
+                }
+                _ => Err(self.not_vivarium(503)),
+            },
+            status => Err(self.not_vivarium(status)),
+        }
     }
 
     /// Streams the response at `path`, with an idle timeout but no limit on its length.

@@ -1,11 +1,11 @@
-//! Cluster settings: peer addresses, TLS files and the rate limit of state transfers.
+//! Cluster settings: peer addresses, the join token, TLS files and the rate limit of state transfers.
 
 use crate::terminal::{Exit, Failure};
 use crate::text_file;
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use vivarium_consensus::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, PeerTls};
+use vivarium_consensus::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NODES_MAX, PeerTls, Token};
 
 /// The files for TLS between nodes: all three, or none.
 #[derive(Clone, Debug, Default, clap::Args, Deserialize)]
@@ -49,6 +49,67 @@ impl PeerTlsFiles {
             )),
         }
     }
+}
+
+/// The join token, or the file that holds it.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct TokenFlags {
+    /// The cluster's join token, as `vivarium cluster token` or `init` prints it
+    #[arg(long, env = "VIVARIUM_TOKEN", value_name = "TOKEN", hide_env_values = true)]
+    pub token: Option<String>,
+    /// A file that holds the join token, which keeps it out of the process list
+    #[arg(long, env = "VIVARIUM_TOKEN_FILE", value_name = "FILE", conflicts_with = "token")]
+    pub token_file: Option<PathBuf>,
+}
+
+impl TokenFlags {
+    /// # Errors
+    /// When the file is unreadable, or the text is no token.
+    pub fn read(&self) -> Result<Option<Token>, Failure> {
+        let text = match (&self.token, &self.token_file) {
+            (Some(token), _) => token.clone(),
+            (None, Some(file)) if file.to_str().is_some_and(|text| text.parse::<Token>().is_ok()) => {
+                return Err(Failure::new(
+                    Exit::Usage,
+                    "--token-file takes a path, not a token. Save the token in a file.",
+                ));
+            }
+            (None, Some(file)) => text_file::read(file).map_err(|error| Failure::file("read", file, &error))?,
+            (None, None) => return Ok(None),
+        };
+        let invalid = |reason: String| Failure::new(Exit::Usage, format!("That is not a join token: {reason}."));
+        text.parse().map(Some).map_err(invalid)
+    }
+}
+
+/// The token with which `serve` makes a new folder a node of the cluster at the seed addresses.
+pub(super) fn join_token(cluster: Option<&ClusterOptions>, flags: &TokenFlags) -> Result<Option<Token>, Failure> {
+    let usage = |message: &str| Err(Failure::new(Exit::Usage, message));
+    let Some(cluster) = cluster.filter(|cluster| !cluster.others.is_empty()) else {
+        // VIVARIUM_TOKEN alone is no mistake: it may be set for `cluster join`.
+        return match flags.token_file {
+            Some(_) => usage("--token-file is for joining or founding a cluster: list its nodes with --join."),
+            None => Ok(None),
+        };
+    };
+    let Some(token) = flags.read()? else { return Ok(None) };
+    if cluster.others.len() > NODES_MAX {
+        return usage(&format!("--join lists {} nodes, and a cluster has at most {NODES_MAX}.", cluster.others.len()));
+    }
+    check_fixed_port(cluster)?;
+    Ok(Some(token))
+}
+
+/// A node that joins registers its address before it listens there as a member.
+///
+/// # Errors
+/// When that address has port 0.
+pub fn check_fixed_port(cluster: &ClusterOptions) -> Result<(), Failure> {
+    if cluster.advertise.is_none() && cluster.listen.ends_with(":0") {
+        let message = "Port 0 is another one at every start: say with --cluster-listen which one this node will have.";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    Ok(())
 }
 
 /// Builds the cluster options. A wildcard listen address requires an advertised address.

@@ -1,8 +1,9 @@
 //! The structure of the TOML configuration file.
 
 use super::auth::AuthFile;
+use super::environment;
 use super::{HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, StorageSettings};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{Exit, Failure, output};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use vivarium_schema::plan::Limits;
@@ -29,6 +30,8 @@ pub(super) struct ConfigFile {
 pub(super) struct ClusterFile {
     pub listen: Option<String>,
     pub advertise: Option<String>,
+    pub join: Vec<String>,
+    pub token_file: Option<PathBuf>,
     pub checkpoint_bytes_per_second_max: Option<u64>,
     pub tls: PeerTlsFiles,
 }
@@ -41,9 +44,19 @@ pub(super) struct LogFile {
 }
 
 impl ConfigFile {
-    pub(super) fn read(path: &Path) -> Result<ConfigFile, Failure> {
+    /// Reads the file, if there is one, and puts the environment's settings over it.
+    pub(super) fn load(path: Option<&Path>) -> Result<ConfigFile, Failure> {
+        let mut table = path.map(ConfigFile::read).transpose()?.unwrap_or_default();
+        for name in environment::overlay(&mut table, std::env::vars_os())? {
+            output::print_info(&format!("Warning: {name} is no setting, and is ignored."));
+        }
+        table.try_into().map_err(|error| Failure::new(Exit::Usage, format!("The configuration is wrong: {error}")))
+    }
+
+    fn read(path: &Path) -> Result<toml::Table, Failure> {
         let text = std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))?;
-        toml::from_str(&text).map_err(|error| {
+        // Only an error in the text has a line and a column.
+        toml::from_str::<ConfigFile>(&text).and_then(|_| toml::from_str(&text)).map_err(|error| {
             Failure::new(Exit::Usage, format!("The configuration file {} is wrong:\n{error}", path.display()))
         })
     }

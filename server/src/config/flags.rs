@@ -1,6 +1,6 @@
 //! The options of `serve` and `demo`.
 
-use super::{ExposureFlags, LogFormat, PeerTlsFiles};
+use super::{ExposureFlags, LogFormat, PeerTlsFiles, TokenFlags};
 use std::path::PathBuf;
 
 /// Settings from the command line and the environment, already merged by clap.
@@ -24,9 +24,12 @@ pub struct Flags {
     /// Where other nodes reach this one, as HOST:PORT [default: where it listens for them]
     #[arg(long, env = "VIVARIUM_ADVERTISE", value_name = "ADDRESS")]
     pub advertise: Option<String>,
-    /// Where other nodes of the cluster listen now, when all of them have new addresses and find each other no more
+    /// The peer addresses of all nodes. With the join token, a new folder joins them, or founds the cluster if all are new
     #[arg(long, env = "VIVARIUM_JOIN", value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub join: Vec<String>,
+    /// The join token, for --join
+    #[command(flatten)]
+    pub token: TokenFlags,
     /// Bytes a second, at most, of whole stores that this node sends to nodes that are far behind [default: 67108864]
     #[arg(long, env = "VIVARIUM_CHECKPOINT_BYTES_PER_SECOND_MAX", value_name = "BYTES")]
     pub checkpoint_bytes_per_second_max: Option<u64>,

@@ -4,6 +4,7 @@
 
 mod auth;
 mod cluster;
+mod environment;
 mod exposure;
 mod file;
 mod flags;
@@ -11,19 +12,19 @@ mod flags;
 mod tests;
 
 pub use auth::{AuthSettings, RateLimitSettings};
-pub use cluster::{PeerTlsFiles, cluster};
+pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, cluster};
 pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::Flags;
 
 use crate::redact;
 use crate::terminal::{Exit, Failure};
-use cluster::{with_rate_limit, with_seeds};
+use cluster::{join_token, with_rate_limit, with_seeds};
 use file::ConfigFile;
 use serde::Deserialize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{ClusterOptions, NodeOptions};
+use vivarium_consensus::{ClusterOptions, NodeOptions, Token};
 use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{StoreOptions, WalOptions};
@@ -182,6 +183,8 @@ pub struct Settings {
     pub listen: SocketAddr,
     /// Cluster networking; `None` for a standalone node.
     pub cluster: Option<ClusterOptions>,
+    /// With it, a new folder joins or founds the cluster at the seed addresses.
+    pub join_token: Option<Token>,
     /// A schema to apply before serving.
     pub schema: Option<PathBuf>,
     /// Schema coordinates at which the schema may break clients or lose data. Not in the configuration file: what stays
@@ -211,7 +214,7 @@ impl Settings {
     /// # Errors
     /// When the file is unreadable or invalid, or an exposed server lacks a safeguard.
     pub fn resolve(flags: Flags, data_default: &str) -> Result<Settings, Failure> {
-        let file = flags.config.as_deref().map(ConfigFile::read).transpose()?.unwrap_or_default();
+        let file = ConfigFile::load(flags.config.as_deref())?;
         let listen = match flags.listen.or(file.listen) {
             None => LISTEN_DEFAULT,
             Some(text) => parse_address(&text)?,
@@ -228,10 +231,14 @@ impl Settings {
             &flags.peer_tls.or(file.cluster.tls),
         )?;
         let rate = flags.checkpoint_bytes_per_second_max.or(file.cluster.checkpoint_bytes_per_second_max);
+        let seeds = if flags.join.is_empty() { file.cluster.join } else { flags.join };
+        let cluster = with_seeds(cluster, seeds)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?;
+        let token = TokenFlags { token_file: flags.token.token_file.or(file.cluster.token_file), ..flags.token };
         let settings = Settings {
             data: expand_home(flags.data.or(file.data).unwrap_or_else(|| PathBuf::from(data_default)))?,
             listen,
-            cluster: with_seeds(cluster, flags.join)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?,
+            join_token: join_token(cluster.as_ref(), &token)?,
+            cluster,
             schema: flags.schema.or(file.schema).map(expand_home).transpose()?,
             accept: flags.accept,
             dev,

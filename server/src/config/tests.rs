@@ -109,3 +109,48 @@ fn numbers_that_make_no_sense_are_refused() {
         assert_eq!(with_file(text, Flags::default()).unwrap_err().exit, Exit::Usage, "{text}");
     }
 }
+
+#[test]
+fn every_documented_setting_without_an_option_has_a_variable() {
+    let page = include_str!("../../../docs/configuration.md");
+    let documented: toml::Table =
+        toml::from_str(page.split("```toml").nth(1).unwrap().split("```").next().unwrap()).unwrap();
+    let mut checked = 0;
+    for (section, settings) in documented.iter().filter_map(|(name, value)| Some((name, value.as_table()?))) {
+        for (key, value) in settings.iter().filter(|(_, value)| !value.is_table()) {
+            if page.contains(&format!("| `{section}.{key}` |")) {
+                continue;
+            }
+            let name = format!("VIVARIUM_{section}_{key}").to_uppercase();
+            let mut file = toml::Table::new();
+            environment::overlay(&mut file, [(name.into(), value.to_string().into())].into_iter()).unwrap();
+            assert_eq!(&file[section][key], value);
+            checked += 1;
+        }
+    }
+    assert!(checked > 40, "{checked}");
+}
+
+#[test]
+fn a_join_token_needs_a_list_and_a_fixed_port() {
+    let token = Token::generate(&Runtime::system());
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    writeln!(file, "{token}").unwrap();
+    let resolve =
+        |rest: &str| with_file(&format!("[cluster]\ntoken_file = {:?}\n{rest}", file.path()), Flags::default());
+    let settings = resolve("listen = \"a:1\"\njoin = [\"a:1\", \"b:1\"]").unwrap();
+    assert_eq!(settings.join_token.unwrap().to_string(), token.to_string());
+    assert_eq!(settings.cluster.unwrap().others, ["a:1", "b:1"]);
+    let eight = format!("listen = \"a:1\"\njoin = {:?}", ["a:1"; 8]);
+    for (rest, advice) in
+        [("listen = \"a:1\"", "--join"), ("listen = \"a:0\"\njoin = [\"b:1\"]", "Port 0"), (&eight, "at most 7")]
+    {
+        let failure = resolve(rest).unwrap_err();
+        assert!(failure.exit == Exit::Usage && failure.message.contains(advice), "{failure}");
+    }
+    let for_cluster_join = TokenFlags { token: Some(token.to_string()), token_file: None };
+    let settings = Settings::resolve(Flags { token: for_cluster_join, ..Flags::default() }, "./data").unwrap();
+    assert!(settings.join_token.is_none());
+    let misplaced = TokenFlags { token: None, token_file: Some(token.to_string().into()) };
+    assert!(!misplaced.read().unwrap_err().message.contains(&token.to_string()));
+}

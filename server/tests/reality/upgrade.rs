@@ -1,7 +1,7 @@
 //! The last release and this one in one cluster. `VIVARIUM_LAST_RELEASE` names the older binary, which `make upgrade` builds.
 
 use super::harness::cluster::{self, Cluster, Deployment, until};
-use super::harness::{BINARY, NOTES, run, succeed};
+use super::harness::{BINARY, NOTES, Server, run, succeed};
 use super::recorder::Recorder;
 use super::run::{Load, TASKS};
 use super::{NODES, deployment, run_and_check};
@@ -151,4 +151,29 @@ fn each_release_replays_the_mutations_of_the_other() {
         assert_eq!(send(first), send(second));
     }
     cluster.stop_and_check(&[1, 2, 3]);
+}
+
+#[test]
+#[ignore = "needs the last release: make upgrade"]
+fn a_new_folder_waits_for_older_members_and_replaces_its_node_through_an_upgraded_one() {
+    let cluster = Cluster::bootstrap(Deployment { binary: last_release(), ..Deployment::new(NODES, NOTES) });
+    let query = json!({ "query": "{ cluster { members { address } } }" });
+    let view = cluster.with(2, |server| server.post("/admin/graphql", None, &query)).json();
+    let members = view["data"]["cluster"]["members"].as_array().unwrap();
+    let list: Vec<&str> = members.iter().map(|member| member["address"].as_str().unwrap()).collect();
+    cluster.take(1).kill();
+    let data = cluster.deployment.test_dir.text("new");
+    let new = Server::start(&[
+        "--data",
+        &data,
+        "--cluster-listen",
+        list[0],
+        "--join",
+        &list.join(","),
+        "--token",
+        &cluster.token,
+    ]);
+    new.await_log("is a member of an older release");
+    restart_with(&cluster, 2, BINARY);
+    until("it votes in place of node 1", || cluster.voters(3).iter().eq(["2", "3", "4"]).then_some(()));
 }

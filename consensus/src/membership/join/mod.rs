@@ -2,7 +2,7 @@
 //!
 //! Each step can be repeated after a crash: the join id is durable before it is sent.
 
-use super::token::Token;
+use super::token::{Token, random_secret};
 use crate::options::ClusterOptions;
 use crate::rpc::{Request, Response};
 use crate::state_machine::FeatureLevel;
@@ -61,10 +61,7 @@ fn make_secret(folder: &DataFolder, identity: &Identity, runtime: &Runtime) -> R
                 .into(),
         ));
     }
-    let mut secret = [0; 32];
-    for part in secret.chunks_exact_mut(8) {
-        part.copy_from_slice(&runtime.random().to_le_bytes());
-    }
+    let secret = random_secret(runtime);
     folder.set_secret(&secret)?;
     Ok(secret)
 }
@@ -105,13 +102,20 @@ pub async fn join(
     }
     let join_id = folder.join_id(|| runtime.document_id().0)?;
     let request = Request::Join { join_id, address: options.address().to_owned(), level: FeatureLevel::CURRENT };
-    let NodeAssignment { node, epoch, peers } =
-        JoinClient { options, token, runtime }.request_id(&request, member, deadline).await?;
+    let assignment = JoinClient { options, token, runtime }.request_id(&request, member, deadline).await?;
+    adopt(&folder, token, &assignment)?;
+    Ok(assignment.node)
+}
+
+/// Makes a folder that has a join id the assigned node.
+///
+/// # Errors
+/// Data folder errors.
+pub(super) fn adopt(folder: &DataFolder, token: &Token, assignment: &NodeAssignment) -> Result<()> {
     folder.set_secret(&token.secret.0)?;
-    folder.set_peers(&peers)?;
+    folder.set_peers(&assignment.peers)?;
     // Written last: the identity is what makes the folder a node.
-    folder.set_identity(&Identity { cluster: token.cluster, node, epoch })?;
-    Ok(node)
+    Ok(folder.set_identity(&Identity { cluster: token.cluster, node: assignment.node, epoch: assignment.epoch })?)
 }
 
 /// Requests a node id from a member, for a join or a replacement.
@@ -135,17 +139,25 @@ impl JoinClient<'_> {
     /// The member's error; `Peer` if it is unreachable, `UnknownOutcome` if the response was lost.
     pub async fn request_id(&self, request: &Request, member: &str, deadline: Instant) -> Result<NodeAssignment> {
         let body = request.encode(deadline.saturating_duration_since(now()));
-        let Token { cluster, secret } = self.token;
-        let outsider = JoiningPeer { cluster: *cluster, secret, tls: self.options.tls.as_ref(), runtime: self.runtime };
-        let answer = transport::request_once(outsider, member, body, deadline).await?;
-        let response =
-            Response::decode(&answer).map_err(|error| Error::Refused(format!("the answer cannot be read: {error}")))?;
-        match response.into_result()? {
+        match self.send(body, member, deadline).await? {
             Response::Assigned { node, epoch, peers } => {
                 Ok(NodeAssignment { node, epoch: Epoch(epoch), peers: peers.into_iter().collect() })
             }
             _ => Err(Error::Refused("the member answered something else than was asked".into())),
         }
+    }
+
+    /// Sends an encoded request as a non-member.
+    ///
+    /// # Errors
+    /// As [`JoinClient::request_id`].
+    pub async fn send(&self, body: Vec<u8>, member: &str, deadline: Instant) -> Result<Response> {
+        let Token { cluster, secret } = self.token;
+        let outsider = JoiningPeer { cluster: *cluster, secret, tls: self.options.tls.as_ref(), runtime: self.runtime };
+        let answer = transport::request_once(outsider, member, body, deadline).await?;
+        let response =
+            Response::decode(&answer).map_err(|error| Error::Refused(format!("the answer cannot be read: {error}")))?;
+        response.into_result()
     }
 }
 

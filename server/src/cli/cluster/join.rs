@@ -4,11 +4,10 @@ use super::failure;
 use super::node_commands::NodeCommands;
 use crate::config;
 use crate::terminal::{Exit, Failure, output};
-use crate::text_file;
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{Token, join};
+use vivarium_consensus::join;
 use vivarium_storage::DataFolder;
 use vivarium_storage::runtime::{Runtime, now};
 
@@ -32,12 +31,8 @@ pub struct Join {
     /// The peer address of any existing node
     #[arg(long, value_name = "HOST:PORT")]
     member: String,
-    /// The cluster's join token, which `vivarium cluster init` printed
-    #[arg(long, env = "VIVARIUM_TOKEN", value_name = "TOKEN", hide_env_values = true)]
-    token: Option<String>,
-    /// A file that holds the join token, which keeps it out of the process list
-    #[arg(long, value_name = "FILE", conflicts_with = "token")]
-    token_file: Option<PathBuf>,
+    #[command(flatten)]
+    token: config::TokenFlags,
 }
 
 impl Join {
@@ -46,14 +41,14 @@ impl Join {
     /// # Errors
     /// A wrong token, a member that cannot be reached or refuses, a folder that holds something.
     pub fn run(self) -> Result<(), Failure> {
-        let token = self.read_token()?;
+        let token = self.token.read()?.ok_or_else(|| {
+            let message = "Say with --token or --token-file, or in VIVARIUM_TOKEN, what `vivarium cluster token` prints \
+                           for the folder of a member.";
+            Failure::new(Exit::Usage, message)
+        })?;
         let options = config::cluster(Some(self.cluster_listen.clone()), self.advertise.clone(), &self.tls)?
             .expect("it listens somewhere");
-        if options.advertise.is_none() && options.listen.ends_with(":0") {
-            let message =
-                "Port 0 is another one at every start: say with --cluster-listen which one this node will have.";
-            return Err(Failure::new(Exit::Usage, message));
-        }
+        config::check_fixed_port(&options)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
@@ -90,18 +85,5 @@ impl Join {
             }
         }
         Ok(())
-    }
-
-    fn read_token(&self) -> Result<Token, Failure> {
-        let text = match (&self.token, &self.token_file) {
-            (_, Some(file)) => text_file::read(file).map_err(|error| Failure::file("read", file, &error))?,
-            (Some(token), None) => token.clone(),
-            (None, None) => {
-                let message = "Say with --token or --token-file, or in VIVARIUM_TOKEN, what `vivarium cluster token` prints \
-                               for the folder of a member.";
-                return Err(Failure::new(Exit::Usage, message));
-            }
-        };
-        text.parse().map_err(|reason: String| Failure::new(Exit::Usage, format!("That is not a join token: {reason}.")))
     }
 }

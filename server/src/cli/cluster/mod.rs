@@ -32,7 +32,7 @@ pub enum Cluster {
     Remove(remove::Remove),
     /// Transfer leadership to another node
     TransferLeader(transfer::Transfer),
-    /// Print the join token of a data folder's cluster
+    /// Print the join token of a data folder's cluster, or generate one for a new cluster
     Token(token::Token),
     /// Recover from permanent quorum loss by making one surviving node the only voter
     Recover(recover::Recover),

@@ -4,13 +4,17 @@ use super::failure;
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use std::path::PathBuf;
+use vivarium_storage::runtime::Runtime;
 
-/// Print the join token of a data folder's cluster.
+/// Print the join token of a data folder's cluster, or generate one for a new cluster.
 #[derive(Args)]
 pub struct Token {
     /// The data folder of any node; a server may have it open
-    #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
-    data: PathBuf,
+    #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR", required_unless_present = "new")]
+    data: Option<PathBuf>,
+    /// Generate a token with which `serve --join` founds a cluster; no folder is read or changed
+    #[arg(long)]
+    new: bool,
 }
 
 impl Token {
@@ -19,14 +23,18 @@ impl Token {
     /// # Errors
     /// A folder without one.
     pub fn run(self) -> Result<(), Failure> {
-        if !self.data.is_dir() {
-            let message = format!("There is no data folder {}.", self.data.display());
+        // --new wins rather than conflicts, because images set VIVARIUM_DATA.
+        let Some(data) = self.data.filter(|_| !self.new) else {
+            return output::data(&vivarium_consensus::Token::generate(&Runtime::system()).to_string());
+        };
+        if !data.is_dir() {
+            let message = format!("There is no data folder {}.", data.display());
             return Err(Failure::new(Exit::Folder, message));
         }
-        match vivarium_consensus::token(&self.data).map_err(|error| failure(&self.data, &error))? {
+        match vivarium_consensus::token(&data).map_err(|error| failure(&data, &error))? {
             Some(token) => output::data(&token.to_string()),
             None => {
-                let dir = self.data.display();
+                let dir = data.display();
                 let message = format!(
                     "The folder {dir} belongs to no cluster. Make it the first node of one with `vivarium cluster init \
                      --data {dir}`."

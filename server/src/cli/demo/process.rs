@@ -92,6 +92,8 @@ impl Process {
             .env_remove("VIVARIUM_CLUSTER_KEY")
             .env_remove("VIVARIUM_CONFIG")
             .env_remove("VIVARIUM_DEV")
+            .env_remove("VIVARIUM_TOKEN")
+            .env_remove("VIVARIUM_TOKEN_FILE")
             // The terminal's Ctrl-C is for this process, which then stops its nodes in order.
             .process_group(0)
             .stdin(Stdio::piped())

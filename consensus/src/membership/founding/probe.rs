@@ -1,0 +1,192 @@
+//! The probe that asks a seed whether it is new or a member, and both sides that answer it: docs/wire.md.
+
+use crate::membership::changes::read_table;
+use crate::membership::join::JoinClient;
+use crate::progress::RETRY_WITHOUT_LEADER;
+use crate::rpc::{Request, Response};
+use crate::running_node::RunningNode;
+use crate::transaction::{Consistency, Transaction};
+use crate::transport::{InboundHandler, ResponseFuture};
+use crate::{Error, Result};
+use serde::{Deserialize, Serialize};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use vivarium_storage::runtime::{Instant, Runtime, now};
+use vivarium_storage::wal::GroupId;
+
+/// How long a member may wait for its leader. The rest of the timeout is for connecting, and for the response.
+const LEADER_TIME_MAX: Duration = Duration::from_secs(2);
+const PROBE_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long a new folder remembers that a member dialled it: longer than a member's pause between two attempts.
+const DIALLED_TIME_MAX: Duration = Duration::from_secs(4);
+
+/// What a node says about itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Standing {
+    /// A new folder. The random `incarnation` changes with each start and each attempt to join.
+    New { incarnation: u64, seeds: Vec<String> },
+    /// A new folder that may be about to receive a node id.
+    Joining { incarnation: u64 },
+    /// A new folder at an address where a member looks for one of its peers.
+    Dialled,
+    /// A member of a cluster that has a leader.
+    Member { holder: Option<Holder> },
+}
+
+/// The member that is registered under the address of the node that asks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Holder {
+    pub node: u64,
+    pub is_reachable: bool,
+}
+
+/// The outcome of a probe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    Standing(Standing),
+    /// A member that cannot admit a node now.
+    Leaderless,
+    /// A member whose release does not know the probe.
+    Outdated,
+    /// No node that knows the token answered, for this reason.
+    Silent(String),
+}
+
+impl Standing {
+    fn into_response(self) -> Response {
+        Response::Bytes(postcard::to_extend(&self, Vec::new()).expect("bytes in memory can always be encoded"))
+    }
+}
+
+/// Probes the node at `address`.
+pub(super) async fn ask(client: &JoinClient<'_>, address: &str) -> Answer {
+    let body = Request::Probe(client.options.address().to_owned()).encode(LEADER_TIME_MAX);
+    match client.send(body, address, now() + PROBE_TIME_MAX).await {
+        Ok(Response::Bytes(bytes)) => match postcard::from_bytes(&bytes) {
+            Ok(standing) => Answer::Standing(standing),
+            Err(error) => Answer::Silent(format!("its answer cannot be read: {error}")),
+        },
+        Ok(_) => Answer::Silent("it answered something else than was asked".to_owned()),
+        Err(Error::Refused(_)) => Answer::Outdated,
+        Err(Error::Unavailable { .. } | Error::DeadlineExceeded) => Answer::Leaderless,
+        Err(Error::Peer { reason, .. }) => Answer::Silent(reason),
+        Err(Error::UnknownOutcome) => Answer::Silent("its answer was lost".to_owned()),
+        Err(error) => Answer::Silent(error.to_string()),
+    }
+}
+
+/// A member's answer to the node at `address`. The read is strong: a stale table could hide the member to replace.
+///
+/// # Errors
+/// Transaction errors.
+pub(crate) async fn answer_probe(node: &Arc<RunningNode>, address: &str, deadline: Instant) -> Result<Response> {
+    let mut transaction = Transaction::begin(node.clone(), Consistency::Strong, deadline).await?;
+    let member_table = read_table(&mut transaction).await?;
+    let raft_status = node.raft_status.load();
+    let holders = member_table.present().filter(|(_, row)| row.address == address).map(|(id, _)| id);
+    let is_connected = |id| node.address_book.transport().is_some_and(|transport| transport.is_connected(id));
+    // Of several, a dead voter does the most harm.
+    let holder = holders
+        .max_by_key(|id| raft_status.voters.contains(id))
+        .map(|id| Holder { node: id, is_reachable: id == node.identity.node || is_connected(id) });
+    Ok(Standing::Member { holder }.into_response())
+}
+
+/// Answers probes at the peer address while the folder is new.
+pub(super) struct Newcomer {
+    seeds: Vec<String>,
+    runtime: Runtime,
+    state: Mutex<State>,
+}
+
+struct State {
+    incarnation: u64,
+    is_joining: bool,
+    dialled_at: Option<Instant>,
+}
+
+impl Newcomer {
+    pub fn new(seeds: Vec<String>, runtime: Runtime) -> Newcomer {
+        let state = Mutex::new(State { incarnation: runtime.random(), is_joining: false, dialled_at: None });
+        Newcomer { seeds, runtime, state }
+    }
+
+    /// The number by which this process recognises its own answer.
+    pub fn incarnation(&self) -> u64 {
+        self.state().incarnation
+    }
+
+    /// Stops answering that the folder is new, and invalidates the earlier answers.
+    pub fn begin_join(&self) {
+        let mut state = self.state();
+        (state.incarnation, state.is_joining) = (self.runtime.random(), true);
+    }
+
+    /// The caller has given up its requests, and will not read a late response.
+    pub fn abandon_join(&self) {
+        self.state().is_joining = false;
+    }
+
+    fn standing(&self) -> Standing {
+        let State { incarnation, is_joining, dialled_at } = *self.state();
+        if is_joining {
+            Standing::Joining { incarnation }
+        } else if dialled_at.is_some_and(|at| now() < at + DIALLED_TIME_MAX) {
+            Standing::Dialled
+        } else {
+            Standing::New { incarnation, seeds: self.seeds.clone() }
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        // Poisoning is harmless: no update leaves the state inconsistent.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The handshake admits no member, so only requests of non-members arrive.
+impl InboundHandler for Newcomer {
+    fn messages(&self, _from: u64, _messages: Vec<(GroupId, Vec<u8>)>) {}
+
+    fn removed(&self, _by: u64) {}
+
+    fn misdialled(&self) {
+        self.state().dialled_at = Some(now());
+    }
+
+    fn request(&self, _from: u64, body: Vec<u8>) -> ResponseFuture {
+        let response = match Request::decode(&body) {
+            Ok((Request::Probe(_), _)) => self.standing().into_response(),
+            _ => Response::Failed(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }.into()),
+        };
+        Box::pin(std::future::ready(response.encode()))
+    }
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_encoding_is_stable() {
+        let bytes = |standing: Standing| standing.into_response().encode();
+        assert_eq!(Request::Probe("a:1".into()).encode(Duration::ZERO), [1, 0, 11, 3, b'a', b':', b'1']);
+        assert_eq!(bytes(Standing::New { incarnation: 9, seeds: vec!["a".into()] }), [1, 3, 5, 0, 9, 1, 1, b'a']);
+        assert_eq!(bytes(Standing::Joining { incarnation: 9 }), [1, 3, 2, 1, 9]);
+        assert_eq!(bytes(Standing::Dialled), [1, 3, 1, 2]);
+        let holder = Some(Holder { node: 4, is_reachable: true });
+        assert_eq!(bytes(Standing::Member { holder }), [1, 3, 4, 3, 1, 4, 1]);
+    }
+
+    #[test]
+    fn a_folder_is_not_new_during_a_join_and_is_another_incarnation_after_it() {
+        let newcomer = Newcomer::new(Vec::new(), Runtime::seeded(1));
+        let before = newcomer.standing();
+        newcomer.begin_join();
+        assert!(matches!(newcomer.standing(), Standing::Joining { .. }));
+        newcomer.abandon_join();
+        assert!(matches!(newcomer.standing(), Standing::New { .. }));
+        assert_ne!(newcomer.standing(), before);
+    }
+}

@@ -1,0 +1,123 @@
+//! Decides from one round of probes whether a new folder joins, founds or waits.
+
+use super::probe::{Answer, Standing};
+use std::collections::BTreeSet;
+use vivarium_storage::runtime::{mutant, sometimes};
+
+const LEADERLESS: &str = "is a member, and has no leader. If a majority of the volumes is lost, stop all nodes and run \
+    `vivarium cluster recover` on those that remain; if the cluster never served, delete them";
+const OUTDATED: &str = "is a member of an older release, which cannot admit a node this way: upgrade it, or run \
+    `vivarium cluster join`";
+const DIALLED: &str = "is new, but a member of an existing cluster dials it: --join must list every node";
+const ALONE: &str = "--join lists only this node. It takes two to found a cluster, or a lost volume would become an empty \
+    database; for a cluster of one, run `vivarium cluster init` and serve without the token";
+
+/// What a round of probes allows.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Verdict<'a> {
+    /// These seeds are members, and have a leader.
+    Join(Vec<&'a str>),
+    /// All seeds are new, in these incarnations, and this node is the first.
+    Found(Vec<u64>),
+    /// Neither, for this reason.
+    Wait(String),
+}
+
+/// `answers` are in the order of `seeds`. `own` is this process's incarnation: addresses may be aliases or mistyped,
+/// so only its own answer tells it that it is the first.
+pub(super) fn decide<'a>(seeds: &'a [String], answers: &[Answer], own: u64) -> Verdict<'a> {
+    let (mut members, mut incarnations, mut obstacles) = (Vec::new(), Vec::new(), Vec::new());
+    for (seed, answer) in seeds.iter().zip(answers) {
+        match answer {
+            Answer::Standing(Standing::Member { .. }) => members.push(seed.as_str()),
+            // A planted bug: the lists are not compared, so two nodes may each be the first.
+            Answer::Standing(Standing::New { seeds: theirs, .. }) if theirs != seeds && !mutant("found-03") => {
+                sometimes("new nodes wait because their lists differ");
+                let theirs = theirs.join(",");
+                obstacles
+                    .push(format!("{seed} has another list, {theirs}: give all the same --join, in the same order"));
+            }
+            Answer::Standing(Standing::New { incarnation, .. }) => incarnations.push(*incarnation),
+            Answer::Standing(Standing::Joining { .. }) => obstacles.push(format!("{seed} is joining a cluster")),
+            Answer::Standing(Standing::Dialled) => obstacles.push(format!("{seed} {DIALLED}")),
+            Answer::Leaderless => obstacles.push(format!("{seed} {LEADERLESS}")),
+            Answer::Outdated => obstacles.push(format!("{seed} {OUTDATED}")),
+            // A planted bug: silence counts as new.
+            Answer::Silent(_) if mutant("found-01") => incarnations.push(0),
+            Answer::Silent(reason) => obstacles.push(format!("{seed} does not answer: {reason}")),
+        }
+    }
+    if !members.is_empty() {
+        return Verdict::Join(members);
+    }
+    if answers.iter().any(|answer| matches!(answer, Answer::Leaderless | Answer::Outdated)) {
+        // The member that dials is probably that one, so the list is not at fault.
+        obstacles.retain(|obstacle| !obstacle.ends_with(DIALLED));
+    }
+    match incarnations.first() {
+        _ if !obstacles.is_empty() => Verdict::Wait(obstacles.join("; ")),
+        Some(first) if *first != own => {
+            Verdict::Wait(format!("all listed nodes are new, and the first, {}, is to found the cluster", seeds[0]))
+        }
+        _ if incarnations.iter().collect::<BTreeSet<_>>().len() < 2 => Verdict::Wait(ALONE.to_owned()),
+        _ => Verdict::Found(incarnations),
+    }
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests {
+    use super::*;
+
+    fn seeds() -> Vec<String> {
+        ["a:1", "b:1", "c:1"].map(str::to_owned).into()
+    }
+
+    fn new(incarnation: u64) -> Answer {
+        Answer::Standing(Standing::New { incarnation, seeds: seeds() })
+    }
+
+    fn reason(answers: &[Answer], own: u64) -> String {
+        match decide(&seeds(), answers, own) {
+            Verdict::Wait(reason) => reason,
+            verdict => panic!("{verdict:?}"),
+        }
+    }
+
+    #[test]
+    fn only_the_first_of_all_new_nodes_founds() {
+        let answers = [new(1), new(2), new(3)];
+        assert_eq!(decide(&seeds(), &answers, 1), Verdict::Found(vec![1, 2, 3]));
+        for own in [2, 3, 4] {
+            assert!(reason(&answers, own).contains("the first, a:1,"));
+        }
+    }
+
+    #[test]
+    fn any_other_answer_prevents_founding_and_is_named() {
+        let reversed = seeds().into_iter().rev().collect();
+        let cases = [
+            (Answer::Silent("refused".into()), "c:1 does not answer: refused"),
+            (Answer::Leaderless, "c:1 is a member, and has no leader"),
+            (Answer::Outdated, "c:1 is a member of an older release"),
+            (Answer::Standing(Standing::Joining { incarnation: 3 }), "c:1 is joining"),
+            (Answer::Standing(Standing::Dialled), "c:1 is new, but a member"),
+            (Answer::Standing(Standing::New { incarnation: 3, seeds: reversed }), "c:1 has another list, c:1,b:1,a:1"),
+        ];
+        for (answer, expected) in cases {
+            let reason = reason(&[new(1), new(2), answer], 1);
+            assert!(reason.starts_with(expected), "{reason}");
+        }
+    }
+
+    #[test]
+    fn aliases_of_one_node_found_nothing() {
+        assert_eq!(reason(&[new(1), new(1), new(1)], 1), ALONE);
+    }
+
+    #[test]
+    fn one_member_with_a_leader_is_enough_to_join() {
+        let answers = [Answer::Outdated, Answer::Standing(Standing::Member { holder: None }), new(3)];
+        assert_eq!(decide(&seeds(), &answers, 3), Verdict::Join(vec!["b:1"]));
+    }
+}
