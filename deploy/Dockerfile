@@ -1,0 +1,27 @@
+# From the root of the repository: docker build --file deploy/Dockerfile --tag vivarium:0.1.0 .
+# Both stages are of one Debian release, because the binary links to its C library.
+FROM rust:1.95.0-bookworm AS build
+WORKDIR /source
+COPY . .
+RUN --mount=type=cache,target=/usr/local/cargo/registry \
+    --mount=type=cache,target=/source/target \
+    cargo build --locked --profile dist --package vivarium-server \
+    && install -D target/dist/vivarium /out/vivarium \
+    && mkdir /out/data
+
+FROM gcr.io/distroless/cc-debian12:nonroot
+LABEL org.opencontainers.image.title="Vivarium" \
+      org.opencontainers.image.description="A GraphQL-first, distributed database" \
+      org.opencontainers.image.licenses="Apache-2.0"
+COPY --from=build /out/vivarium /usr/local/bin/vivarium
+COPY LICENSE /usr/share/doc/vivarium/LICENSE
+# A new volume takes its owner from this folder.
+COPY --from=build --chown=65532:65532 /out/data /data
+ENV VIVARIUM_DATA=/data \
+    VIVARIUM_LISTEN=0.0.0.0:4000
+USER 65532:65532
+VOLUME ["/data"]
+EXPOSE 4000 4100
+HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["/usr/local/bin/vivarium", "status", "--ready"]
+ENTRYPOINT ["/usr/local/bin/vivarium"]
+CMD ["serve"]

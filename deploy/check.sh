@@ -1,0 +1,50 @@
+#!/usr/bin/env bash
+# Checks everything in deploy/ without a container engine, and installs the missing tools. Needs root, for namespaces.
+# The optional argument is the server binary; by default it is the one that `cargo test --workspace` has built.
+set -euo pipefail
+binary="${1:+$(realpath "$1")}"
+cd "$(dirname "$0")/.."
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+binary="${binary:-$target/debug/vivarium}"
+tools="$target/tools/deploy"
+export PATH="$tools/python/bin:$PATH:$tools/conda/bin"
+
+fail() { echo "deploy/check.sh: $1" >&2; exit 1; }
+[ -x "$binary" ] || fail "$binary is missing: run cargo test --workspace"
+unshare --mount --net true 2> /dev/null || fail "it needs root, to create namespaces"
+
+missing() { # missing COMMAND:PACKAGE...: prints the packages whose commands are not there
+    for pair in "$@"; do command -v "${pair%:*}" > /dev/null || echo "${pair#*:}"; done
+}
+mapfile -t packages < <(missing ip:iproute2 systemd-analyze:systemd dpkg-shlibdeps:dpkg-dev strip:binutils xz:xz-utils \
+    shellcheck:shellcheck busybox:busybox pgrep:procps python3:python3-venv)
+if [ ${#packages[@]} != 0 ]; then
+    apt-get update -qq
+    apt-get install -y -qq --no-install-recommends "${packages[@]}" > /dev/null
+fi
+mapfile -t packages < <(missing kubectl:kubernetes-client docker-compose:docker-compose)
+if [ ${#packages[@]} != 0 ]; then
+    command -v micromamba > /dev/null || fail "install kubectl and docker-compose 2 or later, or micromamba to fetch them"
+    micromamba create --yes --quiet --prefix "$tools/conda" --channel conda-forge kubernetes-client docker-compose
+fi
+if ! cmp -s deploy/tests/requirements.txt "$tools/python/requirements.txt"; then
+    python3 -m venv "$tools/python"
+    "$tools/python/bin/pip" install --quiet --disable-pip-version-check --requirement deploy/tests/requirements.txt
+    cp deploy/tests/requirements.txt "$tools/python"
+fi
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+shellcheck deploy/*.sh deploy/debian/*
+hadolint deploy/Dockerfile
+kubectl kustomize deploy/kubernetes > "$work/manifests.yaml"
+# The oldest version that the manual names.
+kubernetes-validate --strict --kubernetes-version 1.32 "$work/manifests.yaml"
+ruff format --no-cache --quiet --line-length 120 --check deploy/tests
+ruff check --no-cache --quiet deploy/tests
+mypy --strict --cache-dir "$tools/mypy" deploy/tests
+
+# Mounts, networks and processes of the tests end with these namespaces.
+VIVARIUM_BINARY="$binary" TMPDIR="$work" unshare --mount --net --pid --fork --kill-child --mount-proc \
+    python3 -B -m unittest discover --verbose --start-directory deploy/tests
+python3 -B deploy/tests/crates.py "$work"

@@ -1,0 +1,10 @@
+# Draining machines takes down one node at a time, so a majority remains.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: vivarium
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: vivarium

@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# Makes the .deb and the archive of a binary that runs on this machine, and prints their paths. Needs dpkg-dev, binutils and xz.
+# With SOURCE_DATE_EPOCH set, the same binary gives the same bytes.
+set -euo pipefail
+[ $# = 2 ] || { echo "usage: $0 BINARY OUTPUT-FOLDER" >&2; exit 2; }
+binary=$(realpath -e "$1")
+mkdir -p "$2"
+out=$(realpath "$2")
+deploy=$(dirname "$(realpath "$0")")
+version=$("$binary" --version)
+[[ $version =~ ^vivarium\ ([0-9][0-9A-Za-z.+-]*)$ ]] || { echo "$binary is not Vivarium's binary" >&2; exit 2; }
+version=${BASH_REMATCH[1]}
+export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(date +%s)}"
+umask 022
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# The files below a prefix: /usr in the package, /usr/local for the archive.
+name="vivarium-$version-$(uname -m)-linux"
+prefix="$work/$name"
+mkdir -p "$prefix"/{bin,share/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}}
+strip -o "$prefix/bin/vivarium" "$binary"
+chmod 755 "$prefix/bin/vivarium"
+"$binary" man --out "$prefix/share/man/man1"
+gzip -9n "$prefix"/share/man/man1/*.1
+"$binary" completion bash > "$prefix/share/bash-completion/completions/vivarium"
+"$binary" completion zsh > "$prefix/share/zsh/site-functions/_vivarium"
+"$binary" completion fish > "$prefix/share/fish/vendor_completions.d/vivarium.fish"
+install -Dm644 "$deploy/systemd/vivarium.service" "$prefix/lib/systemd/system/vivarium.service"
+install -Dm644 "$deploy/systemd/vivarium.default" "$prefix/share/doc/vivarium/vivarium.default"
+install -m644 "$deploy/../LICENSE" "$prefix/share/doc/vivarium/copyright"
+install -m644 "$deploy/../playground/dist/LICENSES.md" "$prefix/share/doc/vivarium/playground-licenses.md"
+tar --create --xz --file "$out/$name.tar.xz" --directory "$work" \
+    --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$name"
+
+root="$work/root"
+mkdir -p "$root"/{DEBIAN,etc/default} "$work/debian"
+mv "$prefix" "$root/usr"
+mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
+mv "$root/usr/share/doc/vivarium/vivarium.default" "$root/etc/default/vivarium"
+echo /etc/default/vivarium > "$root/DEBIAN/conffiles"
+install -m755 "$deploy"/debian/{postinst,prerm} "$root/DEBIAN"
+(cd "$root" && find usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum > DEBIAN/md5sums)
+# dpkg-shlibdeps insists on a source package.
+touch "$work/debian/control"
+depends=$(cd "$work" && dpkg-shlibdeps -O root/usr/bin/vivarium)
+architecture=$(dpkg --print-architecture)
+# A pre-release sorts before its release only with a tilde.
+version=${version/-/\~}
+cat > "$root/DEBIAN/control" << END
+Package: vivarium
+Version: $version
+Architecture: $architecture
+Maintainer: The Vivarium project
+Installed-Size: $(du --summarize --apparent-size --block-size=1K "$root/usr" | cut -f1)
+Depends: ${depends#shlibs:Depends=}
+Recommends: ca-certificates
+Section: database
+Priority: optional
+Description: GraphQL-first, distributed database
+ Vivarium serves a typed GraphQL API over collections that are declared in SDL,
+ with one strictly serializable transaction per operation.
+END
+package="$out/vivarium_${version}_$architecture.deb"
+dpkg-deb --root-owner-group -Zxz --build "$root" "$package" > /dev/null
+printf '%s\n' "$out/$name.tar.xz" "$package"

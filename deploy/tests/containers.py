@@ -1,0 +1,211 @@
+"""Runs what deploy/Dockerfile describes in place of a container engine: a read-only chroot, under the image's user, as
+the first process of a PID namespace, in a network namespace with a name. The caller is in namespaces of its own."""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import cache
+from itertools import count
+from pathlib import Path
+
+DEPLOY = Path(__file__).resolve().parent.parent
+BINARY = Path(os.environ["VIVARIUM_BINARY"])
+# Nothing here takes this long unless it hangs.
+TIMEOUT_S = 90
+# The libraries of the base image that a Rust program can need.
+BASE_LIBRARIES = re.compile(r"(ld-linux.*|libc|libm|libdl|librt|libpthread|libgcc_s)\.so\.\d+")
+
+
+def run(*command: str | Path, **environment: str) -> str:
+    """The standard output of a command that must succeed."""
+    done = subprocess.run(
+        command, env=os.environ | environment, capture_output=True, text=True, timeout=TIMEOUT_S, check=False
+    )
+    assert done.returncode == 0, f"{command} ended with {done.returncode}: {done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def until(what: str, condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + TIMEOUT_S
+    while not condition():
+        assert time.monotonic() < deadline, f"not in time: {what}"
+        time.sleep(0.1)
+
+
+def folder(owner: int = 0) -> Path:
+    path = Path(tempfile.mkdtemp())
+    path.chmod(0o755)
+    os.chown(path, owner, owner)
+    return path
+
+
+@dataclass
+class Image:
+    root: Path
+    environment: dict[str, str] = field(default_factory=dict)
+    user: int = 0
+    entrypoint: list[str] = field(default_factory=list)
+    command: list[str] = field(default_factory=list)
+    health_check: list[str] = field(default_factory=list)
+
+    def add(self, source: Path, destination: str) -> None:
+        target = self.root / destination.lstrip("/")
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(source, target)
+
+    def add_libraries(self, program: Path) -> list[str]:
+        libraries = re.findall(r"(/\S+) \(0x", run("ldd", program))
+        for library in libraries:
+            self.add(Path(library), library)
+        return libraries
+
+
+@cache
+def vivarium_image() -> Image:
+    """The last stage of the Dockerfile, with the binary under test in place of the first stage's."""
+    image = Image(folder())
+    for library in image.add_libraries(BINARY):
+        assert BASE_LIBRARIES.fullmatch(Path(library).name), f"the base image lacks {library}"
+    stage = (DEPLOY / "Dockerfile").read_text().replace("\\\n", " ").rsplit("\nFROM ", 1)[1]
+    for line in stage.splitlines()[1:]:
+        instruction, _, rest = line.partition(" ")
+        match [instruction, *shlex.split(rest)] if instruction != "#" else []:
+            case ["COPY", "--from=build", "/out/vivarium", destination]:
+                image.add(BINARY, destination)
+            case ["COPY", "--from=build", owner, "/out/data", destination]:
+                (image.root / destination[1:]).mkdir()
+                os.chown(image.root / destination[1:], *map(int, owner.removeprefix("--chown=").split(":")))
+            case ["COPY", source, destination]:
+                image.add(DEPLOY.parent / source, destination)
+            case ["ENV", *pairs]:
+                image.environment |= dict(pair.split("=", 1) for pair in pairs)
+            case ["USER", user]:
+                image.user = int(user.split(":")[0])
+            case ["ENTRYPOINT", *_]:
+                image.entrypoint = json.loads(rest)
+            case ["CMD", *_]:
+                image.command = json.loads(rest)
+            case ["HEALTHCHECK", *_]:
+                image.health_check = json.loads(rest.split(" CMD ")[1])
+            case [] | ["LABEL" | "VOLUME" | "EXPOSE", *_]:
+                pass
+            case _:
+                raise AssertionError(f"the tests do not understand: {line}")
+    assert image.user != 0
+    return image
+
+
+@cache
+def busybox_image() -> Image:
+    image, busybox = Image(folder(), {"PATH": "/bin"}), Path(shutil.which("busybox") or "busybox")
+    for applet in ["find", "rm"]:
+        image.add(busybox, f"/bin/{applet}")
+    if subprocess.run(["ldd", busybox], capture_output=True, check=False).returncode == 0:
+        image.add_libraries(busybox)
+    return image
+
+
+def new_volume() -> Path:
+    """An empty volume for /data, which takes its owner from the image."""
+    return folder((vivarium_image().root / "data").stat().st_uid)
+
+
+@cache
+def bridge() -> str:
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")
+    run("ip", "link", "set", "lo", "up")
+    run("ip", "link", "add", "containers", "up", "type", "bridge")
+    return "containers"
+
+
+class Network:
+    """Hosts that reach each other by name."""
+
+    numbers = count(1)
+
+    def __init__(self) -> None:
+        self.hosts_file = folder() / "hosts"
+        self.hosts_file.write_text("127.0.0.1 localhost\n")
+
+    def add_host(self, *names: str) -> "Host":
+        number, master = next(self.numbers), bridge()
+        host = Host(f"host{number}", f"10.0.0.{number}", self)
+        run("ip", "netns", "add", host.namespace)
+        run("ip", "link", "add", host.namespace, "type", "veth", "peer", "name", "eth0", "netns", host.namespace)
+        run("ip", "link", "set", host.namespace, "master", master, "up")
+        run("ip", "-n", host.namespace, "address", "add", f"{host.address}/24", "dev", "eth0")
+        for device in ["lo", "eth0"]:
+            run("ip", "-n", host.namespace, "link", "set", device, "up")
+        for name in names:
+            self.add_name(name, host)
+        return host
+
+    def add_name(self, name: str, host: "Host") -> None:
+        with self.hosts_file.open("a") as file:
+            file.write(f"{host.address} {name}\n")
+
+
+@dataclass
+class Host:
+    namespace: str
+    address: str
+    network: Network
+
+    def command(self, *command: str | Path) -> list[str | Path]:
+        return [shutil.which("ip") or "ip", "netns", "exec", self.namespace, *command]
+
+
+class Container:
+    def __init__(
+        self, image: Image, host: Host, environment: dict[str, str], mounts: dict[str, Path], user: int | None = None
+    ) -> None:
+        self.image, self.host, self.environment = image, host, image.environment | environment
+        self.user = str(image.user if user is None else user)
+        self.root, self.log = folder(), folder() / "log"
+        self.process: subprocess.Popen[bytes] | None = None
+        run("cp", "--archive", "--link", f"{image.root}/.", self.root)
+        for name in ["etc", "proc"]:
+            (self.root / name).mkdir()
+        (self.root / "etc/nsswitch.conf").write_text("hosts: files\n")
+        mounts = mounts | {"/etc/hosts": host.network.hosts_file, "/dev/null": Path("/dev/null")}
+        for destination, source in mounts.items():
+            target = self.root / destination[1:]
+            (target if source.is_dir() else target.parent).mkdir(parents=True, exist_ok=True)
+            target.touch()
+        run("mount", "--bind", "--read-only", self.root, self.root)
+        for destination, source in mounts.items():
+            run("mount", "--bind", source, self.root / destination[1:])
+
+    def line(self, command: list[str]) -> list[str | Path]:
+        isolation = ["--pid", "--fork", "--mount-proc", f"--root={self.root}"]
+        user = ["--setuid", self.user, "--setgid", self.user]
+        variables = [f"{name}={value}" for name, value in self.environment.items()]
+        return self.host.command("env", "-i", *variables, shutil.which("unshare") or "", *isolation, *user, *command)
+
+    def run(self, *arguments: str) -> str:
+        """Runs the entrypoint to its end."""
+        return run(*self.line([*self.image.entrypoint, *arguments]))
+
+    def start(self, arguments: list[str] | None) -> None:
+        with self.log.open("a") as log:
+            line = self.line(self.image.entrypoint + (arguments or self.image.command))
+            self.process = subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def is_healthy(self) -> bool:
+        assert self.process and self.process.poll() is None, self.log.read_text()
+        return subprocess.run(self.line(self.image.health_check), capture_output=True, check=False).returncode == 0
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> int:
+        """Signals the container's first process, and returns its exit code."""
+        assert self.process
+        if self.process.poll() is None:
+            os.kill(int(run("pgrep", "--parent", str(self.process.pid))), how)
+        return self.process.wait(TIMEOUT_S)

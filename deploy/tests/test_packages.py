@@ -1,0 +1,77 @@
+"""The .deb and the archive that package.sh makes, and the systemd unit in them."""
+
+import re
+import shlex
+import subprocess
+import unittest
+from pathlib import Path
+
+from containers import BINARY, DEPLOY, TIMEOUT_S, Network, folder, run, until
+
+
+class PackageTest(unittest.TestCase):
+    archive: str
+    package: str
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        # A debug binary would take minutes at the usual level of compression.
+        made = run(DEPLOY / "package.sh", BINARY, folder(), XZ_OPT="-0 -T0", DPKG_DEB_COMPRESSOR_LEVEL="0")
+        cls.archive, cls.package = made.splitlines()
+
+    def assert_installed(self, prefix: Path) -> None:
+        self.assertEqual(run(prefix / "bin/vivarium", "--version"), run(BINARY, "--version"))
+        self.assertNotRegex(run("readelf", "--sections", "--wide", prefix / "bin/vivarium"), r"\.symtab|\.debug_info")
+        self.assertIn("Serve a data folder", run("zcat", prefix / "share/man/man1/vivarium-serve.1.gz"))
+        self.assertIn("Apache License", (prefix / "share/doc/vivarium/copyright").read_text())
+        completion = prefix / "share/bash-completion/completions/vivarium"
+        self.assertIn("vivarium", run("bash", "-c", 'source "$0" && complete -p vivarium', completion))
+        self.assertEqual(len([*prefix.glob("share/zsh/*/_vivarium"), *prefix.glob("share/fish/*/vivarium.fish")]), 2)
+
+    def test_the_archive_unpacks_into_a_prefix_where_systemd_accepts_its_unit(self) -> None:
+        prefix = folder()
+        run("tar", "--extract", "--file", self.archive, "--directory", prefix, "--strip-components=1")
+        self.assert_installed(prefix)
+        unit = prefix / "lib/systemd/system/vivarium.service"
+        script = 'mount --bind "$0/bin" /usr/local/bin && systemd-analyze verify --man=no "$1" 2>&1'
+        # It exits with 0 after ignoring a mistyped setting.
+        self.assertNotIn("vivarium", run("unshare", "--mount", "sh", "-c", script, prefix, unit))
+        run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
+
+    def test_the_package_installs_serves_and_leaves_the_data_when_purged(self) -> None:
+        root = folder()
+        (root / "var/lib/dpkg").mkdir(parents=True)
+        # This root has no C library and no shell.
+        dpkg = ["dpkg", f"--root={root}", f"--log={root}/log", "--force-depends", "--force-script-chrootless"]
+        run(*dpkg, "--install", self.package)
+        self.assertIn("libc6 (>=", run("dpkg-deb", "--field", self.package, "Depends"))
+        self.assertEqual(run(*dpkg, "--verify", "vivarium"), "")
+        self.assert_installed(root / "usr")
+        data = self.serve(root)
+
+        settings = root / "etc/default/vivarium"
+        for name in re.findall(r"^#(\w+)=", settings.read_text(), re.MULTILINE):
+            self.assertIn(f"[env: {name}", " ".join(run(BINARY, "serve", "--help").split()))
+        settings.write_text("VIVARIUM_LOG=json\n")
+        run(*dpkg, "--install", self.package)
+        self.assertEqual(settings.read_text(), "VIVARIUM_LOG=json\n")
+        run(*dpkg, "--purge", "vivarium")
+        self.assertEqual(
+            [(root / "usr").exists(), settings.exists(), (data / "identity").exists()], [False, False, True]
+        )
+
+    def serve(self, root: Path) -> Path:
+        """Runs the unit's command line until it is ready, and stops it as systemd would. Returns its data folder."""
+        lines = (root / "usr/lib/systemd/system/vivarium.service").read_text().splitlines()
+        unit = dict(line.split("=", 1) for line in lines if re.match(r"\w+=", line))
+        self.assertEqual(unit["Environment"], f"VIVARIUM_DATA=/var/lib/{unit['StateDirectory']}")
+        data, host = root / "var/lib" / unit["StateDirectory"], Network().add_host()
+        environment = ["env", "-i", f"PATH={root}/usr/bin", f"VIVARIUM_DATA={data}", f"TMPDIR={folder()}"]
+        command = host.command(*environment, *shlex.split(unit["ExecStart"]))
+        server = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(server.kill)
+        ready = host.command(*environment, "vivarium", "status", "--ready")
+        until("it is ready", lambda: subprocess.run(ready, capture_output=True, check=False).returncode == 0)
+        server.terminate()
+        self.assertEqual(server.wait(TIMEOUT_S), 0)
+        return data
