@@ -70,6 +70,12 @@ def test_any_text_is_a_key(db: Vivarium) -> None:
         bucket.get("")
 
 
+def test_an_unknown_database_is_no_missing_key(db: Vivarium) -> None:
+    assert db.bucket("carts").get("nobody", "default") == "default"
+    with pytest.raises(errors.NotFoundError, match="no database"):
+        db.database("mistyped").bucket("carts").get("nobody", "default")
+
+
 def test_a_live_query_follows_writes_and_a_wrong_one_raises(db: Vivarium) -> None:
     with closing(db.subscribe("subscription { tags { totalCount } }")) as results:
         assert next(results).data == {"tags": {"totalCount": 0}}

@@ -141,7 +141,7 @@ async fn execute(
 fn into_response(context: &RequestContext<'_>, request: &Request, outcome: Outcome) -> Result<Response, Refusal> {
     let (status, entry) = match outcome {
         Outcome::Page(page) => return respond(context, StatusCode::OK, page_body(&page)),
-        Outcome::Entry(None) => return Err(Refusal::of(Code::NotFound, "The bucket has no such key.")),
+        Outcome::Entry(None) => return Err(missing_key()),
         Outcome::Entry(Some(entry)) => (read_status(request.headers(), entry.version)?, entry),
         Outcome::Written(Written { entry: None, .. }) => return respond(context, StatusCode::NO_CONTENT, Vec::new()),
         Outcome::Written(Written { entry: Some(entry), existed }) => match (request.method(), existed) {
@@ -156,6 +156,13 @@ fn into_response(context: &RequestContext<'_>, request: &Request, outcome: Outco
         response.headers_mut().insert(name, HeaderValue::try_from(value).expect("numbers and times are ASCII"));
     }
     Ok(response)
+}
+
+/// `type` tells it from the 404 of an unknown database, which a client must not take for a cache miss.
+fn missing_key() -> Refusal {
+    let mut refusal = Refusal::of(Code::NotFound, "The bucket has no such key.");
+    refusal.extra.insert("type", "KvEntry".into());
+    refusal
 }
 
 fn read_status(headers: &HeaderMap, version: Version) -> Result<StatusCode, Refusal> {

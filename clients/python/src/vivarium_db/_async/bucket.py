@@ -25,7 +25,9 @@ class AsyncBucket:
         """The value with its version and its expiry."""
         try:
             response = await self._transport.send(Call("GET", self._path_of(key)))
-        except NotFoundError:
+        except NotFoundError as error:
+            if error.details.get("type") != "KvEntry":
+                raise
             return None
         version = response.headers["etag"].removeprefix("W/").strip('"')
         return Entry(key, response.json(), version, _time(response.headers.get("vivarium-expires")))

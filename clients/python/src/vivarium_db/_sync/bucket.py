@@ -26,7 +26,9 @@ class Bucket:
         """The value with its version and its expiry."""
         try:
             response = self._transport.send(Call("GET", self._path_of(key)))
-        except NotFoundError:
+        except NotFoundError as error:
+            if error.details.get("type") != "KvEntry":
+                raise
             return None
         version = response.headers["etag"].removeprefix("W/").strip('"')
         return Entry(key, response.json(), version, _time(response.headers.get("vivarium-expires")))
