@@ -113,11 +113,13 @@ impl Tombstones {
 
     /// True when entries in a range may be dead.
     pub fn may_cover(&self, range: &KeyRange) -> bool {
+        if self.indexes.is_empty() {
+            return false;
+        }
         let index = |key: &[u8]| key.get(..8).map(<[u8]>::to_vec);
         // A range that ends where an index begins has none of it.
         let end = if range.end.len() > 8 { Bound::Included } else { Bound::Excluded };
         match (index(&range.start), index(&range.end)) {
-            _ if self.indexes.is_empty() => false,
             (Some(first), Some(last)) if first <= last => {
                 first == last && self.indexes.contains(&first)
                     || first < last && self.indexes.range((Bound::Included(first), end(last))).next().is_some()

@@ -6,7 +6,8 @@
 use super::Cell;
 use super::fjall::Bytes;
 use quick_cache::unsync;
-use std::hash::{BuildHasher, BuildHasherDefault, Hasher};
+use std::borrow::Borrow;
+use std::hash::{BuildHasher, BuildHasherDefault, Hash, Hasher};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -14,11 +15,45 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// Separate locks, so that readers on different cores rarely contend.
 const SHARDS: usize = 16;
 /// What an entry costs beside its key and its value.
-const ENTRY_BYTES: usize = 96;
+const ENTRY_BYTES: usize = 120;
 /// A guess at what a cell takes, to size the tables of the cache.
 const CELL_BYTES: u64 = 512;
 
-type Shard = unsync::Cache<Box<[u8]>, Cell, CellWeighter, KeyHash>;
+type Shard = unsync::Cache<CachedKey, Cell, CellWeighter, KeyHash>;
+
+/// A key at the front of `bytes`. Its value may follow it there, so that a hit touches one allocation instead of two.
+struct CachedKey {
+    bytes: Bytes,
+    length: usize,
+}
+
+impl CachedKey {
+    #[inline]
+    fn key(&self) -> &[u8] {
+        &self.bytes[..self.length]
+    }
+}
+
+impl Borrow<[u8]> for CachedKey {
+    #[inline]
+    fn borrow(&self) -> &[u8] {
+        self.key()
+    }
+}
+
+impl Hash for CachedKey {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.key().hash(hasher);
+    }
+}
+
+impl PartialEq for CachedKey {
+    fn eq(&self, other: &CachedKey) -> bool {
+        self.key() == other.key()
+    }
+}
+
+impl Eq for CachedKey {}
 
 pub(super) struct CellCache {
     shards: Vec<Mutex<Shard>>,
@@ -52,9 +87,9 @@ impl Hasher for KeyHasher {
 #[derive(Clone)]
 struct CellWeighter;
 
-impl quick_cache::Weighter<Box<[u8]>, Cell> for CellWeighter {
-    fn weight(&self, key: &Box<[u8]>, cell: &Cell) -> u64 {
-        (key.len() + cell.value.len() + ENTRY_BYTES) as u64
+impl quick_cache::Weighter<CachedKey, Cell> for CellWeighter {
+    fn weight(&self, key: &CachedKey, cell: &Cell) -> u64 {
+        (key.length + cell.value.len() + ENTRY_BYTES) as u64
     }
 }
 
@@ -89,10 +124,11 @@ impl CellCache {
     }
     /// Caches a cell that is current as of apply number `apply`. Returns a copy: a slice would pin its whole block.
     pub fn add(&self, key: &[u8], cell: &Cell, apply: u64) -> Cell {
-        let owned = Cell { version: cell.version, value: Bytes::from(&*cell.value) };
+        let bytes = Bytes::concat(key, &cell.value);
+        let owned = Cell { version: cell.version, value: bytes.skip(key.len()) };
         let mut shard = self.shard(key);
         if self.applying.load(Ordering::SeqCst) == apply {
-            shard.insert(key.into(), owned.clone());
+            shard.insert(CachedKey { bytes, length: key.len() }, owned.clone());
         }
         owned
     }
@@ -104,7 +140,9 @@ impl CellCache {
     pub fn replace(&self, key: &[u8], cell: Option<Cell>) {
         let mut shard = self.shard(key);
         match cell {
-            Some(cell) if shard.contains_key(key) => shard.insert(key.into(), cell),
+            Some(cell) if shard.contains_key(key) => {
+                shard.insert(CachedKey { bytes: key.into(), length: key.len() }, cell)
+            }
             _ => {
                 shard.remove(key);
             }

@@ -5,7 +5,7 @@
 
 use super::Snapshot;
 use crate::runtime::mutant;
-use crate::{CollectionId, DatabaseId, KeyRange, key};
+use crate::{CollectionId, DatabaseId, key};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -63,6 +63,5 @@ impl Snapshot {
 }
 
 fn prefix(database: DatabaseId, collection: CollectionId) -> Prefix {
-    let KeyRange { start, .. } = key::documents(database, collection);
-    *start.first_chunk().expect("a database and a collection take eight bytes")
+    key::pair(database.0, collection.0)
 }

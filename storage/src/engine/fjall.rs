@@ -39,8 +39,12 @@ pub struct Bytes {
 impl Bytes {
     /// A copy of `value` that is preceded in memory by `prefix`, for [`Tables::put_prefixed`].
     pub(super) fn with_prefix(prefix: &[u8], value: &[u8]) -> Bytes {
-        let slice = fjall::Slice::from_reader(&mut prefix.chain(value), prefix.len() + value.len());
-        Bytes { slice: slice.expect("reading from memory cannot fail"), start: prefix.len() }
+        Bytes { start: prefix.len(), ..Bytes::concat(prefix, value) }
+    }
+    /// A copy of both parts in one allocation.
+    pub(super) fn concat(first: &[u8], second: &[u8]) -> Bytes {
+        let slice = fjall::Slice::from_reader(&mut first.chain(second), first.len() + second.len());
+        slice.expect("reading from memory cannot fail").into()
     }
     /// The same memory without its first `bytes`.
     pub(super) fn skip(&self, bytes: usize) -> Bytes {

@@ -187,6 +187,6 @@ pub fn finish(key: Vec<u8>) -> Result<Key> {
     Ok(key.into_boxed_slice())
 }
 
-fn pair(first: u32, second: u32) -> [u8; 8] {
+pub(crate) fn pair(first: u32, second: u32) -> [u8; 8] {
     ((u64::from(first) << 32) | u64::from(second)).to_be_bytes()
 }
