@@ -1,5 +1,7 @@
 //! `serve --join` with a join token, in real processes: founding, joining, and what a lost volume must not become.
 
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
 mod harness;
 
 use harness::certificates::Authority;

@@ -14,6 +14,8 @@ pub mod client_policy;
 pub mod cluster;
 mod defaults;
 pub mod driver;
+#[cfg(madsim)]
+pub mod founding;
 pub mod history;
 #[cfg(madsim)]
 pub mod machine;

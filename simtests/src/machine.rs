@@ -153,6 +153,11 @@ impl Machine {
         self.drive
     }
 
+    /// A file at the top of its disk, whether it is on or off; empty if there is none.
+    pub fn root_file(&self, name: &str) -> Vec<u8> {
+        self.drive.map_or_else(|| self.disk.root_file(name), |drive| drive.root_file(name))
+    }
+
     /// Its number in the simulation, where links between machines are cut.
     pub fn id(&self) -> NodeId {
         self.node

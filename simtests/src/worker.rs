@@ -5,6 +5,7 @@
 use crate::check::{Violation, muted_checkers, oracles};
 use crate::client::Shared;
 use crate::cluster;
+use crate::founding;
 use crate::plan::Plan;
 use crate::single_node;
 use crate::timeline;
@@ -139,7 +140,10 @@ fn simulate(plan: Plan, base: PathBuf, shared: Shared) -> Result<(u64, Result<()
             }
             let mut stats = RunStats::default();
             let result = match plan.cluster.clone() {
-                Some(several) => cluster::run(plan, several, base, &mut stats, shared.clone()).await,
+                Some(several) => match &several.founding {
+                    Some(listed) => founding::run(&plan, &several, listed, &base, &mut stats).await,
+                    None => cluster::run(plan, several, base, &mut stats, shared.clone()).await,
+                },
                 None => single_node::run(plan, base, &mut stats, shared.clone()).await,
             };
             stats.acknowledged = shared.with_history(|history| history.answered());

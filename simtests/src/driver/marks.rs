@@ -12,6 +12,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
     let names: &[&str] = match profile {
         Profile::Recover => &["recovery"],
         Profile::ClusterDisk => &["node"],
+        Profile::Found => &["founding"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],
         Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],

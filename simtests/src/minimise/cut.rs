@@ -14,13 +14,15 @@ pub(super) enum List {
     NodeFaults,
     /// Faults of the healed cluster.
     IsolatedFaults,
+    /// Faults while the nodes found their cluster.
+    FoundingFaults,
     /// The steps of all clients, one client after the other.
     Steps,
 }
 
 /// All of them, those first whose parts are the largest.
-pub(super) const LISTS: [List; 5] =
-    [List::Clients, List::ClusterFaults, List::NodeFaults, List::IsolatedFaults, List::Steps];
+pub(super) const LISTS: [List; 6] =
+    [List::Clients, List::ClusterFaults, List::NodeFaults, List::IsolatedFaults, List::FoundingFaults, List::Steps];
 
 impl List {
     pub(super) fn len(self, plan: &Plan) -> usize {
@@ -29,6 +31,7 @@ impl List {
             List::ClusterFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len()),
             List::NodeFaults => plan.node_faults.len(),
             List::IsolatedFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.isolated_faults.len()),
+            List::FoundingFaults => plan.cluster.iter().flat_map(|one| &one.founding).map(|one| one.faults.len()).sum(),
             List::Steps => plan.clients.iter().map(|client| client.steps.len()).sum(),
         }
     }
@@ -50,6 +53,11 @@ impl List {
             List::IsolatedFaults => {
                 if let Some(cluster) = &mut plan.cluster {
                     cluster.isolated_faults.drain(range.clone());
+                }
+            }
+            List::FoundingFaults => {
+                if let Some(founding) = plan.cluster.as_mut().and_then(|cluster| cluster.founding.as_mut()) {
+                    founding.faults.drain(range.clone());
                 }
             }
             List::Steps => {

@@ -99,6 +99,15 @@ pub enum Start {
         /// The members that it tries in turn.
         members: Vec<String>,
     },
+    /// A node that founds, joins or goes on by itself, as with `serve --join` and a token.
+    Listed {
+        /// Where it listens for others.
+        address: String,
+        /// The join token.
+        token: Token,
+        /// The addresses of all nodes.
+        seeds: Vec<String>,
+    },
     /// A node that has its place in a cluster.
     Member {
         /// Where it listens for others.
@@ -110,8 +119,16 @@ impl Start {
     fn address(&self) -> Option<&String> {
         match self {
             Start::Alone { .. } => None,
-            Start::Founder { address } | Start::Joiner { address, .. } | Start::Member { address } => Some(address),
+            Start::Founder { address }
+            | Start::Joiner { address, .. }
+            | Start::Listed { address, .. }
+            | Start::Member { address } => Some(address),
         }
+    }
+
+    fn cluster(&self) -> Option<ClusterOptions> {
+        let others = if let Start::Listed { seeds, .. } = self { seeds.clone() } else { Vec::new() };
+        self.address().map(|address| ClusterOptions { others, ..ClusterOptions::new(address.clone()) })
     }
 }
 
@@ -150,7 +167,6 @@ impl StartOptions {
     fn options(&self, runtime: Runtime) -> NodeOptions {
         let knobs = self.knobs;
         let bytes = |bytes: u64| usize::try_from(bytes).expect("knobs are small");
-        let address = self.start.address().cloned();
         NodeOptions {
             dir: self.dir.clone(),
             store: StoreOptions {
@@ -166,7 +182,7 @@ impl StartOptions {
                 queue_bytes_max: QUEUE_BYTES_MAX,
             },
             runtime,
-            cluster: address.map(ClusterOptions::new),
+            cluster: self.start.cluster(),
         }
     }
 }
@@ -278,6 +294,10 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
     });
     let Start::Alone { declares } = start_options.start else {
         madsim::task::spawn(publish_status(node.clone(), Arc::clone(&start_options.status)));
+        while matches!(start_options.start, Start::Listed { .. }) && !vivarium_consensus::is_replicated(&node.status())
+        {
+            sleep(RETRY).await;
+        }
         // Its database opens when the others let it read.
         let database = loop {
             match Database::open(node.clone(), DATABASE, Limits::default()).await {
@@ -317,6 +337,11 @@ async fn init_or_join(start_options: &StartOptions, runtime: &Runtime) -> Result
                 sleep(RETRY_DELAY).await;
             }
             Ok(None)
+        }
+        start @ Start::Listed { token, .. } => {
+            let options = start.cluster().expect("it has an address");
+            let joined = vivarium_consensus::found_or_join(&start_options.dir, &options, token, runtime).await;
+            joined.map(|()| None).map_err(|error| format!("it neither founds nor joins: {error}"))
         }
         Start::Alone { .. } | Start::Member { .. } => Ok(None),
     }

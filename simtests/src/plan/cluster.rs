@@ -3,6 +3,7 @@
 //! Faults run beside the workload and may overlap. Their targets are resolved when they begin.
 
 use super::bursts::Bursts;
+use super::founding::{self, Founding};
 use super::{BURST_MS, Profile};
 use crate::defaults::is_default;
 use crate::nemesis::{
@@ -34,6 +35,9 @@ pub struct Cluster {
     /// The majority is lost permanently.
     #[serde(default, skip_serializing_if = "Option::is_none", alias = "lost")]
     pub lost_majority: Option<LostMajority>,
+    /// The nodes found the cluster by themselves, and the run is about nothing else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub founding: Option<Founding>,
     /// What goes wrong, in order.
     #[serde(default, skip_serializing_if = "is_default", alias = "disturbances")]
     pub faults: Vec<ScheduledFault>,
@@ -201,11 +205,13 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
             let mut on = || rng.chance(1, 2);
             FaultKinds { messages: on(), partitions: on(), pauses: on(), crashes: true, ..FaultKinds::default() }
         }
+        Profile::Found => FaultKinds { messages: rng.chance(1, 3), ..FaultKinds::default() },
         Profile::Mix | Profile::Calm | Profile::Crash | Profile::Disk => return None,
     };
     let nodes = match profile {
         Profile::Partition | Profile::Recover => *rng.pick(&[3, 3, 5]),
         Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
+        Profile::Found => *rng.pick(&[2, 3, 3, 3, 3, 5]),
         Profile::Membership => *rng.pick(&[1, 2, 3, 3, 3, 4]),
         Profile::Swarm => *rng.pick(&[1, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7]),
         _ => *rng.pick(&[1, 3, 3, 3, 5]),
@@ -229,6 +235,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         calls: if enabled.calls { draw_calls(&mut rng) } else { Calls::default() },
         broken_minority: (enabled.broken_minority && nodes > 2).then(|| draw_broken_minority(nodes, &mut rng)),
         lost_majority: (profile == Profile::Recover).then(|| draw_lost(nodes, bursts, &mut Rng::stream(seed, "lost"))),
+        founding: (profile == Profile::Found).then(|| founding::draw(nodes, &mut Rng::stream(seed, "founding"))),
         faults: schedule([draw_faults(enabled, nodes, bursts, &mut rng), machine_faults].concat()),
         isolated_faults: if has_machine_faults { machine::draw_isolated(&mut machine_rng) } else { Vec::new() },
     })

@@ -4,9 +4,11 @@
 
 mod bursts;
 mod cluster;
+mod founding;
 mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
+pub use founding::{FaultKind, Founding, FoundingFault, Stage};
 
 use crate::defaults::is_default;
 use crate::nemesis::disk::draw_io_fault;
@@ -59,6 +61,8 @@ pub enum Profile {
     Membership,
     /// Several nodes whose majority is lost permanently: one that survived goes on without it.
     Recover,
+    /// Several nodes that found their cluster by themselves, start in any order and lose volumes.
+    Found,
     /// Several nodes; each kind of fault is there or not.
     Cluster,
 }
@@ -77,6 +81,7 @@ impl Profile {
             | Profile::Partition
             | Profile::Membership
             | Profile::Recover
+            | Profile::Found
             | Profile::Cluster => true,
         }
     }
@@ -217,7 +222,9 @@ impl Plan {
         let clients = if is_swarm { rng.spread(1, 16).min(12) } else { rng.between(1, 5) };
         let steps = (rng.between(15, 45) * (3 + bursts.count()) / 4).min(STEPS_MAX / clients);
         let cluster = cluster::draw(profile, seed, &bursts);
-        let clients: Vec<_> = (1..=clients)
+        // A founding is checked by what the volumes hold, without clients or crash images.
+        let is_founding = profile == Profile::Found;
+        let clients: Vec<_> = (1..=if is_founding { 0 } else { clients })
             .map(|client| {
                 let mut rng = Rng::stream(seed, &format!("workload/c{client}"));
                 let mut steps = workload.draw(client, steps, &mut rng);
@@ -234,6 +241,7 @@ impl Plan {
             node_faults.sort_by_key(|scheduled| scheduled.at_ms);
         }
         let total = clients.iter().map(|client| client.steps.len() as u64).sum::<u64>();
+        let images = if is_founding { 0 } else { options.images };
         Plan {
             seed,
             profile,
@@ -242,12 +250,12 @@ impl Plan {
             muted: Vec::new(),
             black_box: workload.has_black_box_checker()
                 && (options.black_box || (is_swarm && Rng::stream(seed, "black box").chance(1, BLACK_BOX_ONE_IN))),
-            acknowledged_min: (total / 8).max(2),
+            acknowledged_min: if is_founding { 0 } else { (total / 8).max(2) },
             knobs: Knobs {
                 buggify: is_swarm && Rng::stream(seed, "buggify").chance(4, 5),
                 ..draw_knobs(profile, workload, &mut Rng::stream(seed, "knobs"))
             },
-            images: Images { count: options.images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
+            images: Images { count: images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
             cluster,
             node_faults,
             clients,
@@ -393,7 +401,7 @@ mod tests {
     #[test]
     fn a_plan_survives_being_kept_as_text() {
         for seed in 0..200 {
-            for profile in [Profile::Mix, Profile::Cluster, Profile::Recover, Profile::Swarm] {
+            for profile in [Profile::Mix, Profile::Cluster, Profile::Recover, Profile::Found, Profile::Swarm] {
                 let plan = Plan::draw(seed, &of(profile));
                 assert_eq!(Plan::parse(&plan.print()).unwrap(), plan, "seed {seed}");
             }

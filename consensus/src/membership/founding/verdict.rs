@@ -4,8 +4,8 @@ use super::probe::{Answer, Standing};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::{mutant, sometimes};
 
-const LEADERLESS: &str = "is a member, and has no leader. If a majority of the volumes is lost, stop all nodes and run \
-    `vivarium cluster recover` on those that remain; if the cluster never served, delete them";
+const LEADERLESS: &str = "is a member, and has no leader yet. If that lasts because a majority of the volumes is lost, \
+    stop all nodes and run `vivarium cluster recover` on those that remain";
 const OUTDATED: &str = "is a member of an older release, which cannot admit a node this way: upgrade it, or run \
     `vivarium cluster join`";
 const DIALLED: &str = "is new, but a member of an existing cluster dials it: --join must list every node";
@@ -30,8 +30,8 @@ pub(super) fn decide<'a>(seeds: &'a [String], answers: &[Answer], own: u64) -> V
     for (seed, answer) in seeds.iter().zip(answers) {
         match answer {
             Answer::Standing(Standing::Member { .. }) => members.push(seed.as_str()),
-            // A planted bug: the lists are not compared, so two nodes may each be the first.
-            Answer::Standing(Standing::New { seeds: theirs, .. }) if theirs != seeds && !mutant("found-03") => {
+            // With different lists, two nodes could each be the first.
+            Answer::Standing(Standing::New { seeds: theirs, .. }) if theirs != seeds => {
                 sometimes("new nodes wait because their lists differ");
                 let theirs = theirs.join(",");
                 obstacles
