@@ -30,8 +30,8 @@ pub(super) fn decide<'a>(seeds: &'a [String], answers: &[Answer], own: u64) -> V
     for (seed, answer) in seeds.iter().zip(answers) {
         match answer {
             Answer::Standing(Standing::Member { .. }) => members.push(seed.as_str()),
-            // A planted bug: the lists are not compared, so two nodes may each be the first.
-            Answer::Standing(Standing::New { seeds: theirs, .. }) if theirs != seeds && !mutant("found-03") => {
+            // With different lists, two nodes could each be the first.
+            Answer::Standing(Standing::New { seeds: theirs, .. }) if theirs != seeds => {
                 sometimes("new nodes wait because their lists differ");
                 let theirs = theirs.join(",");
                 obstacles
