@@ -1,6 +1,6 @@
 # Every command that a contributor needs. `make help` lists them.
 .DEFAULT_GOAL := help
-.PHONY: help check format lint test test-privileged sim reality upgrade worlds fuzz bench serve deny playground
+.PHONY: help check format lint test test-privileged sim reality upgrade worlds fuzz bench serve deny playground packages
 
 help: ## List the commands
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -61,6 +61,10 @@ serve: ## A database in ./vivarium-data on 127.0.0.1:4000
 
 playground: ## Builds the page into playground/dist, which is committed; needs Node
 	cd playground && npm ci --silent --no-audit --no-fund --ignore-scripts && npm run --silent build
+
+packages: ## The .deb and the archive, in target/packages
+	cargo build --locked --profile dist
+	deploy/package.sh target/dist/vivarium target/packages
 
 deny: ## Licences, bans and sources of all dependencies
 	cargo fetch --quiet --locked
