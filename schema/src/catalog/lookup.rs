@@ -41,7 +41,7 @@ impl Collection {
     }
     /// The field that a path of an index ends at.
     pub fn field_at<'a>(&'a self, catalog: &'a Catalog, path: &[FieldId]) -> Option<&'a Field> {
-        fields_along(self, catalog, path).last().copied()
+        fields_along(self, catalog, path).last()
     }
     /// An element of an index as its declaration writes it: `address.city`, `preferences.theme`.
     pub fn element_name(&self, catalog: &Catalog, element: &IndexElement) -> String {
@@ -50,7 +50,7 @@ impl Collection {
     }
     /// The names along a path of an index; shorter than the path when it leads nowhere.
     pub fn path_names<'a>(&'a self, catalog: &'a Catalog, path: &[FieldId]) -> Vec<&'a str> {
-        fields_along(self, catalog, path).into_iter().map(|field| field.name.as_str()).collect()
+        fields_along(self, catalog, path).map(|field| field.name.as_str()).collect()
     }
 }
 
@@ -65,19 +65,18 @@ impl Embedded {
     }
 }
 
-fn fields_along<'a>(collection: &'a Collection, catalog: &'a Catalog, path: &[FieldId]) -> Vec<&'a Field> {
-    let mut fields = &collection.fields;
-    let mut along = Vec::with_capacity(path.len());
-    for id in path {
-        let Some(field) = fields.iter().find(|field| field.id == *id) else { break };
-        along.push(field);
-        match field.kind {
-            FieldKind::Embedded(embedded) => match catalog.embedded(embedded) {
-                Some(embedded) => fields = &embedded.fields,
-                None => break,
-            },
-            _ => break,
-        }
-    }
-    along
+fn fields_along<'a>(
+    collection: &'a Collection,
+    catalog: &'a Catalog,
+    path: &[FieldId],
+) -> impl Iterator<Item = &'a Field> {
+    let mut fields = Some(&collection.fields);
+    path.iter().map_while(move |id| {
+        let field = fields?.iter().find(|field| field.id == *id)?;
+        fields = match field.kind {
+            FieldKind::Embedded(embedded) => catalog.embedded(embedded).map(|embedded| &embedded.fields),
+            _ => None,
+        };
+        Some(field)
+    })
 }
