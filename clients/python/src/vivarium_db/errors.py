@@ -55,7 +55,7 @@ class ResponseError(VivariumError):
 
 
 class InvalidOperationError(ResponseError):
-    """The GraphQL document does not parse, does not fit the schema, or names no operation."""
+    """The GraphQL document does not parse, does not fit the schema, names no operation, or is an unknown hash."""
 
 
 class BadUserInputError(ResponseError):
@@ -144,6 +144,8 @@ BY_CODE: Mapping[str, type[ResponseError]] = {
     "OPERATION_NOT_ALLOWED": OperationNotAllowedError,
     "OPERATION_RESOLUTION_FAILURE": InvalidOperationError,
     "PAGE_TOO_LARGE": PageTooLargeError,
+    "PERSISTED_QUERY_NOT_FOUND": InvalidOperationError,
+    "PERSISTED_QUERY_NOT_SUPPORTED": InvalidOperationError,
     "PRECONDITION_FAILED": PreconditionFailedError,
     "QUERY_TOO_COMPLEX": QueryTooComplexError,
     "RATE_LIMITED": RateLimitedError,
