@@ -229,6 +229,23 @@ def history(server: Server, sizes: argparse.Namespace) -> None:
     print(f"CPU of an update: {plain:.0f} µs, with @history {kept:.0f} µs ({kept / plain - 1:+.0%})")
 
 
+def pages(server: Server, sizes: argparse.Namespace) -> None:
+    """A page at an earlier version, which is how a snapshot cursor reads. Only one collection also has retained history."""
+    for collection in ["Other", "Archive"]:
+        server.fill(collection, BATCH)
+        server.commit_cost(collection, 3 * sizes.commits)
+    answer = server.call(graphql('mutation { putKv(bucket: "b", key: "k", value: 1) { entry { version } } }'))
+    version = json.loads(answer)["data"]["putKv"]["entry"]["version"]
+    server.call(update("Other", 0))
+
+    def cost(plural: str) -> float:
+        page = graphql(f'query @asOf(version: "{version}") {{ {plural}(first: 20) {{ nodes {{ id value }} }} }}')
+        return server.cpu_micros_each([page] * BATCH)
+
+    plain, kept = map(statistics.median, zip(*[(cost("others"), cost("archives")) for _ in range(5)]))
+    print(f"CPU of a page at an earlier version: {plain:.0f} µs, with @history {kept:.0f} µs ({kept / plain:.2f} times)")
+
+
 def kv(server: Server, sizes: argparse.Namespace) -> None:
     server.cpu_micros_each([http("PUT", f"/kv/bench/{n}", json.dumps("x" * 100)) for n in range(BATCH)])
     micros = server.cpu_micros_each([http("GET", f"/kv/bench/{n % BATCH}") for n in range(sizes.gets)])
@@ -236,7 +253,7 @@ def kv(server: Server, sizes: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    scenarios = {scenario.__name__: scenario for scenario in [idle, latency, fanout, resume, history, kv]}
+    scenarios = {scenario.__name__: scenario for scenario in [idle, latency, fanout, resume, history, pages, kv]}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("binary", help="a release build of vivarium")
     parser.add_argument("--only", nargs="+", choices=scenarios, default=list(scenarios), help="the scenarios to run")
