@@ -6,12 +6,13 @@
 use super::Space;
 use super::fjall::Bytes;
 use crate::{Error, KeyRange, Result, Version};
+use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
 const VERSION: usize = 8;
 
 /// A value and the version that wrote it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cell {
     /// The commit that wrote it.
     pub version: Version,

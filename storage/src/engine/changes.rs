@@ -8,6 +8,7 @@ use super::cell::{Cell, history_end};
 use super::snapshot::Snapshot;
 use crate::runtime::{mutant, sometimes};
 use crate::{CollectionId, DatabaseId, DocumentId, Error, Result, Version, key};
+use serde::{Deserialize, Serialize};
 
 /// `[database u32][0 u32][collection u32]`
 type RowKey = [u8; 12];
@@ -15,7 +16,7 @@ type RowKey = [u8; 12];
 const CHANGE_BYTES: usize = 17;
 
 /// What a commit did to a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChangeKind {
     /// The record did not exist before.
     Created = 1,
@@ -26,7 +27,7 @@ pub enum ChangeKind {
 }
 
 /// A write to one record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     /// The record.
     pub id: DocumentId,
@@ -35,7 +36,7 @@ pub struct Change {
 }
 
 /// The changes of one commit in one collection.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitChanges {
     /// The commit.
     pub version: Version,
@@ -44,7 +45,7 @@ pub struct CommitChanges {
 }
 
 /// Consecutive commits of a collection.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangePage {
     /// Whole commits, oldest first.
     pub commits: Vec<CommitChanges>,

@@ -115,39 +115,70 @@ impl Export {
     pub fn is_over(&self) -> bool {
         matches!(self.next, Next::Nothing)
     }
+    /// Makes it an export of all shards, whose rows the caller supplies, and returns its snapshot.
+    ///
+    /// # Panics
+    /// If a chunk was taken already, or the export includes recent history.
+    pub(super) fn claim_all_shards(&mut self) -> Arc<Snapshot> {
+        assert!(self.number == 0 && self.watermark >= self.snapshot.version(), "it is new, and has no history");
+        (self.shards, self.has_named_shards) = (ShardSet::ALL, true);
+        self.snapshot.clone()
+    }
+    /// The table whose rows come next.
+    pub(super) fn table(&self) -> Option<Table> {
+        let Next::Table(nth) = self.next else { return None };
+        Table::ALL.get(nth).copied()
+    }
+    pub(super) fn end_table(&mut self) {
+        if let Next::Table(nth) = self.next {
+            (self.rows, self.next) = (None, if nth + 1 < Table::ALL.len() { Next::Table(nth + 1) } else { Next::End });
+        }
+    }
+    /// The chunk with those of `rows` that it includes, if there are any.
+    pub(super) fn chunk_of(&mut self, table: Table, rows: &[(Vec<u8>, Vec<u8>)]) -> Result<Option<Vec<u8>>> {
+        let mut body = vec![table.tag()];
+        for (key, value) in rows {
+            if self.includes(table, key, value)? {
+                self.push_row(&mut body, key, value);
+            }
+        }
+        Ok((body.len() > 1).then(|| self.close(KIND_ROWS, &body)))
+    }
     fn chunk(&mut self) -> Result<Option<Vec<u8>>> {
-        loop {
-            match self.next {
-                Next::Begin => {
-                    let mut body = self.snapshot.header.format.to_le_bytes().to_vec();
-                    body.extend_from_slice(&encode_position(self.snapshot.position()));
-                    body.extend_from_slice(&self.watermark.0.to_be_bytes());
-                    self.next = Next::Table(0);
-                    return Ok(Some(self.close(KIND_BEGIN, &body)));
-                }
-                Next::Table(nth) => {
-                    let Some(table) = Table::ALL.get(nth) else {
-                        self.next = Next::End;
-                        continue;
-                    };
-                    if Space::of_history(*table).is_some() && self.watermark >= self.snapshot.version() {
-                        // All history is at or below the watermark.
-                        self.next = Next::Table(nth + 1);
-                        continue;
-                    }
-                    let body = self.rows(*table)?;
+        while !self.is_over() {
+            if let Some(chunk) = self.step()? {
+                return Ok(Some(chunk));
+            }
+        }
+        Ok(None)
+    }
+    /// Makes the next chunk, or moves on to the next table.
+    pub(super) fn step(&mut self) -> Result<Option<Vec<u8>>> {
+        match self.next {
+            Next::Begin => {
+                let mut body = self.snapshot.header.format.to_le_bytes().to_vec();
+                body.extend_from_slice(&encode_position(self.snapshot.position()));
+                body.extend_from_slice(&self.watermark.0.to_be_bytes());
+                self.next = Next::Table(0);
+                Ok(Some(self.close(KIND_BEGIN, &body)))
+            }
+            Next::Table(nth) => {
+                let table = Table::ALL[nth];
+                // All recent history may be at or below the watermark.
+                if Space::of_history(table).is_none() || self.watermark < self.snapshot.version() {
+                    let body = self.rows(table)?;
                     if body.len() > 1 {
                         return Ok(Some(self.close(KIND_ROWS, &body)));
                     }
-                    self.rows = None;
-                    self.next = Next::Table(nth + 1);
                 }
-                Next::End => {
-                    self.next = Next::Nothing;
-                    return Ok(Some(self.close(KIND_END, &self.count.to_le_bytes())));
-                }
-                Next::Nothing => return Ok(None),
+                self.end_table();
+                Ok(None)
             }
+            Next::End => {
+                self.next = Next::Nothing;
+                Ok(Some(self.close(KIND_END, &self.count.to_le_bytes())))
+            }
+            Next::Nothing => Ok(None),
         }
     }
     /// The table's tag and as many of its next rows as a chunk takes.

@@ -9,6 +9,7 @@ mod checkpoint;
 mod chunks;
 mod corruption;
 mod counts;
+mod earlier;
 mod fjall;
 mod header;
 mod journal_repair;
@@ -38,7 +39,8 @@ pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 pub use lost::LostVersions;
 pub use retention::{RETENTION_PREFIX, Retention};
 pub use shards::{
-    ChunkOutcome, ChunkRequest, Holdings, ScanPage, Shard, ShardChunk, ShardReader, ShardRefusal, ShardSet,
+    ChunkOutcome, ChunkRequest, ExportCursor, ExportPage, GatheringExport, Holdings, PinnedShards, ScanPage, Shard,
+    ShardChunk, ShardReader, ShardRefusal, ShardSet,
 };
 pub use snapshot::{ScanRows, Snapshot};
 pub use store::Store;
@@ -154,7 +156,7 @@ pub struct Usage {
 }
 
 /// Which way a scan runs, and how far.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scan {
     /// The keys to look at.
     pub range: KeyRange,

@@ -4,8 +4,9 @@ use super::cell::{Cell, history_key, past_key};
 use super::changes::ChangeRows;
 use super::counts::CountDeltas;
 use super::fjall::{Batch, Table};
-use super::header::{REQUIRED_LEVEL_KEY, format_for};
+use super::header::{FORMAT_SHARDS, REQUIRED_LEVEL_KEY, format_for};
 use super::retention::Retained;
+use super::shards::ReplacedPair;
 use super::snapshot::Snapshot;
 use super::{META_INTERNAL_END, Mutation, Space, catalog_database};
 use crate::runtime::mutant;
@@ -25,6 +26,7 @@ pub(super) struct PendingWrites<'a> {
     pub catalogs: Arc<BTreeMap<DatabaseId, Version>>,
     pub retained: Arc<Retained>,
     pub format: u32,
+    pub replaced_pairs: Vec<ReplacedPair>,
 }
 
 impl<'a> PendingWrites<'a> {
@@ -38,6 +40,7 @@ impl<'a> PendingWrites<'a> {
             catalogs: before.catalogs.clone(),
             retained: before.retained.clone(),
             format: before.header.format,
+            replaced_pairs: Vec::new(),
         }
     }
 
@@ -90,6 +93,11 @@ impl<'a> PendingWrites<'a> {
                 Some(database) => drop(Arc::make_mut(&mut self.catalogs).insert(database, version)),
                 None => self.retained.update(key, old.as_ref(), new.as_ref())?,
             },
+            Space::KeyValue if self.format >= FORMAT_SHARDS => {
+                // A copy, since the old cell may pin a whole block of a table.
+                let cell = old.as_ref().map(|old| Cell::for_write(old.version, &old.value));
+                self.replaced_pairs.push(ReplacedPair { end: version, key: key.into(), cell });
+            }
             Space::Index | Space::KeyValue => {}
         }
         if old.is_some() || new.is_some() {

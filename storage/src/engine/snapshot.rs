@@ -1,12 +1,13 @@
 //! A view of the store at one position, and of every version before it that is still kept.
 
 use super::cache::CellCache;
-use super::cell::{Cell, history_end, history_key, history_range, past_key, split_history_key};
+use super::cell::{Cell, history_key, past_key};
 use super::counts::{BaseCounts, CountDeltas};
+use super::earlier::{HistoryRows, Merged};
 use super::fjall::{Bytes, Rows, Table, Tables, View};
 use super::header::Header;
 use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
-use super::shards::Holdings;
+use super::shards::{Holdings, PairHistory, Shard};
 use super::{META_INTERNAL_END, Position, Scan, Space};
 use crate::runtime::sometimes;
 use crate::{CollectionId, DatabaseId, Document, DocumentId, Error, Key, KeyRange, Result, Version};
@@ -21,6 +22,7 @@ pub(super) struct Engine {
     /// Index entries whose value is a document id.
     pub unique_entries: CellCache,
     pub base_counts: BaseCounts,
+    pub pair_history: PairHistory,
     /// Declared last, so that it drops after the tables close: see [`super::Store::closed`].
     pub closed: watch::Sender<()>,
 }
@@ -54,9 +56,10 @@ impl Snapshot {
     pub fn catalog_version(&self, database: DatabaseId) -> Version {
         self.catalogs.get(&database).copied().unwrap_or_default()
     }
-    /// How many documents there are, approximately: what was removed counts until it is merged away.
+    /// How many documents all shards have, approximately: what was removed counts until it is merged away.
     pub fn documents(&self) -> u64 {
-        self.engine.tables.approximate_rows(Table::Document)
+        self.engine.tables.approximate_rows(Table::Document) * Shard::COUNT as u64
+            / self.holdings.held.len().max(1) as u64
     }
     /// The oldest version at which everything can be read.
     pub fn watermark(&self) -> Version {
@@ -110,12 +113,9 @@ impl Snapshot {
         match space.history().filter(|_| at < self.version()) {
             None => Ok(Box::new(newest.take(scan.limit))),
             Some(_) => {
-                let newest = newest.filter(move |row| row.as_ref().map_or(true, |(_, cell)| cell.version <= at));
-                let rows = self.history_rows(space, history_range(&range), at);
-                let prefix_bytes = usize::from(at < self.watermark());
-                let earlier = HistoryRows { rows: DirectedIter { rows, reverse: scan.reverse }, at, prefix_bytes };
-                let merged = Merged { newest: newest.peekable(), earlier: earlier.peekable(), reverse: scan.reverse };
-                Ok(Box::new(merged.take(scan.limit)))
+                let newest = newest.map(move |row| row.map(|(key, cell)| (key, (cell.version <= at).then_some(cell))));
+                let earlier = HistoryRows::new(self, space, range, scan.reverse, at);
+                Ok(Box::new(Merged::new(newest, earlier, scan.reverse).take(scan.limit)))
             }
         }
     }
@@ -169,7 +169,7 @@ impl Snapshot {
         self.check(space, if at < self.watermark() && is_narrow() { &range.start } else { &[] }, at)
     }
     /// The rows between two history keys, from the table that has all history after `at`.
-    fn history_rows(&self, space: Space, (start, end): (Vec<u8>, Vec<u8>), at: Version) -> Rows {
+    pub(super) fn history_rows(&self, space: Space, (start, end): (Vec<u8>, Vec<u8>), at: Version) -> Rows {
         let tables = &self.engine.tables;
         if at >= self.watermark() {
             return tables.range(&self.view, space.history().expect("the space has history"), &start, &end);
@@ -245,9 +245,9 @@ impl Snapshot {
 }
 
 /// Rows from the start forwards or from the end backwards.
-struct DirectedIter {
-    rows: Rows,
-    reverse: bool,
+pub(super) struct DirectedIter {
+    pub rows: Rows,
+    pub reverse: bool,
 }
 
 impl Iterator for DirectedIter {
@@ -267,63 +267,5 @@ impl Iterator for NewestRows {
     fn next(&mut self) -> Option<Self::Item> {
         let row = self.rows.next()?;
         Some(row.and_then(|(key, row)| Ok((key, Cell::decode(&row)?))))
-    }
-}
-
-/// The cells of a range as of one version that are no longer the newest of their keys. The intervals of one key do
-/// not overlap, so that at most one of its rows is visible.
-struct HistoryRows {
-    rows: DirectedIter,
-    at: Version,
-    /// The bytes before the history key: rows of `past` begin with their space.
-    prefix_bytes: usize,
-}
-
-impl HistoryRows {
-    fn visible(&self, (key, row): (Bytes, Bytes)) -> Result<Option<(Bytes, Cell)>> {
-        if history_end(&key).is_some_and(|end| end <= self.at) {
-            return Ok(None);
-        }
-        let cell = Cell::decode(&row)?;
-        if cell.version > self.at {
-            return Ok(None);
-        }
-        let (key, _) = split_history_key(&key[self.prefix_bytes..])?;
-        Ok(Some((Bytes::from(&key[..]), cell)))
-    }
-}
-
-impl Iterator for HistoryRows {
-    type Item = Result<(Bytes, Cell)>;
-    fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            let row = self.rows.next()?;
-            if let Some(visible) = row.and_then(|row| self.visible(row)).transpose() {
-                return Some(visible);
-            }
-        }
-    }
-}
-
-/// Two sorted streams without a common key as one.
-struct Merged<A: Iterator, B: Iterator> {
-    newest: std::iter::Peekable<A>,
-    earlier: std::iter::Peekable<B>,
-    reverse: bool,
-}
-
-impl<A, B> Iterator for Merged<A, B>
-where
-    A: Iterator<Item = Result<(Bytes, Cell)>>,
-    B: Iterator<Item = Result<(Bytes, Cell)>>,
-{
-    type Item = Result<(Bytes, Cell)>;
-    fn next(&mut self) -> Option<Self::Item> {
-        let newest_first = match (self.newest.peek(), self.earlier.peek()) {
-            (Some(Ok((newest, _))), Some(Ok((earlier, _)))) => (**newest < **earlier) != self.reverse,
-            (Some(Err(_)), _) | (_, None) => true,
-            (_, Some(_)) => false,
-        };
-        if newest_first { self.newest.next() } else { self.earlier.next() }
     }
 }

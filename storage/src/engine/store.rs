@@ -8,7 +8,7 @@ use super::fjall::{Table, TableOptions, Tables, View};
 use super::header::{Header, put_position, write_format};
 use super::pending::PendingWrites;
 use super::retention::Retained;
-use super::shards::{Holdings, Rewrite, SkippedWrites};
+use super::shards::{Holdings, PairHistory, Rewrite, SkippedWrites};
 use super::snapshot::{Engine, Snapshot};
 use super::{Apply, CATALOG, Position, Space, StoreOptions, Usage, catalog_database};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
@@ -87,6 +87,7 @@ impl Store {
             documents,
             unique_entries,
             base_counts: BaseCounts::default(),
+            pair_history: PairHistory::new(header.position.version),
             closed: watch::Sender::new(()),
         });
         let (catalogs, count_deltas) = (Arc::new(catalogs), CountDeltas::default());
@@ -164,7 +165,7 @@ impl Store {
             pending.add(entry.mutations, entry.position.version)?;
         }
         pending.finish(position.version);
-        let PendingWrites { mut batch, newest, count_deltas, catalogs, retained, format, .. } = pending;
+        let PendingWrites { mut batch, newest, count_deltas, catalogs, retained, format, replaced_pairs, .. } = pending;
         // A planted bug: the position goes ahead of the cells, which may find the disk full.
         if mutant("disk-05") {
             put_position(&engine.tables, position, before.watermark())?;
@@ -178,6 +179,9 @@ impl Store {
         // After a power failure, an older release would otherwise open the store and replay this entry from the log.
         if format > before.header.format {
             engine.tables.persist()?;
+            engine.pair_history.restart(position.version);
+        } else {
+            engine.pair_history.record(replaced_pairs);
         }
         for ((space, key), cell) in newest {
             match space {

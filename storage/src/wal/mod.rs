@@ -32,6 +32,8 @@ pub struct GroupId(pub u32);
 
 /// The Raft group that orders all commits of a cluster.
 pub const GROUP: GroupId = GroupId(1);
+/// The node's own sequence of the values that it has stored for two-phase commits. It is not replicated.
+pub const PARTS: GroupId = GroupId(2);
 
 /// A log record. Tags are never reused: docs/format.md.
 #[derive(Clone, Debug, PartialEq, Eq)]

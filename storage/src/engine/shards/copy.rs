@@ -57,6 +57,11 @@ impl ChunkRequest {
     pub fn shards(&self) -> ShardSet {
         self.shards
     }
+
+    /// The entry that the source must have applied.
+    pub fn index(&self) -> u64 {
+        self.index
+    }
 }
 
 impl Snapshot {
@@ -145,6 +150,11 @@ impl Store {
 }
 
 impl ShardChunk {
+    /// Bytes of its keys and values.
+    pub fn bytes(&self) -> usize {
+        self.rows.iter().map(|(key, value)| key.len() + value.len()).sum()
+    }
+
     /// Checks that it has only intact rows of its shards and its stretch, in order.
     fn validate(&self) -> Result<()> {
         let malformed = |detail| Err(Error::corrupt("chunk of shards", detail));

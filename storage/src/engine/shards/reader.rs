@@ -2,6 +2,7 @@
 //!
 //! A reader returns no row of another shard, so the readers of disjoint sets add up to the whole, each row once.
 
+use super::pair_history::EarlierPairs;
 use super::set::{Shard, ShardSet};
 use crate::engine::{Bytes, Cell, ChangePage, CommitChanges, Scan};
 use crate::runtime::mutant;
@@ -17,8 +18,8 @@ pub enum ShardRefusal {
     Behind,
 }
 
-/// Shards that a snapshot holds, at a version that it has applied. Key-value pairs have no history, so they are read
-/// as of [`Snapshot::version`], which may be later.
+/// Shards that a snapshot holds, at a version that it has applied. Key-value pairs are readable for seconds only, and
+/// not as of a version before the store was opened or last got a shard.
 pub struct ShardReader<'a> {
     snapshot: &'a Snapshot,
     shards: ShardSet,
@@ -30,6 +31,8 @@ pub struct ShardReader<'a> {
 pub struct ScanPage {
     /// In the order of the scan. It may be empty although more follow.
     pub rows: Vec<(Bytes, Cell)>,
+    /// Bytes that were read for it, those of other shards included.
+    pub bytes_read: usize,
     /// The scan for the remaining rows; `None` at the end of the range or at the limit.
     pub rest: Option<Scan>,
 }
@@ -45,6 +48,8 @@ impl Snapshot {
         if at > self.version() && !mutant("shard-01") {
             return Err(ShardRefusal::Behind);
         }
+        // A planted bug: a replica answers with its newest rows.
+        let at = if mutant("shard-02") { self.version() } else { at };
         Ok(ShardReader { snapshot: self, shards, at })
     }
 
@@ -71,7 +76,9 @@ impl ShardReader<'_> {
     /// If a key is not of the reader's shards.
     pub fn get_many(&self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         assert!(keys.iter().all(|key| self.has(space, key)), "a reader is opened with the shards of its keys");
-        self.snapshot.get_many(space, keys, self.at)
+        let cells = self.snapshot.get_many(space, keys, self.at)?;
+        let Some(pairs) = self.earlier_pairs(space)? else { return Ok(cells) };
+        Ok(keys.iter().zip(cells).map(|(key, cell)| pairs.get(key, cell)).collect())
     }
 
     /// The first rows of a scan that are of the reader's shards; only those count towards its limit. Reads about
@@ -83,7 +90,12 @@ impl ShardReader<'_> {
         // A planted bug: rows of other shards count towards the limit.
         let limit = if scan.limit == 0 || mutant("shard-06") { scan.limit } else { usize::MAX };
         let (mut rows, mut bytes) = (Vec::new(), 0);
-        for row in self.snapshot.scan(space, &Scan { limit, ..scan.clone() }, self.at)? {
+        let (widened, pairs) = (Scan { limit, ..scan.clone() }, self.earlier_pairs(space)?);
+        let stored = match &pairs {
+            Some(pairs) => pairs.scan(self.snapshot, &widened)?,
+            None => self.snapshot.scan(space, &widened, self.at)?,
+        };
+        for row in stored {
             let (key, cell) = row?;
             if bytes >= bytes_max.max(1) {
                 let range = match scan.reverse {
@@ -91,7 +103,7 @@ impl ShardReader<'_> {
                     true => KeyRange { start: scan.range.start.clone(), end: key::successor(&key) },
                 };
                 let rest = Scan { range, reverse: scan.reverse, limit: scan.limit - rows.len() };
-                return Ok(ScanPage { rows, rest: Some(rest) });
+                return Ok(ScanPage { rows, bytes_read: bytes, rest: Some(rest) });
             }
             bytes += key.len() + cell.value.len();
             if self.has(space, &key) {
@@ -101,7 +113,7 @@ impl ShardReader<'_> {
                 }
             }
         }
-        Ok(ScanPage { rows, rest: None })
+        Ok(ScanPage { rows, bytes_read: bytes, rest: None })
     }
 
     /// As [`Snapshot::changes`], up to the reader's version. Changes of other shards count towards `limit`.
@@ -127,6 +139,10 @@ impl ShardReader<'_> {
     pub fn versions(&self, key: &[u8], limit: usize) -> Result<Vec<CommitChanges>> {
         assert!(self.has(Space::Document, key), "a reader is opened with the shards of its keys");
         self.snapshot.versions(key, self.at, limit)
+    }
+
+    fn earlier_pairs(&self, space: Space) -> Result<Option<EarlierPairs>> {
+        (space == Space::KeyValue).then(|| EarlierPairs::of(self.snapshot, self.at)).transpose()
     }
 
     fn has(&self, space: Space, key: &[u8]) -> bool {

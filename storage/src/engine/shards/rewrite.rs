@@ -51,6 +51,10 @@ impl Rewrite {
         if (holdings.copying, &holdings.copied) != (before.holdings.copying, &before.holdings.copied) {
             skipped.reset(header.position.index);
         }
+        // The past of pairs is not copied.
+        if !(holdings.held - before.holdings.held).is_empty() {
+            engine.pair_history.restart(header.position.version);
+        }
         let (view, holdings) = (engine.tables.view(), Arc::new(holdings));
         let (catalogs, retained) = (before.catalogs.clone(), before.retained.clone());
         Ok(Snapshot { engine, view, header, catalogs, retained, count_deltas, holdings, apply })

@@ -92,6 +92,23 @@ impl Sub for ShardSet {
     }
 }
 
+/// As in a sentence: "shard 3", "shards 0-15, 20".
+impl fmt::Display for ShardSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let numbers: Vec<u8> = self.iter().map(Shard::number).collect();
+        let run = |run: &[u8]| match run {
+            [first, .., last] => format!("{first}-{last}"),
+            _ => run[0].to_string(),
+        };
+        let runs: Vec<String> = numbers.chunk_by(|one, next| one + 1 == *next).map(run).collect();
+        match numbers.len() {
+            0 => f.write_str("no shard"),
+            1 => write!(f, "shard {}", runs[0]),
+            _ => write!(f, "shards {}", runs.join(", ")),
+        }
+    }
+}
+
 impl fmt::Debug for ShardSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.iter().map(Shard::number)).finish()

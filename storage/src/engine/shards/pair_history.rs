@@ -1,0 +1,117 @@
+//! The recent past of key-value pairs, in memory. The tables keep none, but a replica that is a little ahead of a
+//! reader on another node must answer as of the reader's version.
+//!
+//! Invariant: it has every pair that a commit after `since` replaced, and has it before that commit can be read.
+
+use crate::engine::earlier::Merged;
+use crate::engine::{Bytes, Cell, Scan, ScanRows};
+use crate::runtime::mutant;
+use crate::{Error, Key, Result, Snapshot, Space, Version};
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Twice the largest commit, and seconds of small ones. A reader that is further behind begins again.
+const BYTES_MAX: usize = 32 << 20;
+
+/// The pairs that recent commits replaced.
+pub(in crate::engine) struct PairHistory(Mutex<State>);
+
+struct State {
+    since: Version,
+    /// Oldest first.
+    replaced: VecDeque<ReplacedPair>,
+    bytes: usize,
+}
+
+/// What a key held until the commit `end`.
+pub(in crate::engine) struct ReplacedPair {
+    pub end: Version,
+    pub key: Key,
+    pub cell: Option<Cell>,
+}
+
+/// The pairs that differ between a snapshot and an earlier version, as they were then.
+#[derive(Default)]
+pub(super) struct EarlierPairs(BTreeMap<Key, Option<Cell>>);
+
+impl PairHistory {
+    /// An empty history of a store at `version`.
+    pub fn new(version: Version) -> PairHistory {
+        PairHistory(Mutex::new(State { since: version, replaced: VecDeque::new(), bytes: 0 }))
+    }
+
+    /// Forgets the past of a store that is at `version`.
+    pub fn restart(&self, version: Version) {
+        *self.state() = State { since: version, replaced: VecDeque::new(), bytes: 0 };
+    }
+
+    pub fn record(&self, replaced: Vec<ReplacedPair>) {
+        if replaced.is_empty() {
+            return;
+        }
+        let mut state = self.state();
+        state.bytes += replaced.iter().map(ReplacedPair::bytes).sum::<usize>();
+        state.replaced.extend(replaced);
+        while state.bytes > BYTES_MAX
+            && let Some(oldest) = state.replaced.pop_front()
+        {
+            (state.since, state.bytes) = (oldest.end, state.bytes - oldest.bytes());
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ReplacedPair {
+    fn bytes(&self) -> usize {
+        size_of::<ReplacedPair>() + self.key.len() + self.cell.as_ref().map_or(0, |cell| cell.value.len())
+    }
+}
+
+impl EarlierPairs {
+    /// # Errors
+    /// [`Error::HistoryGone`].
+    pub fn of(snapshot: &Snapshot, at: Version) -> Result<EarlierPairs> {
+        // A planted bug: a replica answers with its newest pairs.
+        if at >= snapshot.version() || mutant("shard-09") {
+            return Ok(EarlierPairs::default());
+        }
+        let state = snapshot.engine.pair_history.state();
+        if at < state.since {
+            return Err(Error::HistoryGone { version: at, watermark: state.since });
+        }
+        let mut pairs = BTreeMap::new();
+        for pair in state.replaced.iter().rev().take_while(|pair| pair.end > at) {
+            pairs.insert(pair.key.clone(), pair.cell.clone());
+        }
+        Ok(EarlierPairs(pairs))
+    }
+
+    /// The pair as it was, given what the snapshot has.
+    pub fn get(&self, key: &[u8], newest: Option<Cell>) -> Option<Cell> {
+        self.0.get(key).cloned().unwrap_or(newest)
+    }
+
+    /// The pairs of a scan as they were.
+    pub fn scan<'a>(&'a self, snapshot: &'a Snapshot, scan: &Scan) -> Result<ScanRows<'a>> {
+        if scan.range.is_empty() {
+            return Ok(Box::new(std::iter::empty()));
+        }
+        let newest = snapshot.scan(Space::KeyValue, &Scan { limit: usize::MAX, ..scan.clone() }, snapshot.version())?;
+        let newest = newest.map(|row| {
+            let (key, cell) = row?;
+            let cell = (!self.0.contains_key(&*key)).then_some(cell);
+            Ok((key, cell))
+        });
+        let bounds = (Bound::Included(&*scan.range.start), Bound::Excluded(&*scan.range.end));
+        let mut earlier: Vec<_> =
+            self.0.range::<[u8], _>(bounds).map(|(key, cell)| Ok((Bytes::from(&**key), cell.clone()))).collect();
+        if scan.reverse {
+            earlier.reverse();
+        }
+        Ok(Box::new(Merged::new(newest, earlier.into_iter(), scan.reverse).take(scan.limit)))
+    }
+}
