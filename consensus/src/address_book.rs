@@ -1,20 +1,22 @@
-//! Peer addresses in memory: the member table as applied locally, plus addresses learned from peers.
+//! Where the peers and the shards are: the member table and the shard map as applied locally, plus addresses learned from peers.
 
+use crate::shards::ShardMap;
 use crate::state_machine::{MemberTable, stored_configuration};
 use crate::transport::Transport;
 use crate::{Result, raft};
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{DataFolder, Error, Replacement, Snapshot};
 
 /// Bound on learned addresses: more than a cluster has nodes.
-const LEARNED_MAX: usize = 16;
+const LEARNED_MAX: usize = 32;
 
 /// The address book of a node.
 pub(crate) struct AddressBook {
     member_table: ArcSwap<MemberTable>,
+    shard_map: ArcSwapOption<ShardMap>,
     network: Option<Network>,
 }
 
@@ -44,13 +46,14 @@ impl Network {
 impl AddressBook {
     /// The address book of a standalone node.
     pub fn standalone() -> AddressBook {
-        AddressBook { member_table: ArcSwap::default(), network: None }
+        AddressBook { member_table: ArcSwap::default(), shard_map: ArcSwapOption::empty(), network: None }
     }
 
     /// The address book of a clustered node.
     pub fn new(transport: Transport, folder: Arc<DataFolder>, own: u64) -> AddressBook {
         AddressBook {
             member_table: ArcSwap::default(),
+            shard_map: ArcSwapOption::empty(),
             network: Some(Network { transport, folder, own, learned: Mutex::default() }),
         }
     }
@@ -58,6 +61,17 @@ impl AddressBook {
     /// The member table as applied locally.
     pub fn member_table(&self) -> Arc<MemberTable> {
         self.member_table.load_full()
+    }
+
+    /// The shard map as applied locally; `None` while every node holds all data.
+    pub fn shard_map(&self) -> Option<Arc<ShardMap>> {
+        self.shard_map.load_full()
+    }
+
+    /// True if the shard map has a shard on this node alone.
+    pub fn holds_last_copy(&self) -> bool {
+        let Some((network, map)) = self.network.as_ref().zip(self.shard_map()) else { return false };
+        map.assignment(network.own).holds.iter().any(|shard| map.holders(shard) == 1)
     }
 
     /// The transport; `None` on a standalone node.
@@ -127,12 +141,13 @@ impl AddressBook {
         network.transport.set_peers(peers);
     }
 
-    /// Loads the member table from a snapshot. While the table is empty, the saved peers stay in effect.
+    /// Loads the member table and the shard map from a snapshot. While the table is empty, the saved peers stay in effect.
     ///
     /// # Errors
     /// Storage errors from reading the table or saving the peer list.
     pub fn refresh(&self, snapshot: &Snapshot) -> Result<()> {
         let member_table = MemberTable::read(snapshot)?;
+        self.shard_map.store(ShardMap::read(snapshot)?.map(Arc::new));
         if let Some(network) = &self.network {
             let configured = configured(snapshot)?;
             let others = member_table.rows().filter(|(node, _)| *node != network.own);

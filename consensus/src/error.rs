@@ -1,6 +1,7 @@
 //! The errors of this crate: one variant per way in which a caller reacts.
 
 use std::time::Duration;
+use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{Space, Version};
 
 /// The result of every fallible call of this crate.
@@ -18,7 +19,11 @@ pub enum Error {
         /// When another try may succeed.
         retry_after: Duration,
     },
-    /// The node reopened to install a snapshot. Nothing was written: retry the transaction.
+    /// No replica of these shards answers, or too few have applied the log for so long that it is full. Nothing was
+    /// written.
+    #[error("too few replicas of {0} can be reached")]
+    ShardsUnavailable(ShardSet),
+    /// The node reopened to install a snapshot, or the replicas no longer have its snapshot's key-value pairs. Nothing was written: retry the transaction.
     #[error("the node was opened again meanwhile")]
     Reopened,
     /// The commit was submitted and no result arrived: it may or may not have been committed.

@@ -1,8 +1,9 @@
 //! Serializable transactions over a Raft log.
 //!
 //! A commit is one log entry. It is acknowledged once a majority has it on disk and this node has applied it. Each
-//! folder uses only those after it: `node`, `membership`, `transaction`, `running_node`, `rpc`, `recovery`,
-//! `raft_loop`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `shards`, `raft`, `transport`.
+//! folder uses only those after it: `node`, `rebalance`, `membership`, `transaction`, `running_node`, `rpc`,
+//! `recovery`, `raft_loop`, `shard_rpc`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `shards`, `raft`,
+//! `transport`.
 
 mod address_book;
 mod conflict_check;
@@ -15,9 +16,11 @@ mod options;
 mod progress;
 mod raft;
 mod raft_loop;
+mod rebalance;
 mod recovery;
 mod rpc;
 mod running_node;
+mod shard_rpc;
 pub mod shards;
 mod state_machine;
 mod state_transfer;
@@ -36,15 +39,20 @@ pub use membership::{
     Connection, LoggedCommit, Member, MemberState, NODES_MAX, RecoveryReport, Restored, Token, found_or_join,
     initialise, is_replicated, join, recover, restore, restore_and_replay, token,
 };
-pub use node::{LogGap, LogPage, Node};
-pub use options::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX};
+pub use node::{ClusterExport, LogGap, LogPage, Moves, Node};
+pub use options::{
+    CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions,
+};
 pub use raft::{Follower, Role};
-pub use raft_loop::QueueDepths;
+pub use raft_loop::{QueueDepths, VOTERS_MAX};
+pub use rebalance::{NodeShards, ShardStatus};
 pub use recovery::inspect;
 pub use running_node::Status;
+pub use shard_rpc::ShardReport;
 pub use state_machine::{FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
 pub use transaction::{
-    CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstone_marker, tombstones,
+    ClusterSnapshot, CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstone_marker,
+    tombstones,
 };
 pub use transport::PeerTls;
 pub use vivarium_storage::engine::{Change, ChangeKind, ChangePage, CommitChanges, Retention};

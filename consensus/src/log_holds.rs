@@ -1,8 +1,9 @@
-//! The log positions that continuous backups still need. The replica purges no further while the log is within its size limit.
+//! The log positions that others still need: the floor of the shards' replicas, and the holds of continuous backups.
 //!
-//! Holds are in memory only, and lapse unless they are renewed.
+//! All are in memory only. A hold lapses unless it is renewed, and counts while the log is within its size limit.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use vivarium_storage::DatabaseId;
@@ -24,7 +25,10 @@ pub struct LogHolder {
 
 /// The holds on one node's log.
 #[derive(Default)]
-pub(crate) struct LogHolds(Mutex<BTreeMap<LogHolder, Hold>>);
+pub(crate) struct LogHolds {
+    holds: Mutex<BTreeMap<LogHolder, Hold>>,
+    floor: AtomicU64,
+}
 
 struct Hold {
     index: u64,
@@ -32,6 +36,16 @@ struct Hold {
 }
 
 impl LogHolds {
+    /// The last entry that may be purged in a cluster with a shard map.
+    pub fn floor(&self) -> u64 {
+        self.floor.load(Ordering::Acquire)
+    }
+
+    /// True if the floor was lower.
+    pub fn raise_floor(&self, index: u64) -> bool {
+        self.floor.fetch_max(index, Ordering::AcqRel) < index
+    }
+
     /// Holds the entries after `index`, in place of the holder's earlier hold.
     pub fn set(&self, holder: LogHolder, index: u64) {
         let mut holds = self.holds();
@@ -66,7 +80,7 @@ impl LogHolds {
     }
 
     fn holds(&self) -> MutexGuard<'_, BTreeMap<LogHolder, Hold>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.holds.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -29,11 +29,32 @@ pub struct ClusterOptions {
     pub advertise: Option<String>,
     /// Seed addresses of other members, for when all nodes have moved.
     pub others: Vec<String>,
+    /// Its failure domain: the replicas of a shard are placed in different ones. At most
+    /// [`crate::shards::ZONE_BYTES_MAX`] bytes.
+    pub zone: String,
+    /// When and how large transactions are committed in two phases.
+    pub two_phase: TwoPhaseOptions,
     /// TLS between the nodes.
     pub tls: Option<PeerTls>,
     /// The bandwidth limit for outgoing snapshots, so that a lagging node does not slow the others. At least
     /// [`CHECKPOINT_BYTES_PER_SECOND_MIN`].
     pub checkpoint_bytes_per_second_max: u64,
+}
+
+/// The settings of two-phase commits, which only a cluster with more nodes than replicas makes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TwoPhaseOptions {
+    /// Bytes of values that one log entry may carry to nodes that do not need them.
+    pub surplus_bytes_max: usize,
+    /// How long a prepared transaction can be decided, and so the least time for which its parts stay in the logs.
+    pub lifetime_micros: u64,
+}
+
+impl Default for TwoPhaseOptions {
+    fn default() -> TwoPhaseOptions {
+        // On a gigabit link, these bytes take about as long as the round trip and the fsync of a first phase.
+        TwoPhaseOptions { surplus_bytes_max: 64 << 10, lifetime_micros: 30_000_000 }
+    }
 }
 
 /// Half of a gigabit link: a store of 100 GiB in half an hour.
@@ -48,6 +69,8 @@ impl ClusterOptions {
             listen: listen.into(),
             advertise: None,
             others: Vec::new(),
+            zone: String::new(),
+            two_phase: TwoPhaseOptions::default(),
             tls: None,
             checkpoint_bytes_per_second_max: CHECKPOINT_BYTES_PER_SECOND,
         }

@@ -29,6 +29,7 @@ pub(crate) struct Progress {
     applied: AtomicU64,
     version: AtomicU64,
     checkpoint: AtomicU64,
+    checkpoint_version: AtomicU64,
     /// Bytes of entries that are committed and wait for the applier.
     queued_bytes: AtomicUsize,
     /// The applied index at which to wake the driver; `u64::MAX` for none.
@@ -85,6 +86,7 @@ impl Progress {
             version: AtomicU64::new(position.version.0),
             // A store syncs what it finds on opening.
             checkpoint: AtomicU64::new(position.index),
+            checkpoint_version: AtomicU64::new(position.version.0),
             queued_bytes: AtomicUsize::new(0),
             wake_driver_at: AtomicU64::new(u64::MAX),
             driver_wakeup: Notify::new(),
@@ -109,6 +111,12 @@ impl Progress {
         self.checkpoint.load(Ordering::Acquire)
     }
 
+    /// The checkpoint, and a version whose commits are all at or before it.
+    pub fn checkpoint_with_version(&self) -> (u64, Version) {
+        let version = Version(self.checkpoint_version.load(Ordering::Acquire));
+        (self.checkpoint(), version)
+    }
+
     /// Publishes the applied position and wakes its waiters. True if the driver asked to be woken.
     pub fn advance(&self, position: Position) -> bool {
         self.version.store(position.version.0, Ordering::Release);
@@ -124,10 +132,11 @@ impl Progress {
             && self.wake_driver_at.compare_exchange(wanted, u64::MAX, Ordering::AcqRel, Ordering::Relaxed).is_ok()
     }
 
-    /// The store is durable up to `index`.
-    pub fn checkpointed(&self, index: u64) {
-        let before = self.checkpoint.swap(index, Ordering::AcqRel);
-        assert!(before <= index, "a checkpoint does not go back");
+    /// The store is durable up to `position`.
+    pub fn checkpointed(&self, position: Position) {
+        let before = self.checkpoint.swap(position.index, Ordering::AcqRel);
+        assert!(before <= position.index, "a checkpoint does not go back");
+        self.checkpoint_version.store(position.version.0, Ordering::Release);
     }
 
     /// Accounts for entries queued for the applier.

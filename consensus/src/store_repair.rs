@@ -7,7 +7,7 @@ use crate::progress::Progress;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::wal::GROUP;
+use vivarium_storage::wal::{GROUP, PARTS};
 use vivarium_storage::{Store, Wal};
 
 /// Triggers the replacement of a corrupt store.
@@ -64,7 +64,7 @@ pub(crate) fn mark_corrupt(store: &Path, address_book: &AddressBook, wal: &Wal, 
     if mutant("disk-10") {
         return Ok(false);
     }
-    if address_book.others()?.is_empty() && !is_complete(wal) {
+    if (address_book.others()?.is_empty() || address_book.holds_last_copy()) && !is_complete(wal) {
         tracing::error!(
             damage,
             "the store is damaged, and neither the log nor another node can replace it: restore a backup, or write what can be read \
@@ -80,7 +80,7 @@ pub(crate) fn mark_corrupt(store: &Path, address_book: &AddressBook, wal: &Wal, 
 /// True if the log alone can rebuild the store. Rereads the disk, because the next open will not have the cache.
 fn is_complete(wal: &Wal) -> bool {
     match wal.reread(GROUP) {
-        Ok(log) => log.damage().is_empty() && log.recovered().first.0 == 0,
+        Ok(log) => log.damage().is_empty() && log.recovered().first.0 == 0 && wal.recovered(PARTS).first.0 == 0,
         Err(error) => {
             tracing::error!(%error, "the log cannot be read");
             false

@@ -75,7 +75,7 @@ pub(crate) fn get<T: DeserializeOwned>(transaction: &mut Transaction, key: &Key)
 
 /// Reads a cell without adding it to the read set.
 pub(crate) fn peek<T: DeserializeOwned>(transaction: &Transaction, key: &Key) -> Result<Option<T>> {
-    transaction.peek(Space::Meta, key)?.map(|cell| decode(&cell.value)).transpose()
+    transaction.peek(key)?.map(|cell| decode(&cell.value)).transpose()
 }
 
 /// Reads all cells of a range whose size is bounded by its writers.

@@ -7,14 +7,14 @@ use crate::transaction::{CommitOptions, Consistency, Transaction};
 use crate::{Error, Result};
 use std::sync::Arc;
 use vivarium_storage::Space;
-use vivarium_storage::runtime::Instant;
+use vivarium_storage::runtime::{Instant, mutant, sometimes};
 
 /// A host name has at most 253 bytes; a port follows.
 const ADDRESS_BYTES_MAX: usize = 260;
 /// The stop reason of a removed node. Peers compare this text, so it is part of the protocol.
 pub(crate) const REMOVED: &str = "this node was removed from its cluster";
-/// The maximum cluster size. Every commit waits for a majority.
-pub const NODES_MAX: usize = 7;
+/// The maximum cluster size. The leader sends every entry to every node.
+pub const NODES_MAX: usize = 16;
 
 /// Assigns an id to a joining node. A retry with the same join id gets the same node id.
 ///
@@ -118,7 +118,7 @@ pub(crate) async fn update_address(node: &Arc<RunningNode>, id: u64, address: &s
 /// Marks a member as removed.
 ///
 /// # Errors
-/// `Refused` if there is no such node; transaction errors.
+/// `Refused` if there is no such node, or it has the last copy of a shard; transaction errors.
 pub(crate) async fn mark_removed(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<()> {
     let removed = change(node, None, deadline, |member_table| match member_table.get(id) {
         None => Err(Error::Refused(format!("the cluster has no node {id}"))),
@@ -148,6 +148,9 @@ async fn change(
             return Ok(id);
         }
         for (changed, row) in rows {
+            if row.removed {
+                check_dispensable(node, &mut transaction, changed).await?;
+            }
             transaction.put(Space::Meta, member_key(changed), row.encode());
         }
         if let Some(level) = new_member_level {
@@ -169,7 +172,24 @@ async fn change(
     }
 }
 
-pub(super) async fn read_table(transaction: &mut Transaction) -> Result<MemberTable> {
+/// Fails unless every shard of a member has another replica that is up to date.
+async fn check_dispensable(node: &RunningNode, transaction: &mut Transaction, id: u64) -> Result<()> {
+    let Some(map) = transaction.shard_map()? else { return Ok(()) };
+    if map.members.iter().all(|(other, member)| *other == id || member.is_leaving) {
+        return Err(Error::Refused(format!("no node would stay to take the shards of node {id}")));
+    }
+    let unserved = node.shards.unserved(map.assignment(id).holds, transaction.index(), id).await?;
+    // A planted bug: the last copy of a shard is removed with its node.
+    if unserved.is_empty() || mutant("place-04") {
+        return Ok(());
+    }
+    sometimes("a node is not removed, because it has the last copy of a shard");
+    Err(Error::Refused(format!(
+        "no node but node {id} is known to have {unserved}: bring it or another replica back, or restore a backup"
+    )))
+}
+
+pub(crate) async fn read_table(transaction: &mut Transaction) -> Result<MemberTable> {
     let rows = transaction.scan_many(Space::Meta, &[member_scan()]).await?;
     let mut member_table = MemberTable::default();
     for (key, cell) in rows.into_iter().flatten() {

@@ -3,6 +3,8 @@
 use super::changes::mark_removed;
 use crate::rpc::Request;
 use crate::running_node::RunningNode;
+use crate::shards::ShardMap;
+use crate::transaction::update_shard_map;
 use crate::transport::{PeerStatus, Transport};
 use crate::{Error, Result};
 use serde::Serialize;
@@ -50,7 +52,7 @@ pub struct Connection {
 pub enum MemberState {
     /// It has an id, but is not yet in the Raft configuration.
     Pending,
-    /// It follows the log and catches up, or was asked not to vote.
+    /// It follows the log and catches up, or the cluster has enough voters.
     Learner,
     /// It votes.
     Voter,
@@ -105,7 +107,9 @@ pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
 /// As [`crate::Node::remove_member`].
 pub(crate) async fn remove(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<()> {
     node.leader.call_leader(&Request::Remove(id), deadline).await?;
-    mark_removed(node, id, deadline).await?;
+    if !begin_drain(node, id, deadline).await? {
+        mark_removed(node, id, deadline).await?;
+    }
     while node.raft_status.load().has(id) {
         if now() + POLL_INTERVAL >= deadline {
             return Err(Error::DeadlineExceeded);
@@ -118,4 +122,28 @@ pub(crate) async fn remove(node: &Arc<RunningNode>, id: u64, deadline: Instant) 
         runtime::sleep(POLL_INTERVAL).await;
     }
     Ok(())
+}
+
+/// Asks the planner to move a member's shards away and then to remove it. False if it has none or cannot be reached.
+async fn begin_drain(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<bool> {
+    let has_shards = node.address_book.shard_map().is_some_and(|map| map.members.contains_key(&id));
+    if !has_shards || !node.shards.survey(0, None, |survey| survey.0.contains_key(&id)).await?.0.contains_key(&id) {
+        return Ok(false);
+    }
+    let mark_leaving = |map: &mut ShardMap| {
+        if map.members.get(&id).is_none_or(|member| member.is_leaving) {
+            return Ok(());
+        }
+        if map.is_paused {
+            return Err(Error::Refused(format!(
+                "node {id} must hand over its shards, and moves are paused: resume them"
+            )));
+        }
+        if map.members.iter().all(|(other, member)| *other == id || member.is_leaving) {
+            return Err(Error::Refused(format!("no node would stay to take the shards of node {id}")));
+        }
+        map.members.entry(id).and_modify(|member| member.is_leaving = true);
+        Ok(())
+    };
+    update_shard_map(node, deadline, mark_leaving).await.map(|()| true)
 }

@@ -1,4 +1,6 @@
 //! The background task that keeps this node's address and its peers' feature levels recorded in the cluster.
+//!
+//! It also starts the work on shards, so that a cluster without a shard map has no task for that.
 
 use super::lifecycle::NodeLifecycle;
 use crate::membership::{FeatureLevelNegotiator, check_not_removed, discover_peers, find_duplicate, update_address};
@@ -19,6 +21,7 @@ const ANNOUNCE_EVERY: Duration = Duration::from_secs(1);
 pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others: Vec<String>) {
     let mut asked = None;
     let mut levels = FeatureLevelNegotiator::default();
+    let mut has_rebalancer = false;
     loop {
         match lifecycle.upgrade().map(|lifecycle| lifecycle.running()) {
             None | Some(Err(Error::Stopped(_))) => return,
@@ -27,6 +30,10 @@ pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others:
             Some(Ok(node)) => {
                 if matches!(node.progress.check(), Err(Error::Stopped(_))) {
                     return;
+                }
+                if !has_rebalancer && node.address_book.shard_map().is_some() {
+                    has_rebalancer = true;
+                    runtime::spawn_dedicated("shards", super::shards::rebalance(lifecycle.clone())).detach();
                 }
                 let mut duplicate = find_duplicate(&node, &address, &mut asked).await;
                 if duplicate.is_none() && node.leader.location() == LeaderLocation::Unknown {

@@ -3,12 +3,13 @@
 //! Invariant: a page continues exactly the history that led to the requested position, or the read reports a gap.
 
 use super::Node;
-use crate::Result;
 use crate::log_holds::LogHolder;
 use crate::membership::LoggedCommit;
 use crate::raft::{self, Payload};
+use crate::running_node::RunningNode;
 use crate::state_machine::command::{Command, Commit};
-use crate::state_machine::{FeatureLevel, idempotency};
+use crate::state_machine::{Decision, FeatureLevel, idempotency};
+use crate::{Error, Result};
 use bytes::Bytes;
 use vivarium_storage::engine::Position;
 use vivarium_storage::wal::GROUP;
@@ -55,8 +56,8 @@ impl Node {
     /// `after`. The snapshot must follow a linearizable read, or a lagging node appears to have diverged.
     ///
     /// # Errors
-    /// `Reopened`, `Stopped`, storage errors.
-    pub fn read_log(
+    /// `Reopened`, `Stopped`, `ShardsUnavailable`, storage errors.
+    pub async fn read_log(
         &self,
         snapshot: &Snapshot,
         holder: LogHolder,
@@ -70,17 +71,29 @@ impl Node {
         }
         running.log_holds.set(holder, after.index);
         let applied = snapshot.position().index;
-        let (mut commits, mut end) = (Vec::new(), after);
+        let (mut commits, mut end, mut bytes) = (Vec::<LoggedCommit>::new(), after, 0);
         // After a concurrent purge this page is empty, and the next read reports the gap.
         for (index, term, payload) in running.wal.entries(GROUP, after.index + 1..applied + 1, PAGE_BYTES_MAX)? {
             (end.index, end.term) = (index, term);
-            let Some(commit) = decode(payload)? else { continue };
+            let commit = match decode(payload)? {
+                Some(Command::Commit(commit)) => commit,
+                Some(Command::Decision(decision)) => match complete(&running, decision).await? {
+                    Some(commit) => commit,
+                    None => return Ok(Err(LogGap::Purged)),
+                },
+                Some(Command::Watermark { .. }) | None => continue,
+            };
             if commit.version <= end.version {
                 return Ok(Err(LogGap::Diverged));
             }
             end.version = commit.version;
             if !is_duplicate(snapshot, &commit)? {
                 commits.extend(reduce(commit, &keep));
+            }
+            // A decision is far smaller than its commit.
+            bytes += commits.last().filter(|last| last.version() == end.version).map_or(0, |last| last.bytes().len());
+            if bytes as u64 >= PAGE_BYTES_MAX {
+                break;
             }
         }
         Ok(Ok(LogPage { commits, end, has_more: end.index < applied }))
@@ -94,17 +107,29 @@ fn find_gap(wal: &Wal, snapshot: &Snapshot, after: Position) -> Result<Option<Lo
     let Some(term) = wal.term(GROUP, after.index) else { return Ok(Some(LogGap::Purged)) };
     // A sole node whose disk was rolled back repeats indexes and terms, but not versions.
     let entry = wal.entries(GROUP, after.index..after.index + 1, 0)?.pop();
-    let commit = entry.map_or(Ok(None), |(.., payload)| decode(payload))?;
-    let is_same = term == after.term && commit.is_none_or(|commit| commit.version == after.version);
+    let version = match entry.map_or(Ok(None), |(.., payload)| decode(payload))? {
+        Some(Command::Commit(commit) | Command::Decision(Decision { commit, .. })) => commit.version,
+        Some(Command::Watermark { .. }) | None => after.version,
+    };
+    let is_same = term == after.term && version == after.version;
     Ok((!is_same).then_some(LogGap::Diverged))
 }
 
-fn decode(payload: Bytes) -> Result<Option<Commit>> {
+fn decode(payload: Bytes) -> Result<Option<Command>> {
     let Payload::Command(bytes) = raft::payload(payload) else { return Ok(None) };
-    match Command::decode(&bytes) {
-        Ok(Command::Commit(commit)) => Ok(Some(commit)),
-        Ok(Command::Watermark { .. }) => Ok(None),
-        Err(detail) => Err(StorageError::Corrupt { what: "log entry", path: "log".into(), detail }.into()),
+    let corrupt = |detail| StorageError::Corrupt { what: "log entry", path: "log".into(), detail };
+    Ok(Some(Command::decode(&bytes).map_err(corrupt)?))
+}
+
+/// The commit of a decision, with the values of all shards; `None` if no node has them any more.
+async fn complete(running: &RunningNode, decision: Decision) -> Result<Option<Commit>> {
+    let shards = decision.shards();
+    let mut part = running.shards.parts.find(decision.prepared, shards)?;
+    let (fetched, have_all_responded) = running.shards.fetch_part(decision.prepared, shards - part.shards).await;
+    part.merge(&fetched);
+    match part.shards == shards {
+        false if !have_all_responded => Err(Error::ShardsUnavailable(shards - part.shards)),
+        is_whole => Ok(is_whole.then(|| decision.complete(&part))),
     }
 }
 

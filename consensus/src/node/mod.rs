@@ -2,13 +2,17 @@
 
 mod announcer;
 mod backup_log;
+mod export;
 mod lifecycle;
 mod rpc_server;
+mod shards;
 #[cfg(test)]
 #[cfg(not(madsim))]
 mod tests;
 
 pub use backup_log::{LogGap, LogPage};
+pub use export::ClusterExport;
+pub use shards::Moves;
 
 use crate::address_book::AddressBook;
 use crate::conflict_check::ReadSet;
@@ -276,10 +280,11 @@ impl Node {
         self.handle.lifecycle.options.cluster.as_ref().is_some_and(|cluster| cluster.tls.is_some())
     }
 
-    /// Removes a member permanently, and returns once it has left the Raft configuration. Its id is never reused.
+    /// Removes a member permanently, and returns once it has left the Raft configuration. Its id is never reused. A
+    /// member that can be reached hands its shards over first.
     ///
     /// # Errors
-    /// `Refused` if there is no such node or the rest would lack a quorum; `Unavailable`; `DeadlineExceeded`, after
+    /// `Refused` if there is no such node, or the rest would lack a quorum or a shard; `Unavailable`; `DeadlineExceeded`, after
     /// which the removal may still complete.
     pub async fn remove_member(&self, id: u64, deadline: Instant) -> Result<()> {
         membership::remove(&self.running()?, id, deadline).await
@@ -347,7 +352,7 @@ impl Node {
         self.handle.lifecycle.stopped().await
     }
 
-    /// The store, for status, verification and export. Drop it soon: no snapshot can be installed while it is held.
+    /// The store, which may lack shards, for status, verification and export. Drop it soon: no snapshot can be installed while it is held.
     ///
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped` when that failed.

@@ -3,19 +3,22 @@
 use super::lifecycle::NodeLifecycle;
 use crate::conflict_check::Contender;
 use crate::membership::{REMOVED, admit_member, answer_probe, replace_member, update_address};
-use crate::progress::RETRY_WITHOUT_LEADER;
+use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::Message;
 use crate::raft_loop::CommitRequest;
 use crate::raft_loop::DriverMessage;
 use crate::rpc::{QueuePosition, Request, Response};
 use crate::running_node::RunningNode;
+use crate::shard_rpc::ShardRequest;
+use crate::shards::ShardMap;
 use crate::state_machine::FeatureLevel;
-use crate::state_transfer::RateLimiter;
+use crate::state_transfer::{RateLimiter, SnapshotSender};
 use crate::transport::{InboundHandler, ResponseFuture};
 use crate::{Error, Result};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use vivarium_storage::runtime::{self, Instant, now, sometimes};
+use vivarium_storage::engine::ShardSet;
+use vivarium_storage::runtime::{self, Instant, mutant, now, sometimes};
 use vivarium_storage::wal::GroupId;
 
 /// The server-side cap on a request's timeout.
@@ -88,6 +91,10 @@ impl InboundHandler for RpcServer {
                     drop(node);
                     serve_snapshot(&lifecycle, &limiter, &body, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
+                (Ok(node), Ok((Request::Shards(body), wait))) => {
+                    drop(node);
+                    serve_shards(&lifecycle, &limiter, &body, now() + wait.min(RESPONSE_TIME_MAX)).await
+                }
                 // The level is a property of the binary: it is reported even while the node opens.
                 (_, Ok((Request::FeatureLevel, _))) => Ok(Response::FeatureLevel(FeatureLevel::CURRENT.0)),
                 (_, Err(error)) => Err(Error::Refused(format!("the request cannot be read: {error}"))),
@@ -109,10 +116,54 @@ async fn serve_snapshot(
     body: &[u8],
     deadline: Instant,
 ) -> Result<Response> {
+    if let Some(requester) = SnapshotSender::requester(body) {
+        let node = running(lifecycle)?;
+        let snapshot = node.store.snapshot();
+        if ShardMap::read(&snapshot)?.is_some() {
+            check_snapshot(&node, requester, snapshot.position().index).await?;
+            return Ok(Response::Bytes(node.snapshot_sender.answer(snapshot, body)));
+        }
+    }
     let permit = limiter.acquire(deadline).await.ok_or(Error::DeadlineExceeded)?;
-    let part = running(lifecycle)?.snapshot_sender.answer(body);
+    let node = running(lifecycle)?;
+    let snapshot = node.store.snapshot();
+    // The first shard map may have come during the wait.
+    if SnapshotSender::requester(body).is_some() && ShardMap::read(&snapshot)?.is_some() {
+        return Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL });
+    }
+    let part = node.snapshot_sender.answer(snapshot, body);
     permit.consume(part.len());
     Ok(Response::Bytes(part))
+}
+
+/// A node that installs the snapshot at `index` loses its shards and its log up to there. So every shard needs another
+/// replica that has applied it.
+async fn check_snapshot(node: &RunningNode, requester: u64, index: u64) -> Result<()> {
+    let unserved = node.shards.unserved(ShardSet::ALL, index, requester).await?;
+    // A planted bug: a snapshot replaces the last copy of a shard.
+    if unserved.is_empty() || mutant("floor-02") {
+        sometimes("a node that lacks shards sends a snapshot");
+        return Ok(());
+    }
+    tracing::warn!(requester, shards = %unserved, "no checkpoint is sent while these shards have no other replica");
+    Err(Error::ShardsUnavailable(unserved))
+}
+
+/// Serves a request about shards. Those that move whole shards share the bandwidth of snapshots.
+async fn serve_shards(
+    lifecycle: &Weak<NodeLifecycle>,
+    limiter: &RateLimiter,
+    body: &[u8],
+    deadline: Instant,
+) -> Result<Response> {
+    let request = ShardRequest::decode(body).ok_or_else(|| Error::Refused("the request cannot be read".to_owned()))?;
+    let permit = match request.is_bulk() {
+        true => Some(limiter.acquire(deadline).await.ok_or(Error::DeadlineExceeded)?),
+        false => None,
+    };
+    let response = running(lifecycle)?.shards.respond(request, deadline).await?.encode();
+    permit.into_iter().for_each(|permit| permit.consume(response.len()));
+    Ok(Response::Bytes(response))
 }
 
 async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: Instant) -> Result<Response> {
@@ -134,7 +185,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             Ok(assignment(node, id))
         }
         Request::Probe(address) => answer_probe(node, &address, deadline).await,
-        Request::Snapshot(_) | Request::FeatureLevel => unreachable!("handled by the caller"),
+        Request::Snapshot(_) | Request::Shards(_) | Request::FeatureLevel => unreachable!("handled by the caller"),
         Request::Clock => Ok(Response::Clock(node.clock.local_time())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),
         Request::Announce(address) => {

@@ -4,13 +4,14 @@
 
 use super::message::{DriverHandle, DriverMessage};
 use super::proposal::CommitResponder;
-use crate::Result;
 use crate::address_book::AddressBook;
 use crate::progress::{PanicGuard, Progress};
 use crate::raft::Payload;
-use crate::state_machine::{Entry, StateMachine};
+use crate::shard_rpc::LocalShards;
+use crate::state_machine::{Decision, Entry, StateMachine, command};
 use crate::store_repair::StoreRepair;
 use crate::watch::WatchTable;
+use crate::{Error, Result};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -53,6 +54,7 @@ pub(crate) struct ApplierConfig {
     pub driver_handle: DriverHandle,
     pub address_book: Arc<AddressBook>,
     pub store_repair: Arc<StoreRepair>,
+    pub shards: Arc<LocalShards>,
     pub queue: mpsc::UnboundedReceiver<Vec<ApplyTask>>,
     /// Bytes of a segment of the log.
     pub segment_bytes: u64,
@@ -73,7 +75,7 @@ pub(crate) struct Applier {
 impl Applier {
     /// An applier that resumes at the store's position.
     pub fn new(config: ApplierConfig) -> Applier {
-        let state_machine = StateMachine::new(config.store.clone());
+        let state_machine = StateMachine::new(config.store.clone()).with_parts(config.shards.parts.clone());
         // Check after the first batch whether the log is already too long.
         Applier { config, state_machine, bytes_since_checkpoint: u64::MAX, measure_at: now() + MEASURE_EVERY }
     }
@@ -99,8 +101,15 @@ impl Applier {
                 sleep(SLOW_APPLY).await;
             }
             disk_latency(DiskWriter::Store).await;
-            if let Err(error) = self.apply(batch, bytes) {
-                if !self.config.store_repair.repair_if_corrupt(&self.config.store) {
+            let decisions = decisions(&batch);
+            let applied = match decisions.is_empty() {
+                true => self.apply(batch, bytes),
+                false => Box::pin(self.apply_with_parts(batch, bytes, &decisions)).await,
+            };
+            if let Err(error) = applied {
+                // The entries stay in the log, and the next start fetches their parts.
+                let is_interrupted = matches!(error, Error::Stopped(_)) && self.config.progress.check().is_err();
+                if !is_interrupted && !self.config.store_repair.repair_if_corrupt(&self.config.store) {
                     self.config.progress.stop(error.to_string());
                     self.config.progress.wake_driver();
                 }
@@ -119,6 +128,27 @@ impl Applier {
                 self.measure_at = now() + MEASURE_EVERY;
             } else if let Ok(next) = timeout(left, self.config.queue.recv()).await {
                 return next;
+            }
+        }
+    }
+
+    /// Applies a batch once this node has the parts of its decisions, for the shards that it has at that moment.
+    async fn apply_with_parts(
+        &mut self,
+        batch: Vec<ApplyTask>,
+        bytes: usize,
+        decisions: &[(u64, Decision)],
+    ) -> Result<()> {
+        let shards = self.config.shards.clone();
+        loop {
+            for (index, decision) in decisions {
+                shards.obtain_parts(*index, decision).await?;
+            }
+            let _assignment = shards.lock_assignment();
+            if decisions.iter().all(|(_, decision)| shards.missing_parts(decision).is_empty()) {
+                // Parts fill the log too.
+                self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_add(shards.parts.take_bytes());
+                return self.apply(batch, bytes);
             }
         }
     }
@@ -160,10 +190,23 @@ impl Applier {
         }
         let durable = if mutant("disk-06") { self.config.store.position() } else { self.config.store.persist()? };
         self.bytes_since_checkpoint = 0;
-        self.config.progress.checkpointed(durable.index);
+        self.config.progress.checkpointed(durable);
+        // With a shard map, the floor decides. Parts without one are left over from before a forced recovery.
+        if self.config.address_book.shard_map().is_none() {
+            self.config.shards.parts.purge(durable.version);
+        }
         self.config.driver_handle.notify(DriverMessage::Purge(durable.index));
         Ok(())
     }
+}
+
+/// The decisions in a batch, with their indexes.
+fn decisions(batch: &[ApplyTask]) -> Vec<(u64, Decision)> {
+    let decision = |ApplyTask { entry, .. }: &ApplyTask| match &entry.payload {
+        Payload::Command(bytes) => Some((entry.index, command::decision(bytes)?)),
+        Payload::Nothing | Payload::Configuration(_) => None,
+    };
+    batch.iter().filter_map(decision).collect()
 }
 
 impl Drop for Applier {

@@ -20,6 +20,7 @@ pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};
 pub(crate) use proposal::{CommitReply, CommitRequest, Proposal, Rejection, commit_channel};
+pub use reconfiguration::VOTERS_MAX;
 pub(crate) use status::RaftStatus;
 
 use crate::address_book::AddressBook;

@@ -6,6 +6,8 @@ use crate::raft::{Follower, Group, MembershipChange, Role};
 use crate::state_machine::MemberTable;
 use vivarium_storage::runtime::mutant;
 
+/// Further members stay learners: every commit waits for a majority of the voters.
+pub const VOTERS_MAX: usize = 7;
 /// The maximum lag, in entries, at which a learner is promoted.
 const BEHIND_MAX: u64 = 256;
 
@@ -68,6 +70,10 @@ impl GroupView<'_> {
     }
 
     fn next_promotion(&self, member_table: &MemberTable) -> Option<NextStep> {
+        // A voter that leaves may need its successor's vote for that.
+        if self.voters.iter().filter(|voter| !member_table.is_removed(**voter)).count() >= VOTERS_MAX {
+            return None;
+        }
         let ready = self.followers.iter().find(|follower| {
             // `active` alone is not enough: the learner must also have acknowledged entries.
             !follower.voter
@@ -120,6 +126,16 @@ mod tests {
         let caught_up = [follower(2, false, 990, true)];
         assert_eq!(step(&[1], &caught_up, &member_table), Some(NextStep::Change(MembershipChange::Promote(2))));
         assert_eq!(step(&[1, 2], &[follower(2, true, 990, true)], &member_table), None);
+    }
+
+    #[test]
+    fn members_beyond_the_most_voters_stay_learners_until_a_voter_leaves() {
+        let voters: Vec<u64> = (1..=7).collect();
+        let followers: Vec<_> = (2..=8).map(|node| follower(node, node < 8, 1000, true)).collect();
+        let table = |removed| MemberTable::of(&(1..=8).map(|node| (node, node == removed)).collect::<Vec<_>>());
+        assert_eq!(step(&voters, &followers, &table(0)), None);
+        let promoted = Some(NextStep::Change(MembershipChange::Promote(8)));
+        assert_eq!(step(&[1, 3, 4, 5, 6, 7], &followers[1..], &table(2)), promoted);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::state_machine::{MemberTable, command, recovery_commit, stored_configu
 use crate::{Result, raft};
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use vivarium_storage::engine::Position;
+use vivarium_storage::engine::{Position, ShardSet};
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::wal::{GROUP, Record, Salvage};
 use vivarium_storage::{DataFolder, Error, Store, Wal};
@@ -22,6 +22,8 @@ const COPIED_BYTES_MAX: u64 = 4 << 20;
 pub(crate) struct SalvageAssessment {
     /// The store's last entry.
     pub position: Position,
+    /// The store's shards.
+    pub held: ShardSet,
     /// The last recoverable entry, in the store or following it in the log.
     pub last: u64,
     /// An upper bound on the lost log entries; `None` if unknown.
@@ -98,6 +100,7 @@ pub(crate) fn assess_salvage(
     let named = member_table.present().map(|(node, _)| node).chain(voters.iter().chain(&learners).copied());
     let mut salvageable = SalvageAssessment {
         position,
+        held: snapshot.holdings().held,
         last,
         lost: last_max.map(|last_max| last_max.saturating_sub(last)),
         others: named.filter(|other| *other != node).collect(),

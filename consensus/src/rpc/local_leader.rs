@@ -28,6 +28,7 @@ impl LeaderClient {
             | Request::Join { .. }
             | Request::Replace { .. }
             | Request::Snapshot(_)
+            | Request::Shards(_)
             | Request::Announce(_)
             | Request::Probe(_)
             | Request::FeatureLevel

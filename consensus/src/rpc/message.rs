@@ -44,6 +44,8 @@ pub(crate) enum Request {
     Clock,
     /// Report whether the receiver is new or a member, and which member has this address.
     Probe(String),
+    /// A request about the receiver's shards.
+    Shards(Vec<u8>),
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -115,6 +117,7 @@ enum RequestKind {
     FeatureLevel,
     Clock,
     Probe(String),
+    Shards,
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -158,6 +161,7 @@ impl Request {
             Request::Remove(node) => (RequestKind::Remove(*node), &[]),
             Request::Transfer(to) => (RequestKind::Transfer(*to), &[]),
             Request::Snapshot(bytes) => (RequestKind::Snapshot, bytes),
+            Request::Shards(bytes) => (RequestKind::Shards, bytes),
             Request::Announce(address) => (RequestKind::Announce(address.clone()), &[]),
             Request::Replace { node, join_id, address, level } => (
                 RequestKind::Replace { node: *node, join_id: *join_id, address: address.clone() },
@@ -193,6 +197,7 @@ impl Request {
             RequestKind::Remove(node) => Request::Remove(node),
             RequestKind::Transfer(to) => Request::Transfer(to),
             RequestKind::Snapshot => Request::Snapshot(tail.to_vec()),
+            RequestKind::Shards => Request::Shards(tail.to_vec()),
             RequestKind::Announce(address) => Request::Announce(address),
             RequestKind::Replace { node, join_id, address } => Request::Replace { node, join_id, address, level },
         };
@@ -250,6 +255,7 @@ impl From<Error> for RpcError {
             Error::Stopped(reason) => RpcError::Broken(reason),
             error @ (Error::Listen { .. }
             | Error::Peer { .. }
+            | Error::ShardsUnavailable(_)
             | Error::ReadsTooMuch { .. }
             | Error::NotRetained { .. }
             | Error::VersionLost { .. }) => RpcError::Broken(error.to_string()),
@@ -325,6 +331,7 @@ mod tests {
         assert!(matches!(without_level, Request::Replace { node: 3, level: FeatureLevel::BASELINE, .. }));
         assert_eq!(Request::FeatureLevel.encode(Duration::ZERO), [1, 0, 9]);
         assert_eq!(Response::FeatureLevel(1).encode(), [1, 6, 1]);
+        assert_eq!(Request::Shards(vec![8]).encode(Duration::ZERO), [1, 0, 12, 8]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);
         assert_eq!(Response::Done.encode(), [1, 0]);

@@ -9,12 +9,14 @@ pub use status::Status;
 use crate::address_book::AddressBook;
 use crate::conflict_check::RetryQueues;
 use crate::log_holds::LogHolds;
-use crate::options::{NodeOptions, transaction_bytes_max};
+use crate::options::{NodeOptions, TwoPhaseOptions, transaction_bytes_max};
 use crate::progress::Progress;
 use crate::raft::Role;
 use crate::raft_loop::{Applier, ApplierConfig, Driver, DriverConfig, DriverMessage, RaftStatus, driver_channel};
 use crate::recovery::{self, Recovery};
-use crate::rpc::{ClusterClock, LeaderClient};
+use crate::rpc::{ClusterClock, LeaderClient, shard_call};
+use crate::shard_rpc::{LocalShards, ShardClient};
+use crate::state_machine::PartLog;
 use crate::state_transfer::SnapshotSender;
 use crate::store_repair::{self, StoreRepair};
 use crate::transport::Transport;
@@ -45,6 +47,7 @@ pub(crate) struct RunningNode {
     pub snapshot_sender: Arc<SnapshotSender>,
     pub log_holds: Arc<LogHolds>,
     pub leader: LeaderClient,
+    pub shards: Arc<LocalShards>,
     pub watches: Arc<WatchTable>,
     pub clock: ClusterClock,
     /// The Raft status that the driver publishes.
@@ -54,6 +57,7 @@ pub(crate) struct RunningNode {
     pub identity: Identity,
     /// The most that one transaction may write.
     pub transaction_bytes_max: usize,
+    pub two_phase: TwoPhaseOptions,
     /// Triggers the replacement of a corrupt store.
     pub store_repair: Arc<StoreRepair>,
 
@@ -132,7 +136,14 @@ impl RunningNode {
         let store_repair = Arc::new(store_repair);
         runtime::spawn("store repair", store_repair::watch(Arc::downgrade(&store_repair), store.damaged())).detach();
         let watches = Arc::new(WatchTable::new(progress.version()));
+        let log_holds = Arc::new(LogHolds::default());
+        let call = shard_call(access.address_book.transport().cloned());
+        let client = ShardClient::new(identity.node, access.address_book.clone(), progress.clone(), call);
+        let zone = options.cluster.as_ref().map(|cluster| cluster.zone.clone()).unwrap_or_default();
+        let shards =
+            Arc::new(LocalShards::new(client, store.clone(), PartLog::open(wal.clone())?, log_holds.clone(), zone));
         let applier = Applier::new(ApplierConfig {
+            shards: shards.clone(),
             watches: watches.clone(),
             store: store.clone(),
             wal: wal.clone(),
@@ -146,9 +157,8 @@ impl RunningNode {
             maintains: options.store.workers == 0,
         });
         let snapshot_sender =
-            Arc::new(SnapshotSender::new(store.clone(), group.initial_voters(), group.term(), options.runtime.clone()));
+            Arc::new(SnapshotSender::new(group.initial_voters(), group.term(), options.runtime.clone()));
         let fetcher = access.fetcher(folder, &identity, options);
-        let log_holds = Arc::new(LogHolds::default());
         let driver = Driver::new(DriverConfig {
             group,
             wal: wal.clone(),
@@ -183,6 +193,7 @@ impl RunningNode {
             snapshot_sender,
             log_holds,
             leader,
+            shards,
             watches,
             clock: ClusterClock::new(options.runtime.clone()),
             raft_status,
@@ -191,6 +202,7 @@ impl RunningNode {
 
             identity,
             transaction_bytes_max: transaction_bytes_max(&options.wal),
+            two_phase: options.cluster.as_ref().map(|cluster| cluster.two_phase).unwrap_or_default(),
             committed_before,
             alone,
             wal,

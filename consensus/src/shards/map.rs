@@ -4,12 +4,14 @@
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
-use vivarium_storage::engine::ShardSet;
-use vivarium_storage::{Error, Result};
+use vivarium_storage::engine::{Shard, ShardSet};
+use vivarium_storage::{Error, Result, Snapshot, Space};
 
 const FORMAT: u8 = 1;
 /// `[node u64][holds u64][copies u64][target u64]`
 const ASSIGNMENT_BYTES: usize = 32;
+/// The longest name of a zone.
+pub const ZONE_BYTES_MAX: usize = 64;
 
 /// How many nodes are to hold each shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +37,15 @@ pub struct Assignment {
     pub target: ShardSet,
 }
 
+/// What decides where the shards of a member go.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Placement {
+    /// Its failure domain, of at most [`ZONE_BYTES_MAX`] bytes. Nodes without one share the empty name.
+    pub zone: String,
+    /// It gives up its shards, and is then removed.
+    pub is_leaving: bool,
+}
+
 /// Where the shards are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardMap {
@@ -42,8 +53,10 @@ pub struct ShardMap {
     pub replicas: Replicas,
     /// No move begins, and no replica is removed.
     pub is_paused: bool,
+    /// The members that have registered for shards, by id.
+    pub members: BTreeMap<u64, Placement>,
     /// By node id. A node without an entry has no shard.
-    pub(super) nodes: BTreeMap<u64, Assignment>,
+    pub(crate) nodes: BTreeMap<u64, Assignment>,
 }
 
 impl ShardMap {
@@ -58,7 +71,31 @@ impl ShardMap {
         let all = Assignment { holds: ShardSet::ALL, copies: ShardSet::EMPTY, target: ShardSet::ALL };
         let nodes: BTreeMap<_, _> = nodes.into_iter().map(|node| (node, all)).collect();
         assert!(!nodes.is_empty(), "a cluster has a node");
-        ShardMap { replicas: Replicas::All, is_paused: false, nodes }
+        ShardMap { replicas: Replicas::All, is_paused: false, members: BTreeMap::new(), nodes }
+    }
+
+    /// The map in a snapshot, if there is one.
+    ///
+    /// # Errors
+    /// Storage errors.
+    pub fn read(snapshot: &Snapshot) -> Result<Option<ShardMap>> {
+        let cell = snapshot.get_many(Space::Meta, &[ShardMap::KEY.into()], snapshot.version())?.pop().flatten();
+        cell.map(|cell| ShardMap::decode(&cell.value)).transpose()
+    }
+
+    /// How many nodes hold a shard.
+    pub fn holders(&self, shard: Shard) -> usize {
+        self.nodes.values().filter(|node| node.holds.contains(shard)).count()
+    }
+
+    /// A majority of a shard's replicas. Those that it is about to lose do not count.
+    pub fn majority(&self, shard: Shard) -> usize {
+        self.holders(shard).min(self.nodes.values().filter(|node| node.target.contains(shard)).count()) / 2 + 1
+    }
+
+    /// True if every node holds its target, and nothing else.
+    pub fn is_settled(&self) -> bool {
+        self.nodes.values().all(|node| node.holds == node.target && node.copies.is_empty())
     }
 
     /// The shards of a node.
@@ -81,9 +118,14 @@ impl ShardMap {
 
     /// The value of its row.
     pub fn encode(&self) -> Vec<u8> {
-        let mut row = vec![FORMAT, self.replicas as u8, u8::from(self.is_paused)];
+        let mut row = vec![FORMAT, self.replicas as u8, u8::from(self.is_paused), self.nodes.len() as u8];
         for (node, Assignment { holds, copies, target }) in self.assignments() {
             row.extend([node, holds.0, copies.0, target.0].map(u64::to_be_bytes).as_flattened());
+        }
+        for (node, Placement { zone, is_leaving }) in &self.members {
+            row.extend(node.to_be_bytes());
+            row.extend([u8::from(*is_leaving), zone.len() as u8]);
+            row.extend(zone.as_bytes());
         }
         row
     }
@@ -94,14 +136,22 @@ impl ShardMap {
     /// `Corrupt`.
     pub fn decode(row: &[u8]) -> Result<ShardMap> {
         let decode = || {
-            let (&[FORMAT, replicas, paused], rest) = row.split_first_chunk()? else { return None };
+            let (&[FORMAT, replicas, paused, count], rest) = row.split_first_chunk()? else { return None };
+            let (assignments, mut rest) = rest.split_at_checked(usize::from(count) * ASSIGNMENT_BYTES)?;
             let replicas = Replicas::EACH.into_iter().find(|known| *known as u8 == replicas)?;
-            let nodes = rest.as_chunks::<ASSIGNMENT_BYTES>().0.iter().map(|bytes| {
+            let nodes = assignments.as_chunks::<ASSIGNMENT_BYTES>().0.iter().map(|bytes| {
                 let [node, holds, copies, target] =
                     [0, 1, 2, 3].map(|nth| u64::from_be_bytes(bytes.as_chunks().0[nth]));
                 (node, Assignment { holds: ShardSet(holds), copies: ShardSet(copies), target: ShardSet(target) })
             });
-            let map = ShardMap { replicas, is_paused: paused == 1, nodes: nodes.collect() };
+            let mut members = BTreeMap::new();
+            while let Some((&[node @ .., leaving, zone_bytes], after)) = rest.split_first_chunk::<10>() {
+                let (zone, after) = after.split_at_checked(zone_bytes.into())?;
+                let zone = String::from_utf8(zone.to_vec()).ok()?;
+                members.insert(u64::from_be_bytes(node), Placement { zone, is_leaving: leaving == 1 });
+                rest = after;
+            }
+            let map = ShardMap { replicas, is_paused: paused == 1, members, nodes: nodes.collect() };
             // Stray bytes, and nodes that repeat or are out of order, encode differently.
             (map.is_consistent() && map.encode() == row).then_some(map)
         };
@@ -122,6 +172,12 @@ impl Replicas {
     /// How many replicas each shard has on this many nodes.
     pub fn on(self, nodes: usize) -> usize {
         if self == Replicas::All { nodes } else { nodes.min(self as usize) }
+    }
+}
+
+impl std::fmt::Display for Replicas {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if *self == Replicas::All { f.write_str("all") } else { write!(f, "{}", *self as u8) }
     }
 }
 

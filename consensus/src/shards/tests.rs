@@ -249,7 +249,10 @@ fn the_row_encoding_is_stable() {
     map.apply(&Step::Plan([(1, ShardSet(0xF0)), (258, ShardSet(7))].into()));
     map.apply(&Step::Copy { node: 258, shards: ShardSet(6) });
     let numbers = [1, u64::MAX, 0, 0xF0, 258, 0, 6, 7].map(u64::to_be_bytes).concat();
-    assert_eq!(map.encode(), [&[1, 3, 1], &numbers[..]].concat());
+    map.members.insert(1, Placement { zone: "a".to_owned(), is_leaving: true });
+    let member = [0, 0, 0, 0, 0, 0, 0, 1, 1, 1, b'a'];
+    assert_eq!(map.encode(), [&[1, 3, 1, map.nodes.len() as u8], &numbers[..], &member].concat());
+    assert_eq!(ShardMap::decode(&map.encode()).unwrap(), map);
 }
 
 proptest! {

@@ -3,6 +3,7 @@
 //! The version has a fixed offset, so the leader can fill it in without re-encoding the writes.
 
 use super::idempotency::IdempotencyKey;
+use super::part::{Decision, Prepared};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -12,6 +13,9 @@ use vivarium_storage::{Key, Mutation, Space, Version};
 const FORMAT: u8 = 1;
 const COMMIT: u8 = 1;
 const WATERMARK: u8 = 2;
+const DECISION: u8 = 3;
+/// What precedes the writes of a decision: `[id u128][expires u64]`.
+const PREPARED_BYTES: usize = 24;
 /// Format, kind, version.
 const HEADER_BYTES: usize = 10;
 
@@ -20,6 +24,8 @@ const HEADER_BYTES: usize = 10;
 pub(crate) enum Command {
     /// Write this, unconditionally.
     Commit(Commit),
+    /// The same, with values that were sent to the replicas before.
+    Decision(Decision),
     /// Allow history below a version to be garbage-collected.
     Watermark {
         /// The newest version before this entry.
@@ -80,12 +86,26 @@ impl EncodedCommit {
     pub fn parse(bytes: Vec<u8>) -> Result<(EncodedCommit, Vec<(Space, Key)>), String> {
         let body = match bytes.split_at_checked(HEADER_BYTES) {
             Some(([FORMAT, COMMIT, ..], body)) => Body::decode(body)?,
+            Some(([FORMAT, DECISION, ..], body)) => Body::decode(split_prepared(body)?.1)?,
             Some(([FORMAT, WATERMARK, ..], _)) => return Err("only a leader moves the watermark".into()),
             _ => return Err(format!("{} bytes that are no commit", bytes.len())),
         };
         let written: Result<_, String> =
             body.writes.into_iter().map(|(tag, key, _)| Ok((space(tag)?, key.0.into()))).collect();
         Ok((EncodedCommit(bytes), written?))
+    }
+
+    /// Makes it the decision of a two-phase commit.
+    pub fn into_decision(mut self, Prepared { id, expires }: Prepared) -> EncodedCommit {
+        self.0[1] = DECISION;
+        self.0.splice(HEADER_BYTES..HEADER_BYTES, id.to_le_bytes().into_iter().chain(expires.0.to_le_bytes()));
+        self
+    }
+
+    /// The version from which a decision must be refused.
+    pub fn expires(&self) -> Option<Version> {
+        let body = (self.0[1] == DECISION).then(|| &self.0[HEADER_BYTES..])?;
+        split_prepared(body).ok().map(|(prepared, _)| prepared.expires)
     }
 
     /// The encoding, with a placeholder version.
@@ -113,6 +133,12 @@ pub(crate) fn version(payload: &[u8]) -> Option<Version> {
     (header[0] == FORMAT).then(|| Version(read(&header[2..])))
 }
 
+/// The decision in a payload of the log, if it is a well-formed one. Costs nothing for other payloads.
+pub(crate) fn decision(payload: &[u8]) -> Option<Decision> {
+    let command = payload.starts_with(&[FORMAT, DECISION]).then(|| Command::decode(payload))?;
+    if let Ok(Command::Decision(decision)) = command { Some(decision) } else { None }
+}
+
 impl Command {
     /// Reads what [`EncodedCommit::finish`] or [`watermark`] wrote.
     ///
@@ -123,6 +149,10 @@ impl Command {
         let body = &bytes[HEADER_BYTES..];
         match bytes[1] {
             COMMIT => Commit::decode(version, body).map(Command::Commit),
+            DECISION => {
+                let (prepared, body) = split_prepared(body)?;
+                Ok(Command::Decision(Decision { prepared, commit: Commit::decode(version, body)? }))
+            }
             WATERMARK if body.len() == 8 => Ok(Command::Watermark { version, oldest: Version(read(body)) }),
             WATERMARK => Err(format!("a watermark of {} bytes", body.len())),
             kind => Err(format!("a command of the unknown kind {kind}")),
@@ -141,6 +171,12 @@ impl Commit {
         let idempotency = body.idempotency.map(|(key, answer)| (IdempotencyKey(key.0.to_vec()), answer.0.to_vec()));
         Ok(Commit { version, snapshot: Version(body.snapshot), mutations, idempotency })
     }
+}
+
+fn split_prepared(body: &[u8]) -> Result<(Prepared, &[u8]), String> {
+    let (head, rest) = body.split_at_checked(PREPARED_BYTES).ok_or("a decision is cut short")?;
+    let id = u128::from_le_bytes(*head.first_chunk().expect("it has more than 16 bytes"));
+    Ok((Prepared { id, expires: Version(read(&head[16..])) }, rest))
 }
 
 fn header(kind: u8, version: Version) -> Vec<u8> {

@@ -24,8 +24,10 @@ impl FeatureLevel {
     pub const ACCESS_CONTROL: FeatureLevel = FeatureLevel(2);
     /// Adds retained history, expiry and key-value buckets.
     pub const LIVE_DATA: FeatureLevel = FeatureLevel(3);
+    /// Adds the shard map, stores that lack shards, and two-phase commits.
+    pub const SHARDS: FeatureLevel = FeatureLevel(4);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::LIVE_DATA;
+    pub const CURRENT: FeatureLevel = FeatureLevel::SHARDS;
 
     /// The key of the row with the level that a joining node must have. No member has the id 0.
     pub(crate) fn required_key() -> Key {

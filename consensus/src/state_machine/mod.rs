@@ -1,12 +1,14 @@
 //! The replicated state machine: applies committed entries to a store, and depends on nothing else.
 //!
-//! Its writes are a function of the log alone, so every replica's store goes through the same states.
+//! Its writes are a function of the log and the parts that the log names, so every replica's store goes through the same states.
 
 pub(crate) mod command;
 mod configuration;
 mod feature_level;
 pub(crate) mod idempotency;
 mod member_table;
+mod part;
+mod part_log;
 mod recovery_commit;
 #[cfg(test)]
 mod tests;
@@ -16,16 +18,20 @@ pub(crate) use configuration::stored_configuration;
 pub use feature_level::FeatureLevel;
 pub use idempotency::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
 pub(crate) use member_table::{JoinId, MEMBER_PREFIX, MemberRecord, MemberTable, PriorJoin, member_key, member_scan};
+pub(crate) use part::{Decision, Part, PartValue, Prepared, part_shard};
+pub(crate) use part_log::PartLog;
 pub(crate) use recovery_commit::recovery_commit;
 
 use crate::Result;
 use crate::conflict_check::WriteSet;
 use crate::raft::Payload;
+use crate::shards::ShardMap;
 use crate::watch::WrittenKey;
 use command::{Command, Commit};
 use configuration::{CONFIGURATION_KEY, configuration_mutation};
 use idempotency::Deduplication;
 use std::path::PathBuf;
+use std::sync::Arc;
 use vivarium_storage::engine::{Apply, Position};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Error, Mutation, Snapshot, Space, Store, Version};
@@ -33,6 +39,8 @@ use vivarium_storage::{Error, Mutation, Snapshot, Space, Store, Version};
 /// Applies entries to a store.
 pub(crate) struct StateMachine {
     store: Store,
+    /// `None` where the log has no decisions.
+    parts: Option<Arc<PartLog>>,
 }
 
 /// A committed entry.
@@ -52,14 +60,14 @@ pub(crate) struct Applied {
     pub position: Position,
     /// One item per entry, in order: the outcome if it is an awaited commit.
     pub outcomes: Vec<Option<Outcome>>,
-    /// The member table or the Raft configuration was written.
+    /// The member table, the shard map or the Raft configuration was written.
     pub membership_changed: bool,
     /// The keys that the entries wrote, in order.
     pub written: Vec<WrittenKey>,
 }
 
 /// An entry that is decoded and deduplicated.
-struct Prepared {
+struct Decoded {
     position: Position,
     mutations: Vec<Mutation>,
     outcome: Option<Outcome>,
@@ -82,13 +90,18 @@ impl Entry {
 impl StateMachine {
     /// A state machine that resumes at the store's position.
     pub fn new(store: Store) -> StateMachine {
-        StateMachine { store }
+        StateMachine { store, parts: None }
+    }
+
+    /// Lets it apply decisions whose parts are in `parts`.
+    pub fn with_parts(self, parts: Arc<PartLog>) -> StateMachine {
+        StateMachine { parts: Some(parts), ..self }
     }
 
     /// Applies entries in one store batch, without an fsync.
     ///
     /// # Errors
-    /// Storage errors; `Corrupt` for a malformed command.
+    /// Storage errors; `Corrupt` for a malformed command; `ShardsUnavailable` if a part is missing.
     ///
     /// # Panics
     /// If the entries do not follow the store's position without a gap, or their versions do not ascend.
@@ -126,7 +139,7 @@ impl StateMachine {
         previous: Position,
         snapshot: &Snapshot,
         records: &mut WriteSet,
-    ) -> Result<Prepared> {
+    ) -> Result<Decoded> {
         let Entry { index, term, payload, is_awaited } = entry;
         assert!(index == previous.index + 1, "entry {index} follows {}", previous.index);
         let mut position = Position { index, term, version: previous.version };
@@ -135,7 +148,8 @@ impl StateMachine {
             Payload::Nothing if mutant("txn-07") => (idempotency::forget_all(snapshot, records)?, None),
             Payload::Nothing => (Vec::new(), None),
             Payload::Configuration(voters) => (vec![configuration_mutation(&voters)], None),
-            Payload::Command(bytes) => match Command::decode(&bytes).map_err(|detail| corrupt(index, detail))? {
+            Payload::Command(bytes) => match self.decode(index, &bytes, snapshot)? {
+                Command::Decision(_) => unreachable!("it was completed to a commit"),
                 Command::Watermark { oldest, .. } => {
                     self.store.set_watermark(oldest);
                     (Vec::new(), None)
@@ -159,7 +173,24 @@ impl StateMachine {
                 }
             },
         };
-        Ok(Prepared { position, mutations, outcome: outcome.filter(|_| is_awaited) })
+        Ok(Decoded { position, mutations, outcome: outcome.filter(|_| is_awaited) })
+    }
+
+    /// Decodes a command, and completes a decision with the values of the shards that the store applies.
+    fn decode(&self, index: u64, bytes: &[u8], snapshot: &Snapshot) -> Result<Command> {
+        let decision = match Command::decode(bytes).map_err(|detail| corrupt(index, detail))? {
+            Command::Decision(decision) => decision,
+            command => return Ok(command),
+        };
+        let needed = decision.shards() & (snapshot.holdings().held | snapshot.holdings().copying);
+        let part = match &self.parts {
+            Some(parts) => parts.find(decision.prepared, needed)?,
+            None => Part::empty(decision.prepared),
+        };
+        if part.shards != needed && !mutant("prepare-05") {
+            return Err(crate::Error::ShardsUnavailable(needed - part.shards));
+        }
+        Ok(Command::Commit(decision.complete(&part)))
     }
 }
 
@@ -191,7 +222,8 @@ fn has_documents(commit: &Commit) -> bool {
 }
 
 fn changes_members(mutation: &Mutation) -> bool {
-    mutation.space == Space::Meta && matches!(mutation.key.first(), Some(&(MEMBER_PREFIX | CONFIGURATION_KEY)))
+    let is_member_row = matches!(mutation.key.first(), Some(&(MEMBER_PREFIX | CONFIGURATION_KEY)));
+    mutation.space == Space::Meta && (is_member_row || *mutation.key == *ShardMap::KEY)
 }
 
 fn corrupt(index: u64, detail: String) -> crate::Error {

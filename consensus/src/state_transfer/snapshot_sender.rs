@@ -6,13 +6,14 @@ use super::CHUNKS_IN_FLIGHT_MAX;
 use super::wire::{TransferRequest, TransferResponse, TransferStatus};
 use crate::Result;
 use crate::raft::SnapshotMeta;
+use crate::shards::ShardMap;
 use crate::state_machine::stored_configuration;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use vivarium_storage::Store;
-use vivarium_storage::engine::Export;
+use vivarium_storage::Snapshot;
+use vivarium_storage::engine::{Export, ShardSet};
 use vivarium_storage::runtime::{Instant, Runtime, now};
 
 /// Concurrent transfers: each keeps old store files on disk.
@@ -22,7 +23,6 @@ pub(super) const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Serves snapshots to lagging peers.
 pub(crate) struct SnapshotSender {
-    store: Store,
     initial_voters: Vec<u8>,
     runtime: Runtime,
     /// The Raft term in which all that the store has was known to be committed.
@@ -51,8 +51,8 @@ struct ChunkStream {
 
 impl SnapshotSender {
     /// `initial_voters` is the configuration that counts while the store holds none.
-    pub fn new(store: Store, initial_voters: Vec<u8>, term: u64, runtime: Runtime) -> SnapshotSender {
-        SnapshotSender { store, initial_voters, runtime, term: AtomicU64::new(term), pins: Mutex::default() }
+    pub fn new(initial_voters: Vec<u8>, term: u64, runtime: Runtime) -> SnapshotSender {
+        SnapshotSender { initial_voters, runtime, term: AtomicU64::new(term), pins: Mutex::default() }
     }
 
     /// Records the term in which the entries about to be applied are known to be committed.
@@ -60,12 +60,17 @@ impl SnapshotSender {
         self.term.store(term, Ordering::Release);
     }
 
-    /// Serves one encoded transfer request.
-    pub fn answer(&self, body: &[u8]) -> Vec<u8> {
+    /// The node that an encoded request begins or resumes a transfer for, if it does.
+    pub fn requester(body: &[u8]) -> Option<u64> {
+        if let Some(TransferRequest::Begin { node, .. }) = TransferRequest::decode(body) { Some(node) } else { None }
+    }
+
+    /// Serves one encoded transfer request. A new transfer sends `snapshot`, reduced to the requester's shards.
+    pub fn answer(&self, snapshot: Arc<Snapshot>, body: &[u8]) -> Vec<u8> {
         let answer = match TransferRequest::decode(body) {
             None => Ok(TransferResponse::Status(TransferStatus::Unknown)),
             Some(TransferRequest::Begin { node, at_least, resume }) => {
-                self.begin(node, at_least, resume).map(TransferResponse::Status)
+                self.begin(snapshot, node, at_least, resume).map(TransferResponse::Status)
             }
             Some(TransferRequest::Chunk { transfer_id, number }) => self.chunk(transfer_id, number),
         };
@@ -87,13 +92,20 @@ impl SnapshotSender {
         self.pins().values().map(|pin| pin.meta.position.index).min()
     }
 
-    fn begin(&self, node: u64, at_least: u64, resume: Option<(u64, u32)>) -> Result<TransferStatus> {
+    fn begin(
+        &self,
+        snapshot: Arc<Snapshot>,
+        node: u64,
+        at_least: u64,
+        resume: Option<(u64, u32)>,
+    ) -> Result<TransferStatus> {
         self.expire();
         if let Some(begun) = resume.and_then(|(transfer_id, next)| self.resume(node, transfer_id, next)) {
             return Ok(begun);
         }
         // Read the store before locking the pins: the driver locks them too, and must not block.
-        let snapshot = self.store.snapshot();
+        let assigned = ShardMap::read(&snapshot)?.map(|map| map.assignment(node));
+        let shards = assigned.map_or(ShardSet::ALL, |assigned| assigned.holds | assigned.copies | assigned.target);
         let configuration = stored_configuration(&snapshot)?.unwrap_or_else(|| self.initial_voters.clone());
         let meta = SnapshotMeta { position: snapshot.position(), configuration };
         let mut pins = self.pins();
@@ -109,7 +121,8 @@ impl SnapshotSender {
         let term = self.term.load(Ordering::Acquire);
         let transfer_id = self.runtime.random();
         tracing::info!(node, index = meta.position.index, "a checkpoint is sent");
-        let stream = ChunkStream { export: Some(snapshot.export()), next: 0, kept: VecDeque::new() };
+        let stream =
+            ChunkStream { export: Some(snapshot.export().only_shards(shards)), next: 0, kept: VecDeque::new() };
         let stream = Arc::new(Mutex::new(stream));
         pins.insert(transfer_id, PinnedSnapshot { node, meta: meta.clone(), term, used: now(), stream });
         Ok(TransferStatus::Begun { transfer_id, meta, next: 0, term })

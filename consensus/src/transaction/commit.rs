@@ -58,7 +58,7 @@ impl Transaction {
     }
 
     async fn commit_as(
-        self,
+        mut self,
         contender: Option<Contender>,
         options: CommitOptions,
         deadline: Instant,
@@ -79,7 +79,13 @@ impl Transaction {
         if bytes > limit {
             return Err(Error::TooLarge { bytes, limit });
         }
-        let encoded = self.encode(idempotency.as_ref().map(|key| (key, &answer[..])))?;
+        self.check_not_stalled()?;
+        if !self.relinked.is_empty() {
+            Box::pin(self.revive_links()).await?;
+        }
+        let remembered = idempotency.as_ref().map(|key| (key, &answer[..]));
+        let encoded = self.encode(remembered)?;
+        let two_phase = self.split(remembered)?;
         let Transaction { node, version: snapshot, writes, mut read_set, snapshot: read, .. } = self;
         if mutant("res-01") {
             spawn("leak", std::future::pending()).detach();
@@ -95,9 +101,19 @@ impl Transaction {
             read_set.forget(&written);
         }
         let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
-        let outcome = node.leader.commit(commit, deadline).await?;
+        let outcome = match two_phase {
+            Some(two_phase) => two_phase.commit(&node, commit, deadline).await?,
+            None => node.leader.commit(commit, deadline).await?,
+        };
         // Without a key the answer is not stored, so return the caller's own.
         Ok(if keyed { outcome } else { Outcome { answer, ..outcome } })
+    }
+
+    /// Refuses data while the log is full. Metadata passes, so that members can still come and go.
+    fn check_not_stalled(&self) -> Result<()> {
+        let stalled = self.node.shards.stalled();
+        let is_metadata = || self.writes.iter().all(|(space, ..)| space == vivarium_storage::Space::Meta);
+        if stalled.is_empty() || is_metadata() { Ok(()) } else { Err(Error::ShardsUnavailable(stalled)) }
     }
 
     fn earlier_outcome(&self, key: &IdempotencyKey) -> Result<Option<Outcome>> {

@@ -1,6 +1,7 @@
 //! Reads of the past: forks at earlier versions, the changes of a collection or record, and their retention.
 
 use super::Transaction;
+use super::cluster_snapshot::RoutedReader;
 use crate::state_machine::FeatureLevel;
 use crate::{Error, Result};
 use vivarium_storage::engine::{ChangePage, CommitChanges, Retention};
@@ -67,8 +68,11 @@ impl Transaction {
         if self.recording {
             self.read_set.range(Space::Document, key::documents(database, collection));
         }
-        let page = self.snapshot.changes((database, collection), after, self.version, limit);
-        let page = page.map_err(|error| self.read_error(error))?;
+        let page = match self.routed(Space::Document) {
+            Some(reader) => reader.changes((database, collection), after, limit).await,
+            None => self.snapshot.changes((database, collection), after, self.version, limit).map_err(Error::from),
+        };
+        let page = page.map_err(|error| self.routed_error(error))?;
         self.budget.charge(page.commits.len()).await?;
         Ok(page)
     }
@@ -90,8 +94,12 @@ impl Transaction {
         self.batches += 1;
         let key = key::document(database, collection, id);
         self.depend_on(Space::Document, &key);
-        let found = self.snapshot.versions(&key, through.min(self.version), limit);
-        let found = found.map_err(|error| self.read_error(error))?;
+        let at = through.min(self.version);
+        let found = match self.routed(Space::Document) {
+            Some(reader) => RoutedReader { at, ..reader }.versions(key, limit).await,
+            None => self.snapshot.versions(&key, at, limit).map_err(Error::from),
+        };
+        let found = found.map_err(|error| self.routed_error(error))?;
         self.budget.charge(found.len()).await?;
         Ok(found)
     }
@@ -109,7 +117,7 @@ impl Transaction {
     ) -> Result<()> {
         let key = Retention::key(database, collection);
         self.depend_on(Space::Meta, &key);
-        let stored = self.peek_stored(Space::Meta, &key)?;
+        let stored = self.peek_stored(&key)?;
         let value = retention.map(|retention| retention.encode(stored.as_ref())).transpose()?;
         if value.is_some() {
             self.require_level(FeatureLevel::LIVE_DATA)?;

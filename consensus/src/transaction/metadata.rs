@@ -7,14 +7,25 @@ use crate::state_machine::FeatureLevel;
 use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
 
 impl Transaction {
-    /// One cell, own writes included, without adding it to the read set. Not for links, since it ignores tombstones.
+    /// One cell of [`Space::Meta`], own writes included, without adding it to the read set.
     ///
     /// # Errors
-    /// `VersionGone`, `Storage`, `Reopened`.
-    pub fn peek(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
+    /// `Storage`, `Reopened`.
+    pub fn peek(&self, key: &Key) -> Result<Option<Cell>> {
+        match self.writes.get(Space::Meta, key) {
+            Some(written) => Ok(written.map(uncommitted_cell)),
+            None => self.peek_stored(key),
+        }
+    }
+
+    /// As [`Transaction::peek`], in any space: it may ask a replica. Not for links, since it ignores tombstones.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub async fn peek_in(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
         match self.writes.get(space, key) {
             Some(written) => Ok(written.map(uncommitted_cell)),
-            None => self.peek_stored(space, key),
+            None => Ok(self.peek_many(space, std::slice::from_ref(key)).await?.pop().flatten()),
         }
     }
 
@@ -33,13 +44,15 @@ impl Transaction {
     /// Whether the buffered writes add more bytes of documents, index entries and key-value pairs than they remove.
     ///
     /// # Errors
-    /// As [`Transaction::peek`].
-    pub fn grows_data(&self) -> Result<bool> {
+    /// As [`Transaction::get_many`].
+    pub async fn grows_data(&self) -> Result<bool> {
         let (mut added, mut removed) = (0, 0);
-        for (space, key, value) in self.writes.iter() {
-            if space != Space::Meta && !(space == Space::Index && tombstone::is_tombstone(key)) {
-                added += value.map_or(0, |value| key.len() + value.len());
-                removed += self.peek_stored(space, key)?.map_or(0, |cell| key.len() + cell.value.len());
+        for space in [Space::Document, Space::Index, Space::KeyValue] {
+            let mut keys = self.written(space);
+            keys.retain(|key| !(space == Space::Index && tombstone::is_tombstone(key)));
+            for (key, stored) in keys.iter().zip(self.peek_many(space, &keys).await?) {
+                added += self.writes.get(space, key).flatten().map_or(0, |value| key.len() + value.len());
+                removed += stored.map_or(0, |cell| key.len() + cell.value.len());
             }
         }
         Ok(added > removed)
@@ -65,12 +78,21 @@ impl Transaction {
     pub fn required_level(&mut self) -> Result<FeatureLevel> {
         let key = FeatureLevel::required_key();
         self.depend_on(Space::Meta, &key);
-        Ok(FeatureLevel::decode(self.peek(Space::Meta, &key)?.as_ref())?)
+        Ok(FeatureLevel::decode(self.peek(&key)?.as_ref())?)
     }
 
-    pub(super) fn peek_stored(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
+    pub(super) fn peek_stored(&self, key: &Key) -> Result<Option<Cell>> {
         self.node.progress.check_reads()?;
-        let cells = self.snapshot.get_many(space, std::slice::from_ref(key), self.version);
+        let cells = self.snapshot.get_many(Space::Meta, std::slice::from_ref(key), self.version);
         Ok(cells.map_err(|error| self.read_error(error))?.pop().flatten())
+    }
+
+    /// The stored cells of `keys`, dead links included.
+    pub(super) async fn peek_many(&self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        self.node.progress.check_reads()?;
+        match self.routed(space) {
+            Some(reader) => reader.get_many(space, keys).await.map_err(|error| self.routed_error(error)),
+            None => self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error)),
+        }
     }
 }

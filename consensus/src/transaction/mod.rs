@@ -3,22 +3,28 @@
 //! Reads see the snapshot and the transaction's own writes. Nothing is visible to others before commit.
 
 mod begin;
+mod cluster_snapshot;
 mod commit;
 mod history;
 mod metadata;
 mod read_budget;
 mod scan;
+mod shard_map;
 mod tombstone;
+mod two_phase;
 mod unlink;
 
 pub use begin::Consistency;
+pub use cluster_snapshot::ClusterSnapshot;
 pub use commit::{CommitOptions, RetryTicket};
 pub use read_budget::ReadLimit;
+pub(crate) use shard_map::update_shard_map;
 pub use tombstone::{TombstoneId, tombstone_marker, tombstones};
 
 use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
+use cluster_snapshot::RoutedReader;
 use read_budget::{KEYS_AT_ONCE, ReadBudget};
 use std::sync::Arc;
 use tombstone::Tombstones;
@@ -41,6 +47,8 @@ pub struct Transaction {
     undo: Option<Vec<Undo>>,
     /// The link tombstones, loaded at the first index read.
     tombstones: Option<Tombstones>,
+    /// Links that were written while a tombstone may hide them, in a store that lacks shards.
+    relinked: Vec<Key>,
 }
 
 /// A key that was written, and the write of the same transaction that was there before.
@@ -63,6 +71,7 @@ impl Transaction {
             budget: ReadBudget::new(),
             undo: None,
             tombstones: None,
+            relinked: Vec::new(),
         }
     }
 
@@ -91,7 +100,7 @@ impl Transaction {
         self.snapshot.catalog_version(database)
     }
 
-    /// How many documents its snapshot has, approximately.
+    /// How many documents there are, approximately.
     pub fn documents(&self) -> u64 {
         self.snapshot.documents()
     }
@@ -149,7 +158,7 @@ impl Transaction {
     /// A cell that this transaction wrote itself has version [`Transaction::OWN`].
     ///
     /// # Errors
-    /// `VersionGone`, `Storage`, `Reopened` (run again); `ReadsTooMuch`, `DeadlineExceeded` where its reads have a limit.
+    /// `VersionGone`, `Storage`, `ShardsUnavailable`, `Reopened` (run again); `ReadsTooMuch`, `DeadlineExceeded` where its reads have a limit.
     pub async fn get_many(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         self.node.progress.check_reads()?;
         self.batches += 1;
@@ -180,8 +189,12 @@ impl Transaction {
             keys.iter().for_each(|key| self.read_set.key(space, key));
         }
         let mut cells = Vec::new();
-        for keys in keys.chunks(KEYS_AT_ONCE) {
-            let found = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
+        // A batch costs replicas one round trip, whatever its size.
+        for keys in keys.chunks(if self.routed(space).is_some() { usize::MAX } else { KEYS_AT_ONCE }) {
+            let found = match self.routed(space) {
+                Some(reader) => reader.get_many(space, keys).await.map_err(|error| self.routed_error(error))?,
+                None => self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?,
+            };
             // Usually there is only one chunk.
             if cells.is_empty() {
                 cells = found
@@ -201,6 +214,17 @@ impl Transaction {
     /// The keys that it has written in a space so far, ascending; those that it removed too.
     pub fn written(&self, space: Space) -> Vec<Key> {
         self.writes.iter().filter(|(at, ..)| *at == space).map(|(_, key, _)| key.clone()).collect()
+    }
+
+    /// The reader of a space, if the store lacks some of its shards.
+    fn routed(&self, space: Space) -> Option<RoutedReader<'_>> {
+        let (shards, snapshot) = (&*self.node.shards, &*self.snapshot);
+        let reader = || RoutedReader { shards, snapshot, at: self.version, deadline: self.budget.deadline() };
+        (!snapshot.holdings().is_complete() && space != Space::Meta).then(reader)
+    }
+
+    fn routed_error(&self, error: Error) -> Error {
+        if let Error::Storage(error) = error { self.read_error(error) } else { error }
     }
 
     /// Converts a storage read error, and starts a repair if it is corruption.

@@ -54,6 +54,11 @@ impl ReadBudget {
         self.limit = Some(limit);
     }
 
+    /// The deadline for all reads, if there is one.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.limit.map(|limit| limit.deadline)
+    }
+
     /// Charges rows against the limit, and yields if the time slice is used up.
     ///
     /// # Errors

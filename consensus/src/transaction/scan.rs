@@ -1,9 +1,10 @@
 //! Range reads: read in bounded pieces, merged with the transaction's writes, and added to its read set.
 
 use super::Transaction;
+use super::cluster_snapshot::RoutedReader;
 use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE, VISITED_AT_ONCE};
 use super::tombstone::{self, Tombstones};
-use crate::Result;
+use crate::{Error, Result};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
@@ -111,8 +112,8 @@ impl Transaction {
             return Ok(Some(true));
         }
         // All current rows existed then, so only a deletion can make the counts differ.
-        let before = self.count_at(range, since.max(self.snapshot.watermark()), rows.len() + 1);
-        Ok(Some(before.map_err(|error| self.read_error(error))? != rows.len()))
+        let before = self.count_at(range, since.max(self.snapshot.watermark()), rows.len() + 1).await?;
+        Ok(Some(before != rows.len()))
     }
 
     /// Continues a scan after its first piece.
@@ -134,7 +135,10 @@ impl Transaction {
     /// Runs scans that each fit into one piece.
     async fn scan_chunks(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
         if self.writes.is_untouched(space) && !scans.iter().any(|scan| self.may_hide(space, scan)) {
-            let found = self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?;
+            let found = match self.routed(space) {
+                Some(reader) => reader.scan_many(space, scans).await.map_err(|error| self.routed_error(error))?,
+                None => self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?,
+            };
             self.budget.charge(found.iter().map(Vec::len).sum()).await?;
             return Ok(found);
         }
@@ -146,25 +150,38 @@ impl Transaction {
     }
 
     /// How many index entries a range had at an earlier version, without links that were dead then; at most `limit`.
-    fn count_at(&self, range: &KeyRange, at: Version, limit: usize) -> vivarium_storage::Result<usize> {
-        let whole = |range: KeyRange| Scan { range, reverse: false, limit: usize::MAX };
-        let database = range.start.first_chunk::<4>().map(|bytes| DatabaseId(u32::from_be_bytes(*bytes)));
-        let dead = match database.filter(|database| self.may_have_tombstoned_links(*database)) {
-            Some(database) => {
-                let rows = self.snapshot.scan(Space::Index, &whole(tombstone::tombstones(database)), at)?;
-                Tombstones::of(&rows.collect::<vivarium_storage::Result<Vec<_>>>()?)?
+    async fn count_at(&self, range: &KeyRange, at: Version, limit: usize) -> Result<usize> {
+        let dead = self.tombstones_at(range, at).map_err(|error| self.read_error(error))?;
+        let (mut rest, mut count) = (Scan { range: range.clone(), reverse: false, limit: limit.min(ROWS_AT_ONCE) }, 0);
+        loop {
+            let scans = std::slice::from_ref(&rest);
+            let rows = match self.routed(Space::Index) {
+                Some(reader) => match (RoutedReader { at, ..reader }).scan_many(Space::Index, scans).await {
+                    // A replica's watermark is ahead of the local one.
+                    Err(Error::VersionGone { .. }) => return Err(Error::Reopened),
+                    found => found.map_err(|error| self.routed_error(error))?.concat(),
+                },
+                None => {
+                    self.snapshot.scan_many(Space::Index, scans, at).map_err(|error| self.read_error(error))?.concat()
+                }
+            };
+            count += rows.iter().filter(|(key, cell)| !dead.hides(key, cell.version)).count();
+            match rows.last() {
+                Some((last, _)) if count < limit && rows.len() == rest.limit => advance_past(&mut rest, last),
+                _ => return Ok(count.min(limit)),
             }
-            None => Tombstones::default(),
-        };
-        let mut count = 0;
-        for row in self.snapshot.scan(Space::Index, &whole(range.clone()), at)? {
-            let (key, cell) = row?;
-            count += usize::from(!dead.hides(&key, cell.version));
-            if count == limit {
-                break;
-            }
+            rest.limit = ROWS_AT_ONCE;
         }
-        Ok(count)
+    }
+
+    /// The tombstones of a range's database at an earlier version.
+    fn tombstones_at(&self, range: &KeyRange, at: Version) -> vivarium_storage::Result<Tombstones> {
+        let database = range.start.first_chunk::<4>().map(|bytes| DatabaseId(u32::from_be_bytes(*bytes)));
+        let Some(database) = database.filter(|database| self.may_have_tombstoned_links(*database)) else {
+            return Ok(Tombstones::default());
+        };
+        let scan = Scan { range: tombstone::tombstones(database), reverse: false, limit: usize::MAX };
+        Tombstones::of(&self.snapshot.scan(Space::Index, &scan, at)?.collect::<vivarium_storage::Result<Vec<_>>>()?)
     }
 
     async fn visit_chunk(
@@ -183,8 +200,11 @@ impl Transaction {
             visited += 1;
             visit(key);
         };
-        let last = self.snapshot.visit_keys(space, scan, self.version, &mut counted);
-        let last = last.map_err(|error| self.read_error(error))?;
+        let last = match self.routed(space) {
+            Some(reader) => reader.visit_keys(space, scan, &mut counted).await,
+            None => self.snapshot.visit_keys(space, scan, self.version, &mut counted).map_err(Error::from),
+        };
+        let last = last.map_err(|error| self.routed_error(error))?;
         self.budget.charge(visited).await?;
         Ok(last)
     }
@@ -196,7 +216,7 @@ impl Transaction {
     /// The rows of a scan without dead links, own writes included.
     async fn scan_visible(&mut self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
         if !self.may_hide(space, scan) {
-            let rows = self.scan_over_writes(space, scan)?;
+            let rows = self.scan_over_writes(space, scan).await?;
             self.budget.charge(rows.len()).await?;
             return Ok(rows);
         }
@@ -204,7 +224,7 @@ impl Transaction {
         loop {
             // Any number of dead links may precede the wanted rows.
             rest.limit = (scan.limit - visible.len()).max(ROWS_AT_ONCE);
-            let rows = self.scan_over_writes(space, &rest)?;
+            let rows = self.scan_over_writes(space, &rest).await?;
             self.budget.charge(rows.len()).await?;
             let more = rows.len() >= rest.limit;
             if let Some((last, _)) = rows.last() {
@@ -220,12 +240,18 @@ impl Transaction {
         }
     }
 
-    fn scan_over_writes(&self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
+    async fn scan_over_writes(&self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
         if scan.limit == 0 || scan.range.is_empty() {
             return Ok(Vec::new());
         }
         let widened = self.writes.widened(space, scan);
-        let stored = self.snapshot.scan(space, &widened, self.version).map_err(|error| self.read_error(error))?;
+        let stored = match self.routed(space) {
+            Some(reader) => {
+                let found = reader.scan_many(space, std::slice::from_ref(&widened)).await;
+                Box::new(found.map_err(|error| self.routed_error(error))?.into_iter().flatten().map(Ok))
+            }
+            None => self.snapshot.scan(space, &widened, self.version).map_err(|error| self.read_error(error))?,
+        };
         let rows: vivarium_storage::Result<Vec<_>> = self.writes.merge(space, scan, stored).take(scan.limit).collect();
         rows.map_err(|error| self.read_error(error))
     }

@@ -4,7 +4,7 @@ use super::Transaction;
 use super::tombstone::{self, TombstoneId, Tombstones};
 use crate::Result;
 use vivarium_storage::engine::{Scan, catalog_key};
-use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version, key};
+use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, Space, Version, key};
 
 impl Transaction {
     /// Removes all existing links of a record with one small write. Links that this transaction writes afterwards are
@@ -68,24 +68,42 @@ impl Transaction {
         Ok(())
     }
 
-    /// The value that revives a dead link. The store skips an index write that changes nothing, which would leave the
-    /// dead version in place. Links therefore alternate between two equivalent values: empty, and the id at the end of
-    /// their key.
-    pub(super) fn relink_value(&self, key: &Key, value: Vec<u8>) -> Vec<u8> {
-        let Some(tombstones) = self.tombstones.as_ref().filter(|tombstones| tombstones.hides(key, Version::default()))
-        else {
+    /// The value to write for an index entry that may be a dead link. Where the link may be on another node,
+    /// [`Transaction::revive_links`] sees to it at the commit.
+    pub(super) fn relink_value(&mut self, key: &Key, value: Vec<u8>) -> Vec<u8> {
+        if !self.tombstones.as_ref().is_some_and(|tombstones| tombstones.hides(key, Version::default())) {
             return value;
-        };
+        }
+        if self.routed(Space::Index).is_some() {
+            self.relinked.push(key.clone());
+            return value;
+        }
         // A read error can be ignored: an earlier read has reported it, or the commit will fail too.
         let stored = self.snapshot.get_many(Space::Index, std::slice::from_ref(key), self.version);
-        match stored.ok().and_then(|mut cells| cells.pop().flatten()) {
-            Some(stored) if tombstones.hides(key, stored.version) && *stored.value == *value => {
-                match value.is_empty() {
-                    true => key[key.len() - 16..].to_vec(),
-                    false => Vec::new(),
-                }
+        let stored = stored.ok().and_then(|mut cells| cells.pop().flatten());
+        self.reviving_value(key, &value, stored).unwrap_or(value)
+    }
+
+    /// Gives the links that [`Transaction::relink_value`] has put off their values.
+    pub(super) async fn revive_links(&mut self) -> Result<()> {
+        let keys = std::mem::take(&mut self.relinked);
+        self.load_tombstones(Space::Index, keys.first().map(|key| &**key))?;
+        let stored = self.peek_many(Space::Index, &keys).await?;
+        for (key, stored) in keys.into_iter().zip(stored) {
+            let written = self.writes.get(Space::Index, &key).flatten();
+            if let Some(value) = written.and_then(|written| self.reviving_value(&key, written, stored)) {
+                self.writes.write(Space::Index, key, Some(value));
             }
-            _ => value,
         }
+        Ok(())
+    }
+
+    /// The value that revives a dead link, if `value` would not. The store skips an index write that changes nothing,
+    /// which would leave the dead version in place. Links therefore alternate between two equivalent values: empty,
+    /// and the id at the end of their key.
+    fn reviving_value(&self, key: &Key, value: &[u8], stored: Option<Cell>) -> Option<Vec<u8>> {
+        let (tombstones, stored) = (self.tombstones.as_ref()?, stored?);
+        let other = || if value.is_empty() { key[key.len() - 16..].to_vec() } else { Vec::new() };
+        (tombstones.hides(key, stored.version) && *stored.value == *value).then(other)
     }
 }

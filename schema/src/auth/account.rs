@@ -121,7 +121,7 @@ pub(crate) struct SessionToken {
 
 impl SessionToken {
     /// The token and its account, unless the session was ended. It may have expired.
-    pub(crate) fn resolve(
+    pub(crate) async fn resolve(
         transaction: &mut Transaction,
         database: DatabaseId,
         digest: Digest,
@@ -129,7 +129,7 @@ impl SessionToken {
         // Every change of this cell also writes the account, which joins the read set.
         let key = CellKind::SessionToken.key(database, &digest.0);
         let Some(token) = meta::peek::<SessionToken>(transaction, &key)? else { return Ok(None) };
-        let account = Account::by_id(transaction, database, &token.user)?;
+        let account = Account::by_id(transaction, database, &token.user).await?;
         Ok(account.filter(|account| account.session(token.session).is_some()).map(|account| (token, account)))
     }
 }
@@ -140,7 +140,7 @@ impl Account {
         let mut account = Account { user, state: AccountState::default() };
         let key = account.key();
         transaction.depend_on(Space::Meta, &key);
-        if let Some(cell) = transaction.peek(Space::Meta, &key)? {
+        if let Some(cell) = transaction.peek(&key)? {
             let state: AccountState = meta::decode(&cell.value)?;
             if state.created.unwrap_or(cell.version) == account.user.created() {
                 account.state = state;
@@ -150,23 +150,23 @@ impl Account {
         Ok(account)
     }
 
-    pub(super) fn by_id(
+    pub(super) async fn by_id(
         transaction: &mut Transaction,
         database: DatabaseId,
         id: &str,
     ) -> Result<Option<Account>, Error> {
         let Some(id) = GlobalId::parse(id) else { return Ok(None) };
-        User::read(transaction, database, id)?.map(|user| Account::of(transaction, user)).transpose()
+        User::read(transaction, database, id).await?.map(|user| Account::of(transaction, user)).transpose()
     }
 
     /// The account that a mailed token was issued for. [`Account::mail`] tells whether the token is still valid.
-    pub(crate) fn by_mail(
+    pub(crate) async fn by_mail(
         transaction: &mut Transaction,
         database: DatabaseId,
         digest: Digest,
     ) -> Result<Option<Account>, Error> {
         match meta::peek::<String>(transaction, &CellKind::MailToken.key(database, &digest.0))? {
-            Some(id) => Account::by_id(transaction, database, &id),
+            Some(id) => Account::by_id(transaction, database, &id).await,
             None => Ok(None),
         }
     }
@@ -246,7 +246,7 @@ impl Account {
     pub(super) fn session_expiry(&self, transaction: &Transaction, id: u64) -> Result<u64, Error> {
         let (Some(session), database) = (self.session(id), self.user.database) else { return Ok(0) };
         // Backups leave out the cells of tokens.
-        if transaction.peek(Space::Meta, &CellKind::SessionToken.key(database, &session.token.0))?.is_none() {
+        if transaction.peek(&CellKind::SessionToken.key(database, &session.token.0))?.is_none() {
             return Ok(0);
         }
         let used_at = activity::last_use(transaction, database, session.token)?.unwrap_or(0).max(session.issued_at);

@@ -27,11 +27,11 @@ pub(crate) enum Activity {
 pub(crate) struct ActivityQueue(Mutex<BTreeSet<Activity>>);
 
 impl Activity {
-    pub(crate) fn write(self, transaction: &mut Transaction, now: u64) -> Result<()> {
+    pub(crate) async fn write(self, transaction: &mut Transaction, now: u64) -> Result<()> {
         match self {
             Activity::Used(owner, digest) => meta::put(transaction, CellKind::LastUse.key(owner, &digest.0), &now),
             Activity::Reused(database, digest) => {
-                if let Some((token, mut account)) = SessionToken::resolve(transaction, database, digest)? {
+                if let Some((token, mut account)) = SessionToken::resolve(transaction, database, digest).await? {
                     account.end_sessions(transaction, |session| session == token.session);
                     account.save(transaction);
                 }

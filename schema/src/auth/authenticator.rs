@@ -66,37 +66,35 @@ impl Authenticator {
     }
 
     /// The caller as of the transaction's snapshot. Whatever could revoke it joins the read set.
-    pub(crate) fn identify(
+    pub(crate) async fn identify(
         &self,
         session: &Session,
         directory: Directory<'_>,
         transaction: &mut Transaction,
     ) -> Result<Identity, Refusal> {
         let open = matches!(session.claim, Claim::Development(_)) || !Marker::Closed.is_set(transaction);
-        let (mut verified_user, mut fresh_until) = (None, None);
-        let mut verify = |bearer| {
-            let credential = self.verify(session, bearer, directory, transaction)?;
-            (verified_user, fresh_until) = (credential.user, Some(credential.fresh_until));
-            Ok::<_, Refusal>((credential.principal.clone(), credential.owner == CLUSTER))
+        let credential = match &session.claim {
+            Claim::Token(token) => Some(self.verify(session, Bearer::Token(token), directory, transaction).await?),
+            Claim::Jwt(jwt) => Some(self.verify(session, Bearer::Jwt(jwt), directory, transaction).await?),
+            Claim::Assumed(_) | Claim::Anonymous(_) | Claim::Development(_) => None,
         };
-        let (principal, cluster_wide) = match &session.claim {
-            Claim::Assumed(principal) => (principal.clone(), true),
-            Claim::Token(token) => verify(Bearer::Token(token))?,
-            Claim::Jwt(jwt) => verify(Bearer::Jwt(jwt))?,
-            Claim::Anonymous(origin) | Claim::Development(origin) if open => {
+        let (principal, cluster_wide) = match (&credential, &session.claim) {
+            (Some(credential), _) => (credential.principal.clone(), credential.owner == CLUSTER),
+            (None, Claim::Assumed(principal)) => (principal.clone(), true),
+            (None, Claim::Anonymous(origin) | Claim::Development(origin)) if open => {
                 self.while_open(*origin, directory, transaction)
             }
-            Claim::Anonymous(_) | Claim::Development(_) => (self.public.clone(), false),
+            (None, _) => (self.public.clone(), false),
         };
         let (principal, cluster_wide) = match &session.view_as {
-            Some(target) => (Arc::new(impersonate(&principal, target, directory, transaction)?), false),
+            Some(target) => (Arc::new(Box::pin(impersonate(&principal, target, directory, transaction)).await?), false),
             None => (principal, cluster_wide),
         };
         let user = directory.catalog.account.zip(principal.user);
         let user = user.map(|(account, document)| GlobalId { collection: account.collection, document });
-        let user_version = match (user, verified_user) {
+        let user_version = match (user, credential.as_ref().and_then(|credential| credential.user)) {
             (Some(id), Some((verified, version))) if id == verified => Some(version),
-            (Some(id), _) => directory.by_id(transaction, id)?.map(|user| user.cell.version),
+            (Some(id), _) => directory.by_id(transaction, id).await?.map(|user| user.cell.version),
             (None, _) => None,
         };
         Ok(Identity {
@@ -106,7 +104,7 @@ impl Authenticator {
             accounts: directory.has_passwords(),
             user,
             user_version,
-            fresh_until,
+            fresh_until: credential.map(|credential| credential.fresh_until),
         })
     }
 
@@ -122,7 +120,7 @@ impl Authenticator {
         }
     }
 
-    fn verify(
+    async fn verify(
         &self,
         session: &Session,
         bearer: Bearer<'_>,
@@ -136,15 +134,15 @@ impl Authenticator {
             Bearer::Jwt(jwt) => (jwt.digest, Some(jwt)),
         };
         let credential = match self.cache.get(&digest) {
-            Some(cached) if verifier.still_holds(&cached, jwt)? => cached,
+            Some(cached) if verifier.still_holds(&cached, jwt).await? => cached,
             _ => {
                 let verified = Arc::new(match bearer {
                     Bearer::Token(token) => match token.kind {
                         TokenKind::Key => verifier.api_key(digest)?,
-                        TokenKind::Session => verifier.session(digest, session)?,
+                        TokenKind::Session => Box::pin(verifier.session(digest, session)).await?,
                         TokenKind::Mail => return Err(Refusal::invalid("a mailed token is not a bearer token")),
                     },
-                    Bearer::Jwt(jwt) => verifier.jwt(jwt)?,
+                    Bearer::Jwt(jwt) => Box::pin(verifier.jwt(jwt)).await?,
                 });
                 self.cache.insert(digest, verified.clone());
                 verified
@@ -155,7 +153,7 @@ impl Authenticator {
     }
 }
 
-fn impersonate(
+async fn impersonate(
     caller: &Principal,
     target: &ViewAs,
     directory: Directory<'_>,
@@ -165,7 +163,7 @@ fn impersonate(
         return Err(Failure::new(Code::Forbidden, "Only an admin can view the database as another caller.").into());
     }
     let principal = match target {
-        ViewAs::User(name) => user_principal(&directory.find(transaction, name)?),
+        ViewAs::User(name) => user_principal(&directory.find(transaction, name).await?),
         ViewAs::Roles(roles) => {
             roles.iter().try_for_each(|role| check_role(directory.catalog, role))?;
             let name = format!("role={}", Vec::from_iter(roles.iter().map(String::as_str)).join(","));

@@ -52,7 +52,7 @@ impl Credential {
 
 impl Verifier<'_> {
     /// Whether the result of a verification in another snapshot, older or newer, holds in this one.
-    pub(super) fn still_holds(&mut self, cached: &Credential, jwt: Option<&Jwt>) -> Result<bool, Error> {
+    pub(super) async fn still_holds(&mut self, cached: &Credential, jwt: Option<&Jwt>) -> Result<bool, Error> {
         if cached.revocation != Marker::Revocation(cached.owner).version(self.transaction) && !mutant("auth-01") {
             sometimes("a revocation invalidates a cached credential");
             return Ok(false);
@@ -61,8 +61,8 @@ impl Verifier<'_> {
             return Ok(false);
         }
         let user = match (cached.user, jwt) {
-            (Some((id, _)), _) => self.directory.by_id(self.transaction, id)?,
-            (None, Some(jwt)) => self.directory.by_subject(self.transaction, &jwt.subject)?,
+            (Some((id, _)), _) => self.directory.by_id(self.transaction, id).await?,
+            (None, Some(jwt)) => self.directory.by_subject(self.transaction, &jwt.subject).await?,
             (None, None) => None,
         };
         Ok(user.map(|user| (user.id, user.cell.version)) == cached.user)
@@ -90,9 +90,10 @@ impl Verifier<'_> {
         Err(Refusal::invalid("the key is unknown in this database"))
     }
 
-    pub(super) fn session(&mut self, digest: Digest, claimed: &Session) -> Result<Credential, Refusal> {
+    pub(super) async fn session(&mut self, digest: Digest, claimed: &Session) -> Result<Credential, Refusal> {
         let Directory { database, .. } = self.directory;
-        let (token, account) = SessionToken::resolve(self.transaction, database, digest)?
+        let (token, account) = SessionToken::resolve(self.transaction, database, digest)
+            .await?
             .filter(|(_, account)| self.directory.has_passwords() && self.directory.covers(account.user.id))
             .ok_or_else(|| Refusal::invalid("the session is unknown or has ended"))?;
         let (user, grace_until) = (account.user.id, token.grace_until.unwrap_or(u64::MAX));
@@ -113,7 +114,7 @@ impl Verifier<'_> {
         Ok(self.credential(database, user_principal(&account.user), Some(&account), fresh_until))
     }
 
-    pub(super) fn jwt(&mut self, jwt: &Jwt) -> Result<Credential, Refusal> {
+    pub(super) async fn jwt(&mut self, jwt: &Jwt) -> Result<Credential, Refusal> {
         if self.now >= jwt.expires_at {
             return Err(Refusal::invalid("the JWT has expired"));
         }
@@ -122,7 +123,7 @@ impl Verifier<'_> {
         if meta::peek::<u64>(self.transaction, &cell)?.is_some_and(|signed_out_at| issued_at <= signed_out_at) {
             return Err(Refusal::invalid("the JWT was issued before its subject was signed out"));
         }
-        let user = self.directory.by_subject(self.transaction, &jwt.subject)?;
+        let user = self.directory.by_subject(self.transaction, &jwt.subject).await?;
         let account = user.map(|user| Account::of(self.transaction, user)).transpose()?;
         if let Some(account) = account.as_ref().filter(|account| account.state.blocked) {
             return Err(Refusal::invalid(format!("user {} is blocked", account.user.id)));

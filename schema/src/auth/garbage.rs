@@ -13,7 +13,7 @@ use vivarium_storage::Space;
 const RETENTION: u64 = 30 * DAY;
 
 /// Whether a credential cell can be removed.
-pub(crate) fn is_obsolete(transaction: &mut Transaction, key: &[u8], value: &[u8], now: u64) -> Result<bool> {
+pub(crate) async fn is_obsolete(transaction: &mut Transaction, key: &[u8], value: &[u8], now: u64) -> Result<bool> {
     let Some((owner, kind, id)) = CellKind::split(key) else { return Ok(false) };
     let digest = Digest(id.try_into().unwrap_or_default());
     let retained_since = now.saturating_sub(RETENTION);
@@ -24,31 +24,31 @@ pub(crate) fn is_obsolete(transaction: &mut Transaction, key: &[u8], value: &[u8
         }
         // A key file may hold a cluster key for any length of time.
         CellKind::RevokedKey => owner != CLUSTER && meta::decode::<RevokedKey>(value)?.revoked_at < retained_since,
-        CellKind::Account => {
-            Account::by_id(transaction, owner, &String::from_utf8_lossy(id))?.is_none_or(|account| account.is_empty())
-        }
-        CellKind::SessionToken => match SessionToken::resolve(transaction, owner, digest)? {
+        CellKind::Account => Account::by_id(transaction, owner, &String::from_utf8_lossy(id))
+            .await?
+            .is_none_or(|account| account.is_empty()),
+        CellKind::SessionToken => match SessionToken::resolve(transaction, owner, digest).await? {
             Some((token, account)) => account.session_expiry(transaction, token.session)? <= now,
             None => true,
         },
-        CellKind::MailToken => {
-            Account::by_mail(transaction, owner, digest)?.is_none_or(|account| account.mail(digest, now).is_none())
-        }
+        CellKind::MailToken => Account::by_mail(transaction, owner, digest)
+            .await?
+            .is_none_or(|account| account.mail(digest, now).is_none()),
         CellKind::NotBefore => meta::decode::<u64>(value)? < retained_since,
         CellKind::LastUse => {
-            transaction.peek(Space::Meta, &CellKind::SessionToken.key(owner, id))?.is_none()
-                && transaction.peek(Space::Meta, &CellKind::ApiKey.key(owner, id))?.is_none()
+            transaction.peek(&CellKind::SessionToken.key(owner, id))?.is_none()
+                && transaction.peek(&CellKind::ApiKey.key(owner, id))?.is_none()
         }
         CellKind::CursorKey => false,
     })
 }
 
 /// Removes a cell if it is still obsolete.
-pub(crate) fn remove(transaction: &mut Transaction, key: &[u8], now: u64) -> Result<()> {
+pub(crate) async fn remove(transaction: &mut Transaction, key: &[u8], now: u64) -> Result<()> {
     let key = key.into();
     transaction.depend_on(Space::Meta, &key);
-    if let Some(cell) = transaction.peek(Space::Meta, &key)?
-        && is_obsolete(transaction, &key, &cell.value, now)?
+    if let Some(cell) = transaction.peek(&key)?
+        && is_obsolete(transaction, &key, &cell.value, now).await?
     {
         match CellKind::split(&key) {
             Some((_, CellKind::ApiKey, _)) => meta::decode::<ApiKey>(&cell.value)?.revoke(transaction, now),

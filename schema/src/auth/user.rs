@@ -46,14 +46,14 @@ pub fn normalize_login(login: &str) -> String {
 }
 
 impl User {
-    pub(crate) fn read(
+    pub(crate) async fn read(
         transaction: &mut Transaction,
         database: DatabaseId,
         id: GlobalId,
     ) -> Result<Option<User>, Error> {
         let key = key::document(database, id.collection, id.document);
         transaction.depend_on(Space::Document, &key);
-        Ok(transaction.peek(Space::Document, &key)?.map(|cell| User { database, id, cell }))
+        Ok(transaction.peek_in(Space::Document, &key).await?.map(|cell| User { database, id, cell }))
     }
 
     /// The commit that created the record. Clients can choose ids, so only this tells a record from a deleted one with
@@ -93,27 +93,27 @@ impl Directory<'_> {
         self.catalog.account.is_some_and(|account| account.login.is_some())
     }
 
-    pub(crate) fn by_id(self, transaction: &mut Transaction, id: GlobalId) -> Result<Option<User>, Error> {
-        if self.covers(id) { User::read(transaction, self.database, id) } else { Ok(None) }
+    pub(crate) async fn by_id(self, transaction: &mut Transaction, id: GlobalId) -> Result<Option<User>, Error> {
+        if self.covers(id) { User::read(transaction, self.database, id).await } else { Ok(None) }
     }
 
     /// The exact spelling comes first, so that no sign-up can shadow a record that was imported with capitals.
-    pub(crate) fn by_login(self, transaction: &mut Transaction, login: &str) -> Result<Option<User>, Error> {
-        match self.by_entry(transaction, self.login_entry(login))? {
+    pub(crate) async fn by_login(self, transaction: &mut Transaction, login: &str) -> Result<Option<User>, Error> {
+        match self.by_entry(transaction, self.login_entry(login)).await? {
             Some(user) => Ok(Some(user)),
-            None => self.by_entry(transaction, self.login_entry(&normalize_login(login))),
+            None => self.by_entry(transaction, self.login_entry(&normalize_login(login))).await,
         }
     }
 
-    pub(crate) fn by_subject(self, transaction: &mut Transaction, subject: &str) -> Result<Option<User>, Error> {
-        self.by_entry(transaction, self.catalog.account.and_then(|account| self.entry(account.subject?, subject)))
+    pub(crate) async fn by_subject(self, transaction: &mut Transaction, subject: &str) -> Result<Option<User>, Error> {
+        self.by_entry(transaction, self.catalog.account.and_then(|account| self.entry(account.subject?, subject))).await
     }
 
     /// The user that an admin names by global id, login or subject.
-    pub(crate) fn find(self, transaction: &mut Transaction, name: &str) -> Result<User, Abort> {
+    pub(crate) async fn find(self, transaction: &mut Transaction, name: &str) -> Result<User, Abort> {
         let found = match GlobalId::parse(name).filter(|id| self.covers(*id)) {
-            Some(id) => self.by_id(transaction, id)?,
-            None => self.by_login(transaction, name)?.or(self.by_subject(transaction, name)?),
+            Some(id) => self.by_id(transaction, id).await?,
+            None => self.by_login(transaction, name).await?.or(self.by_subject(transaction, name).await?),
         };
         let message = || format!("There is no user {name}: `vivarium user list` shows all.");
         found.ok_or_else(|| Failure::new(Code::NotFound, message()).into())
@@ -133,10 +133,11 @@ impl Directory<'_> {
         key::finish(bytes).ok()
     }
 
-    fn by_entry(self, transaction: &mut Transaction, entry: Option<Key>) -> Result<Option<User>, Error> {
+    async fn by_entry(self, transaction: &mut Transaction, entry: Option<Key>) -> Result<Option<User>, Error> {
         let (Some(entry), Some(account)) = (entry, self.catalog.account) else { return Ok(None) };
         transaction.depend_on(Space::Index, &entry);
-        let Some(cell) = transaction.peek(Space::Index, &entry)? else { return Ok(None) };
+        let Some(cell) = transaction.peek_in(Space::Index, &entry).await? else { return Ok(None) };
         self.by_id(transaction, GlobalId { collection: account.collection, document: key::document_id(&cell.value)? })
+            .await
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Database;
 use super::compiled_schema::CompiledSchema;
-use super::control::{Attempt, Retry};
+use super::control::Retry;
 
 use crate::auth::user::Directory;
 use crate::auth::{Identity, Refusal};
@@ -21,14 +21,14 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
     /// impersonation; `NOT_FOUND` in a dropped database; those of the transaction.
-    pub fn authenticate(
+    pub async fn authenticate(
         &self,
         session: &Session,
         catalog: &Catalog,
         transaction: &mut Transaction,
     ) -> Result<Identity, Refusal> {
         self.inner.registration.check_live(transaction)?;
-        self.inner.authenticator.identify(session, Directory { database: self.id(), catalog }, transaction)
+        self.inner.authenticator.identify(session, Directory { database: self.id(), catalog }, transaction).await
     }
 
     /// The caller as of a snapshot of the given consistency. A refusal is confirmed at the newest version, because the
@@ -54,13 +54,19 @@ impl Database {
     /// Commits what authentication has observed: the use of tokens, and the reuse of replaced ones.
     pub(super) async fn flush_activity(&self) -> Result<(), Abort> {
         let queue = &self.inner.authenticator.activity;
-        let pending = queue.pending();
+        let pending = &queue.pending();
         if !pending.is_empty() {
-            let write = |attempt: &mut Attempt<'_>| {
-                Ok(pending.iter().try_for_each(|activity| activity.write(&mut attempt.transaction, attempt.now))?)
-            };
-            Retry::new(self).run(write).await?;
-            queue.remove(&pending);
+            Retry::new(self)
+                .run(|attempt| {
+                    Box::pin(async move {
+                        for activity in pending {
+                            activity.write(&mut attempt.transaction, attempt.now).await?;
+                        }
+                        Ok(())
+                    })
+                })
+                .await?;
+            queue.remove(pending);
         }
         Ok(())
     }
@@ -90,6 +96,6 @@ impl Database {
     ) -> Result<(Result<Identity, Refusal>, bool), Error> {
         let (mut transaction, schema) = self.begin_with_schema(consistency, self.default_deadline()).await?;
         transaction.read_only();
-        Ok((self.authenticate(session, &schema.catalog, &mut transaction), transaction.is_newest()))
+        Ok((self.authenticate(session, &schema.catalog, &mut transaction).await, transaction.is_newest()))
     }
 }

@@ -138,7 +138,7 @@ impl Database {
         transaction: &mut Transaction,
     ) -> Result<Authorization, Abort> {
         let Identity { principal, user_version, fresh_until, .. } =
-            self.authenticate(session, &schema.catalog, transaction)?;
+            self.authenticate(session, &schema.catalog, transaction).await?;
         if principal.is_admin() {
             return Ok(Authorization::new(schema.admin_api.clone(), schema, principal, None, fresh_until));
         }

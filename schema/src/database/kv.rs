@@ -75,7 +75,7 @@ impl Call<'_> {
         let now_micros = i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX);
         let mut written =
             kv::write(&mut caller.view(database, &mut transaction), &self.request.bucket, write, now_micros).await?;
-        database.check_write(&mut transaction)?;
+        database.check_write(&mut transaction).await?;
         if key.is_none() {
             let outcome =
                 transaction.commit_with_ticket(CommitOptions::default(), &mut self.ticket, self.deadline).await?;

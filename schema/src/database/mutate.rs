@@ -247,7 +247,7 @@ impl<'a> Mutation<'a> {
             return Err(name_collection(&ready.caller.api.catalog, abort));
         }
         ready.caller.dual_write(database, &mut transaction).await?;
-        database.check_write(&mut transaction)?;
+        database.check_write(&mut transaction).await?;
         let extensions = ready.extensions(self.request);
         let options = CommitOptions {
             idempotency: self.key.clone(),

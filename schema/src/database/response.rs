@@ -211,6 +211,11 @@ pub(super) fn failure(abort: Abort) -> Failure {
             Failure::new(Code::Unavailable, "No leader can be reached now. Nothing was written: send it again later.")
                 .with("retryAfterMs", millis)
         }
+        Error::ShardsUnavailable(shards) => Failure::new(
+            Code::Unavailable,
+            format!("Too few replicas of {shards} can be reached now. Nothing was written: send it again later."),
+        )
+        .with("retryAfterMs", REOPENING_MS),
         Error::Reopened => Failure::new(
             Code::Unavailable,
             "This node is just being brought up to date. Nothing was written: send it again later.",

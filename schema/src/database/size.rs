@@ -25,7 +25,7 @@ pub struct Size {
 }
 
 impl Database {
-    /// How large an index is on this node.
+    /// How large an index is.
     ///
     /// # Errors
     /// Those of the node.
@@ -33,7 +33,7 @@ impl Database {
         Ok(entries(self.node(), self.id(), index).await?)
     }
 
-    /// How many records a collection has on this node.
+    /// How many records a collection has.
     ///
     /// # Errors
     /// Those of the node.
@@ -65,7 +65,7 @@ pub(super) async fn of_plan(
     Ok(sizes)
 }
 
-/// How many records a collection has on a node.
+/// How many records a collection has.
 pub(super) async fn records(
     node: &Node,
     database: DatabaseId,
@@ -74,13 +74,13 @@ pub(super) async fn records(
     count(node, Space::Document, key::documents(database, collection)).await
 }
 
-/// How many entries an index has on a node, or links a relation.
+/// How many entries an index has, or links a relation.
 pub(super) async fn entries(node: &Node, database: DatabaseId, index: IndexId) -> vivarium_consensus::Result<Size> {
     count(node, Space::Index, KeyRange::prefix(&key::index(database, index))).await
 }
 
 async fn count(node: &Node, space: Space, mut range: KeyRange) -> vivarium_consensus::Result<Size> {
-    let snapshot = node.store()?.snapshot();
+    let snapshot = node.cluster_snapshot()?;
     let mut size = Size { whole: true, ..Size::default() };
     while size.whole {
         let scan = Scan { range: range.clone(), reverse: false, limit: AT_ONCE };
@@ -91,7 +91,7 @@ async fn count(node: &Node, space: Space, mut range: KeyRange) -> vivarium_conse
                 size.key_bytes += key.len() as u64;
             }
         };
-        let Some(last) = snapshot.visit_keys(space, &scan, snapshot.version(), count)? else { break };
+        let Some(last) = snapshot.visit_keys(space, &scan, count).await? else { break };
         range.start = key::successor(&last);
         tokio::task::yield_now().await;
     }

@@ -201,7 +201,7 @@ impl<'c> Verification<'c> {
                 return Ok(());
             }
             for (key, cell) in rows {
-                if !kv::layout::is_consistent(&self.transaction, &key, &cell.value)? {
+                if !kv::layout::is_consistent(&self.transaction, &key, &cell.value).await? {
                     self.problem(format!(
                         "The key-value row {} is damaged, or disagrees with the expiry queue.",
                         hex(&key)

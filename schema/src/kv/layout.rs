@@ -53,13 +53,17 @@ pub(crate) fn split_queue_key(row: &[u8]) -> Result<(i64, Key)> {
 }
 
 /// Whether a row of either kind decodes and has its counterpart.
-pub(crate) fn is_consistent(transaction: &Transaction, key: &[u8], value: &[u8]) -> vivarium_consensus::Result<bool> {
+pub(crate) async fn is_consistent(
+    transaction: &Transaction,
+    key: &[u8],
+    value: &[u8],
+) -> vivarium_consensus::Result<bool> {
     if let Ok((expiry, pair)) = split_queue_key(key) {
-        let pair = transaction.peek(Space::KeyValue, &pair)?;
+        let pair = transaction.peek_in(Space::KeyValue, &pair).await?;
         return Ok(pair.and_then(|cell| split_value(&cell.value)?.0) == Some(expiry));
     }
     Ok(match split_value(value) {
-        Some((Some(expiry), _)) => transaction.peek(Space::KeyValue, &queue_key(key, expiry))?.is_some(),
+        Some((Some(expiry), _)) => transaction.peek_in(Space::KeyValue, &queue_key(key, expiry)).await?.is_some(),
         decoded => decoded.is_some(),
     })
 }

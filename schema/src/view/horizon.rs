@@ -31,7 +31,7 @@ impl Horizons {
     pub(crate) async fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Horizons> {
         let (key, version) = (meta::key(EXPIRY, database, &[CURRENT]), transaction.version());
         transaction.depend_on(Space::Meta, &key);
-        let cell = match transaction.peek(Space::Meta, &key)? {
+        let cell = match transaction.peek(&key)? {
             // The meta space has no history. A replaced value has its first version in its key, and ends at that of its cell.
             Some(cell) if cell.version > version => {
                 let scan = Scan { range: replaced_until(database, version), reverse: true, limit: 1 };
@@ -57,7 +57,7 @@ impl Horizons {
             }
         }
         let key = meta::key(EXPIRY, database, &[CURRENT]);
-        if let Some(cell) = transaction.peek(Space::Meta, &key)? {
+        if let Some(cell) = transaction.peek(&key)? {
             transaction.put(Space::Meta, replaced_key(database, cell.version), cell.value.to_vec());
         }
         meta::put(transaction, key, self);

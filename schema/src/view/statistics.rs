@@ -6,7 +6,7 @@
 use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use vivarium_consensus::Node;
-use vivarium_storage::engine::Scan;
+use vivarium_storage::engine::{Scan, ShardSet};
 use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Snapshot, Space, key};
 
 /// The most entries that one probe counts: about a tenth of a millisecond.
@@ -67,8 +67,13 @@ impl<'n> Statistics<'n> {
             return None;
         }
         let snapshot = self.snapshot()?;
-        let mut found = 0;
+        let (held, mut found, mut scale) = (snapshot.holdings().held, 0, 1);
         for range in ranges {
+            // The local shards are a sample of the others.
+            let shards = ShardSet::of_range(space, range);
+            if !(shards - held).is_empty() {
+                scale = shards.len().checked_div((shards & held).len())?;
+            }
             let limit = PROBE_ENTRIES_MAX + 1 - found;
             let scan = Scan { range: range.clone(), reverse: false, limit };
             // The reader will report the error when it reads the same range.
@@ -79,9 +84,9 @@ impl<'n> Statistics<'n> {
         }
         self.left.set(self.left.get() - found.min(PROBE_ENTRIES_MAX) - SEEK_COST * ranges.len());
         Some(if found > PROBE_ENTRIES_MAX {
-            EntryCount::MoreThan(PROBE_ENTRIES_MAX)
+            EntryCount::MoreThan(PROBE_ENTRIES_MAX * scale)
         } else {
-            EntryCount::Exactly(found)
+            EntryCount::Exactly(found * scale)
         })
     }
 }

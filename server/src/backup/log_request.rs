@@ -49,7 +49,7 @@ impl LogRequest {
         offload(
             READ_TIME,
             Box::pin(async move {
-                let page = node.read_log(&snapshot, holder, after, backup_filter(only))?.inspect_err(|gap| {
+                let page = node.read_log(&snapshot, holder, after, backup_filter(only)).await?.inspect_err(|gap| {
                     tracing::warn!(index = after.index, %gap, "a continuous backup has a gap");
                 })?;
                 let through = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };

@@ -5,15 +5,17 @@
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
 use crate::recovery::{self, Recovery, SalvageAssessment};
-use crate::state_machine::{Entry, MemberTable, StateMachine, recovery_commit, stored_configuration};
+use crate::shards::ShardMap;
+use crate::state_machine::{Entry, MemberTable, PartLog, StateMachine, command, recovery_commit, stored_configuration};
 use crate::{Error, Result};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use tokio::sync::oneshot;
-use vivarium_storage::engine::Position;
+use vivarium_storage::engine::{Position, ShardSet};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::wal::{GROUP, Record};
-use vivarium_storage::{DataFolder, Epoch, Error as StorageError, Identity, Store, Version, Wal};
+use vivarium_storage::{DataFolder, Epoch, Error as StorageError, Identity, Mutation, Space, Store, Version, Wal};
 
 /// Bytes of entries that are read from the log at once.
 const READ_BYTES_MAX: u64 = 4 << 20;
@@ -54,7 +56,7 @@ pub struct RecoveryReport {
 /// that the node still waits for is cancelled.
 ///
 /// # Errors
-/// `Refused` if the folder holds no node, or one that is already the sole voter; storage errors.
+/// `Refused` if the folder holds no node, one that is already the sole voter, or one that lacks shards; storage errors.
 pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryReport> {
     // Opening it would create a data folder.
     if DataFolder::is_vacant(&options.dir)? {
@@ -79,6 +81,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
             };
             // Omit the error's advice, which is to run this command.
             let reason = recovery::lost_log(&folder, options)?.unwrap_or_else(|| error.to_string());
+            check_holdings(salvageable.held)?;
             let damage = LogDamage { reason, lost: salvageable.lost };
             if !force {
                 return Ok(damage.report(&identity, &salvageable, false));
@@ -91,6 +94,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         }
         found => (found?, None),
     };
+    check_has_all_shards(&found.store)?;
     let snapshot = found.store.snapshot();
     let member_table = MemberTable::read(&snapshot)?;
     let stored = stored_configuration(&snapshot)?.or_else(|| found.recovered.checkpoint.clone());
@@ -129,6 +133,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
     };
     drop(snapshot);
     if force {
+        check_has_all_parts(&found)?;
         // Raise the epoch first. Too early, it only cuts off nodes that are being removed anyway; too late, one of them
         // might be accepted.
         let epoch = Epoch(options.runtime.now_micros().max(identity.epoch.0 + 1));
@@ -146,6 +151,39 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         report.version = position.version;
     }
     Ok(report)
+}
+
+/// Refuses a store that cannot stand for its cluster, because other nodes have some of the data.
+pub(super) fn check_has_all_shards(store: &Store) -> Result<()> {
+    check_holdings(store.snapshot().holdings().held)
+}
+
+fn check_holdings(held: ShardSet) -> Result<()> {
+    if held == ShardSet::ALL {
+        return Ok(());
+    }
+    let missing = ShardSet::ALL - held;
+    Err(Error::Refused(format!(
+        "only other nodes have {missing}: bring a majority of the voters back, or restore a backup"
+    )))
+}
+
+/// Refuses a log with a decision whose values only other nodes have.
+fn check_has_all_parts(found: &Recovery) -> Result<()> {
+    let parts = PartLog::open(found.wal.clone())?;
+    for index in found.store.position().index + 1..=found.recovered.last.0 {
+        let entry = found.wal.entries(GROUP, index..index + 1, 0)?.pop();
+        if let Some(decision) = entry.and_then(|(.., payload)| command::decision(&payload)) {
+            check_holdings(ShardSet::ALL - (decision.shards() - parts.shards(decision.prepared)))?;
+        }
+    }
+    Ok(())
+}
+
+/// The write that makes every node hold all data again, if there is a shard map.
+pub(super) fn delete_shard_map(store: &Store) -> Result<Option<Mutation>> {
+    let delete = |_| Mutation { space: Space::Meta, key: ShardMap::KEY.into(), value: None };
+    Ok(ShardMap::read(&store.snapshot())?.map(delete))
 }
 
 /// The changes of the configuration in the part of the log that the store does not have, in order.
@@ -236,6 +274,7 @@ pub(super) async fn write_checkpoint_record(
 
 /// Applies the entries that the store lacks, except configuration changes, which would bring the other nodes back.
 fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Result<()> {
+    let mut machine = StateMachine::new(store.clone()).with_parts(Arc::new(PartLog::open(wal.clone())?));
     let mut next = store.position().index + 1;
     while next <= last {
         let entries = wal.entries(GROUP, next..last + 1, READ_BYTES_MAX)?;
@@ -250,7 +289,7 @@ fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Resu
             };
             Entry::without_waiter(index, term, payload)
         });
-        StateMachine::new(store.clone()).apply(entries.collect())?;
+        machine.apply(entries.collect())?;
         if options.store.workers == 0 {
             store.maintain()?;
         }
@@ -269,7 +308,8 @@ struct Survivor<'a> {
 fn remove_other_members(store: &Store, options: &NodeOptions, alone: Survivor<'_>) -> Result<Position> {
     let Position { index, version, .. } = store.position();
     let Survivor { own, term, configuration } = alone;
-    let writes = MemberTable::read(&store.snapshot())?.remove_others(own);
+    let mut writes = MemberTable::read(&store.snapshot())?.remove_others(own);
+    writes.extend(delete_shard_map(store)?);
     let (_, command) = recovery_commit(version, writes, &options.runtime);
     let entries = vec![
         Entry::without_waiter(index + 1, term, Payload::Command(command.into())),

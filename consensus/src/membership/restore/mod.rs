@@ -6,7 +6,7 @@ mod replay;
 
 pub use replay::LoggedCommit;
 
-use super::forced_recovery::write_checkpoint_record;
+use super::forced_recovery::{check_has_all_shards, delete_shard_map, write_checkpoint_record};
 use crate::Result;
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
@@ -50,6 +50,7 @@ pub async fn restore_and_replay(
     let folder = restoring.folder();
     let identity = recovery::identify(folder, &options.runtime)?;
     let store = Store::restore(&folder.store(), options.store.clone(), chunks)?;
+    check_has_all_shards(&store)?;
     replay::replay(&store, commits)?;
     let wal = Wal::open(&folder.log(), options.wal.clone(), &options.runtime)?;
     let position = reset_membership(&store, options)?;
@@ -73,7 +74,8 @@ pub async fn restore_and_replay(
 /// New versions are later than all that the source cluster issued.
 fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
     let Position { index, term, version } = store.position();
-    let writes = MemberTable::read(&store.snapshot())?.delete_all();
+    let mut writes = MemberTable::read(&store.snapshot())?.delete_all();
+    writes.extend(delete_shard_map(store)?);
     let (version, command) = recovery_commit(version, writes, &options.runtime);
     let payloads = [
         Payload::Command(command.into()),

@@ -36,6 +36,11 @@ impl Replica {
             return Ok(());
         }
         let version = self.next_version();
+        // The replicas may have deleted the parts of an expired transaction.
+        if encoded.expires().is_some_and(|expires| version >= expires) && !mutant("prepare-04") {
+            responder.respond(Err(Error::VersionGone { version: snapshot, oldest: version }));
+            return Ok(());
+        }
         let entry = self.group.propose_admitted(encoded.finish(version)).map_err(fatal)?;
         self.track_leadership()?;
         match entry {

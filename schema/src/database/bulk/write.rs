@@ -107,7 +107,7 @@ impl Database {
                 Err(Abort::Failed(failure)) => return Ok(Err(failure)),
                 followed => followed?,
             }
-            self.check_write(&mut transaction)?;
+            self.check_write(&mut transaction).await?;
             transaction.commit(CommitOptions::default(), deadline).await?;
             written.refused.sort_by_key(|refusal| refusal.row);
             written.waiting.sort_by_key(|refusal| refusal.row);

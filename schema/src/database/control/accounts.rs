@@ -14,7 +14,7 @@ impl Database {
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
     pub async fn password_of_login(&self, login: &str) -> Result<Option<StoredPassword>, Abort> {
-        Ok(Retry::new(self).begin().await?.account_by_login(login)?.and_then(Account::stored_password))
+        Ok(Retry::new(self).begin().await?.account_by_login(login).await?.and_then(Account::stored_password))
     }
 
     /// The password hash of a signed-in user.
@@ -22,7 +22,7 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` without a valid session token; those of the node.
     pub async fn password_of_session(&self, session: &Session) -> Result<Option<StoredPassword>, Abort> {
-        Ok(Retry::new(self).begin().await?.own_session(session)?.1.stored_password())
+        Ok(Retry::new(self).begin().await?.own_session(session).await?.1.stored_password())
     }
 
     /// Starts a session, after the server has found the password to match.
@@ -30,19 +30,27 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` if the password has changed; `FORBIDDEN` if the user is blocked or unverified; those of the node.
     pub async fn sign_in(&self, matched: &StoredPassword) -> Result<SignedIn, Abort> {
-        let sign_in = |attempt: &mut Attempt<'_>| {
-            let account = attempt.account_by_id(matched.user)?;
-            let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
-            if account.state.blocked {
-                return Err(Failure::new(Code::Forbidden, "This account is blocked: contact the administrator.").into());
-            }
-            if account.user.verified(&attempt.catalog) == Some(false) {
-                let message = "This address is not verified yet: follow the link in the mail, or request a new one.";
-                return Err(Failure::new(Code::Forbidden, message).into());
-            }
-            attempt.start_session(account)
-        };
-        Retry::new(self).run(sign_in).await
+        Retry::new(self)
+            .run(|attempt| {
+                Box::pin(async move {
+                    let account = attempt.account_by_id(matched.user).await?;
+                    let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
+                    if account.state.blocked {
+                        return Err(Failure::new(
+                            Code::Forbidden,
+                            "This account is blocked: contact the administrator.",
+                        )
+                        .into());
+                    }
+                    if account.user.verified(&attempt.catalog) == Some(false) {
+                        let message =
+                            "This address is not verified yet: follow the link in the mail, or request a new one.";
+                        return Err(Failure::new(Code::Forbidden, message).into());
+                    }
+                    attempt.start_session(account)
+                })
+            })
+            .await
     }
 
     /// Replaces a session's token. The old one works for another 30 seconds; any later use of it ends the session.
@@ -50,13 +58,16 @@ impl Database {
     /// # Errors
     /// As [`Database::password_of_session`].
     pub async fn refresh(&self, session: &Session) -> Result<SignedIn, Abort> {
-        let refresh = |attempt: &mut Attempt<'_>| {
-            let (id, mut account) = attempt.own_session(session)?;
-            let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
-            account.save(&mut attempt.transaction);
-            Ok(refreshed)
-        };
-        Retry::new(self).run(refresh).await
+        Retry::new(self)
+            .run(|attempt| {
+                Box::pin(async move {
+                    let (id, mut account) = attempt.own_session(session).await?;
+                    let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
+                    account.save(&mut attempt.transaction);
+                    Ok(refreshed)
+                })
+            })
+            .await
     }
 
     /// Ends a session. With a JWT, invalidates all tokens that its subject was issued so far.
@@ -64,19 +75,27 @@ impl Database {
     /// # Errors
     /// As [`Database::password_of_session`].
     pub async fn sign_out(&self, session: &Session) -> Result<(), Abort> {
-        let sign_out = |attempt: &mut Attempt<'_>| {
-            if let Claim::Jwt(jwt) = &session.claim {
-                attempt.identify(session)?;
-                // The issuer's clock may be ahead.
-                let time = attempt.now.max(jwt.issued_at.unwrap_or(0));
-                return Ok(credential::sign_out_subject(&mut attempt.transaction, self.id(), &jwt.subject, time)?);
-            }
-            let (own, mut account) = attempt.own_session(session)?;
-            account.end_sessions(&mut attempt.transaction, |id| id == own);
-            account.save(&mut attempt.transaction);
-            Ok(())
-        };
-        Retry::new(self).run(sign_out).await
+        Retry::new(self)
+            .run(|attempt| {
+                Box::pin(async move {
+                    if let Claim::Jwt(jwt) = &session.claim {
+                        attempt.identify(session).await?;
+                        // The issuer's clock may be ahead.
+                        let time = attempt.now.max(jwt.issued_at.unwrap_or(0));
+                        return Ok(credential::sign_out_subject(
+                            &mut attempt.transaction,
+                            self.id(),
+                            &jwt.subject,
+                            time,
+                        )?);
+                    }
+                    let (own, mut account) = attempt.own_session(session).await?;
+                    account.end_sessions(&mut attempt.transaction, |id| id == own);
+                    account.save(&mut attempt.transaction);
+                    Ok(())
+                })
+            })
+            .await
     }
 
     /// Sets the password, after the server has found the old one to match. Ends the user's other sessions.
@@ -89,17 +108,20 @@ impl Database {
         old: &StoredPassword,
         new_hash: &Secret,
     ) -> Result<(), Abort> {
-        let change = |attempt: &mut Attempt<'_>| {
-            let (own, mut account) = attempt.own_session(session)?;
-            if !account.has_password(old) {
-                return Err(wrong_password().into());
-            }
-            account.set_password(new_hash);
-            account.end_sessions(&mut attempt.transaction, |id| id != own);
-            account.save(&mut attempt.transaction);
-            Ok(())
-        };
-        Retry::new(self).run(change).await
+        Retry::new(self)
+            .run(|attempt| {
+                Box::pin(async move {
+                    let (own, mut account) = attempt.own_session(session).await?;
+                    if !account.has_password(old) {
+                        return Err(wrong_password().into());
+                    }
+                    account.set_password(new_hash);
+                    account.end_sessions(&mut attempt.transaction, |id| id != own);
+                    account.save(&mut attempt.transaction);
+                    Ok(())
+                })
+            })
+            .await
     }
 }
 
@@ -112,16 +134,16 @@ impl Attempt<'_> {
         Err(Failure::new(Code::NotFound, message))
     }
 
-    pub(super) fn account_by_login(&mut self, login: &str) -> Result<Option<Account>, Abort> {
+    pub(super) async fn account_by_login(&mut self, login: &str) -> Result<Option<Account>, Abort> {
         self.require_passwords()?;
         let (directory, transaction) = self.directory();
-        Ok(directory.by_login(transaction, login)?.map(|user| Account::of(transaction, user)).transpose()?)
+        Ok(directory.by_login(transaction, login).await?.map(|user| Account::of(transaction, user)).transpose()?)
     }
 
-    pub(super) fn account_by_id(&mut self, id: GlobalId) -> Result<Option<Account>, Abort> {
+    pub(super) async fn account_by_id(&mut self, id: GlobalId) -> Result<Option<Account>, Abort> {
         self.require_passwords()?;
         let (directory, transaction) = self.directory();
-        Ok(directory.by_id(transaction, id)?.map(|user| Account::of(transaction, user)).transpose()?)
+        Ok(directory.by_id(transaction, id).await?.map(|user| Account::of(transaction, user)).transpose()?)
     }
 
     /// Adds a session to an account, and saves the account.
@@ -132,12 +154,12 @@ impl Attempt<'_> {
     }
 
     /// The id of the caller's session, and its account.
-    fn own_session(&mut self, session: &Session) -> Result<(u64, Account), Abort> {
-        self.identify(session)?;
+    async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), Abort> {
+        self.identify(session).await?;
         let Claim::Token(Token { kind: TokenKind::Session, digest }) = session.claim else {
             return Err(Failure::new(Code::Unauthenticated, "This needs a session token: sign in first.").into());
         };
-        let found = SessionToken::resolve(&mut self.transaction, self.database.id(), digest)?;
+        let found = SessionToken::resolve(&mut self.transaction, self.database.id(), digest).await?;
         Ok(found.map(|(token, account)| (token.session, account)).ok_or_else(invalid_token)?)
     }
 }

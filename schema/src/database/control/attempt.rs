@@ -9,7 +9,7 @@ use crate::{Abort, Catalog, Session};
 use std::sync::Arc;
 use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, RetryTicket, Transaction};
 use vivarium_storage::DatabaseId;
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// The answer that an attempt stores under its idempotency key.
 const COMMITTED: [u8; 1] = [1];
@@ -49,7 +49,7 @@ impl<'a> Retry<'a> {
     /// Begins an attempt of an admin of `scope`.
     pub(crate) async fn begin_as_admin(&self, session: &Session, scope: Scope) -> Result<Attempt<'a>, Abort> {
         let mut attempt = self.begin().await?;
-        let identity = attempt.identify(session)?;
+        let identity = attempt.identify(session).await?;
         identity.require_admin(scope)?;
         attempt.actor.clone_from(&identity.principal.name);
         if scope == Scope::Cluster {
@@ -90,11 +90,14 @@ impl<'a> Retry<'a> {
         Err(Error::DeadlineExceeded)
     }
 
-    /// Runs and commits a call that needs no privilege, and whose body does not wait.
-    pub(crate) async fn run<T>(mut self, body: impl Fn(&mut Attempt<'a>) -> Result<T, Abort>) -> Result<T, Abort> {
+    /// Runs and commits a call that needs no privilege.
+    pub(crate) async fn run<T>(
+        mut self,
+        body: impl for<'b> Fn(&'b mut Attempt<'a>) -> BoxFuture<'b, Result<T, Abort>>,
+    ) -> Result<T, Abort> {
         loop {
             let mut attempt = self.begin().await?;
-            let result = body(&mut attempt)?;
+            let result = body(&mut attempt).await?;
             if self.commit(attempt).await? {
                 return Ok(result);
             }
@@ -103,8 +106,8 @@ impl<'a> Retry<'a> {
 }
 
 impl Attempt<'_> {
-    pub(crate) fn identify(&mut self, session: &Session) -> Result<Identity, Abort> {
-        Ok(self.database.authenticate(session, &self.catalog, &mut self.transaction)?)
+    pub(crate) async fn identify(&mut self, session: &Session) -> Result<Identity, Abort> {
+        Ok(self.database.authenticate(session, &self.catalog, &mut self.transaction).await?)
     }
 
     /// The database's users, and the transaction to read them in.

@@ -27,7 +27,7 @@ impl Database {
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin().await?;
-            let signed_up = match attempt.account_by_login(login)? {
+            let signed_up = match attempt.account_by_login(login).await? {
                 None => {
                     let mut account = attempt.create_user(&normalized, data_json).await?;
                     account.set_password(hash);
@@ -54,10 +54,16 @@ impl Database {
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
     pub async fn request_mail(&self, login: &str, kind: MailKind) -> Result<Option<Mail>, Abort> {
-        let request = |attempt: &mut Attempt<'_>| {
-            Ok(attempt.account_by_login(login)?.and_then(|mut account| attempt.issue_mail(&mut account, kind)))
-        };
-        Retry::new(self).run(request).await
+        Retry::new(self)
+            .run(|attempt| {
+                Box::pin(async move {
+                    Ok(attempt
+                        .account_by_login(login)
+                        .await?
+                        .and_then(|mut account| attempt.issue_mail(&mut account, kind)))
+                })
+            })
+            .await
     }
 
     /// Marks a login as verified.
@@ -99,10 +105,10 @@ impl Database {
 impl Attempt<'_> {
     async fn create_user(&mut self, login: &str, data_json: Option<&str>) -> Result<Account, Abort> {
         let document = self.database.create_account(&mut self.transaction, login, data_json).await?;
-        self.database.check_write(&mut self.transaction)?;
+        self.database.check_write(&mut self.transaction).await?;
         let collection = self.catalog.account.expect("a user was created").collection;
         let deleted = || Failure::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
-        Ok(self.account_by_id(GlobalId { collection, document })?.ok_or_else(deleted)?)
+        Ok(self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?)
     }
 
     /// Completes the sign-up of a new user.
@@ -152,7 +158,8 @@ impl Attempt<'_> {
                 && sent_to.is_some()
                 && sent_to == account.user.login(directory.catalog)
         };
-        let mut account = Account::by_mail(transaction, directory.database, token.digest)?
+        let mut account = Account::by_mail(transaction, directory.database, token.digest)
+            .await?
             .filter(accepts)
             .ok_or_else(|| Failure::new(Code::Unauthenticated, "This token is not valid: request a new mail."))?;
         account.invalidate_mails(kind);

@@ -90,7 +90,7 @@ impl Database {
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
-            attempt.manage_user(name, action)?;
+            attempt.manage_user(name, action).await?;
             if retry.commit(attempt).await? {
                 return Ok(());
             }
@@ -99,10 +99,10 @@ impl Database {
 }
 
 impl Attempt<'_> {
-    fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), Abort> {
+    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), Abort> {
         let now = self.now;
         let (directory, transaction) = self.directory();
-        let user = directory.find(transaction, name)?;
+        let user = directory.find(transaction, name).await?;
         let mut account = Account::of(transaction, user)?;
         if action != UserAction::Unblock {
             account.end_sessions(transaction, |_| true);

@@ -2,7 +2,7 @@
 
 use super::Hosted;
 use crate::auth::{Scope, garbage};
-use crate::database::control::{Attempt, Retry};
+use crate::database::control::Retry;
 use crate::database::registry::{self, DatabaseInfo};
 use crate::meta::CREDENTIALS;
 use crate::{Abort, Session};
@@ -27,16 +27,23 @@ impl Hosted {
             scan.range.start = successor(last);
             let mut obsolete = Vec::new();
             for (key, cell) in rows {
-                if garbage::is_obsolete(&mut search, &key, &cell.value, time)? {
+                if garbage::is_obsolete(&mut search, &key, &cell.value, time).await? {
                     obsolete.push(key);
                 }
             }
             drop(search);
+            let obsolete = &obsolete;
             if !obsolete.is_empty() {
-                let remove = |attempt: &mut Attempt<'_>| {
-                    Ok(obsolete.iter().try_for_each(|key| garbage::remove(&mut attempt.transaction, key, time))?)
-                };
-                Retry::new(&self.main).run(remove).await?;
+                Retry::new(&self.main)
+                    .run(|attempt| {
+                        Box::pin(async move {
+                            for key in obsolete {
+                                garbage::remove(&mut attempt.transaction, key, time).await?;
+                            }
+                            Ok(())
+                        })
+                    })
+                    .await?;
             }
             tokio::task::yield_now().await;
         }
@@ -47,15 +54,18 @@ impl Hosted {
     pub(super) async fn purge(&self) -> Result<(), Abort> {
         let mut purging = self.list()?;
         purging.retain(|info| info.purging);
-        for info in purging {
+        for info in &purging {
             for (space, range) in registry::ranges(info.id) {
                 self.delete_range(space, range).await?;
             }
-            let delete = |attempt: &mut Attempt<'_>| {
-                info.delete(&mut attempt.transaction);
-                Ok(())
-            };
-            Retry::new(&self.main).run(delete).await?;
+            Retry::new(&self.main)
+                .run(|attempt| {
+                    Box::pin(async move {
+                        info.delete(&mut attempt.transaction);
+                        Ok(())
+                    })
+                })
+                .await?;
             tracing::info!(database = info.name, "dropped database purged");
         }
         Ok(())
@@ -83,9 +93,8 @@ impl Hosted {
             let deadline = self.main.default_deadline();
             let mut transaction = node.begin(Consistency::Strong, deadline).await?;
             // Blind writes: they cannot conflict, and they include tombstoned links.
-            let snapshot = node.store()?.snapshot();
-            let last = snapshot
-                .visit_keys(space, &scan, snapshot.version(), &mut |key| transaction.delete(space, Key::from(key)))?;
+            let snapshot = node.cluster_snapshot()?;
+            let last = snapshot.visit_keys(space, &scan, &mut |key| transaction.delete(space, Key::from(key))).await?;
             drop(snapshot);
             transaction.commit(CommitOptions::default(), deadline).await?;
             let Some(last) = last else { return Ok(()) };

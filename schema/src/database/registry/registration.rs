@@ -56,7 +56,7 @@ impl Registration {
     }
 
     fn state_in(&self, transaction: &Transaction) -> Result<State, Error> {
-        self.state(Marker::Registry.version(transaction), |key| transaction.peek(Space::Meta, key))
+        self.state(Marker::Registry.version(transaction), |key| transaction.peek(key))
     }
 
     fn state(&self, version: Version, read: impl Fn(&Key) -> Result<Option<Cell>, Error>) -> Result<State, Error> {

@@ -233,7 +233,7 @@ impl<'a> Backfill<'a> {
             }
             // An election or a store replacement is in progress.
             Error::Unavailable { retry_after } => runtime::sleep(retry_after).await,
-            Error::Reopened => {}
+            Error::Reopened | Error::ShardsUnavailable(_) => {}
             other => return Err(other.into()),
         }
         runtime::sleep(PAUSE * tries).await;

@@ -149,7 +149,7 @@ pub async fn mutate(database: &Database, field: &str) {
 
 pub async fn begin(database: &Database) -> (Transaction, Catalog) {
     let transaction = database.node().begin(Consistency::Strong, soon()).await.unwrap();
-    let cell = transaction.peek(Space::Meta, &catalog_key(database.id())).unwrap().unwrap();
+    let cell = transaction.peek(&catalog_key(database.id())).unwrap().unwrap();
     (transaction, serde_json::from_slice(&cell.value).unwrap())
 }
 

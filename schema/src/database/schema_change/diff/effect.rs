@@ -76,7 +76,7 @@ pub(in crate::database) fn describe<'f>(
         for Difference { coordinate, safety, what, effect, successor, opposite } in differences {
             let mut sentences = vec![what.clone(), counter.sentence(previous, *effect).await?];
             // Where one of two relations is empty, the other one stays as it is.
-            let adds_links = matches!(effect, Effect::Joins(entries) if counter.all_have_pairs(*entries)?);
+            let adds_links = matches!(effect, Effect::Joins(entries) if counter.all_have_pairs(*entries).await?);
             let safety = if adds_links { Safety::Breaking } else { *safety };
             if let Some(successor) = successor {
                 let old = coordinate.rsplit('.').next().unwrap_or(coordinate);
@@ -145,7 +145,7 @@ impl DataCounter<'_> {
                 ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
                 value_count => format!("Replaces the values of {value_count}."),
             },
-            Effect::Joins(entries) if self.all_have_pairs(entries)? => {
+            Effect::Joins(entries) if self.all_have_pairs(entries).await? => {
                 "Each gets what the other one related.".to_owned()
             }
             Effect::Joins(_) => "What is related stays so.".to_owned(),
@@ -167,15 +167,15 @@ impl DataCounter<'_> {
     }
 
     /// Whether both relation indexes contain at least one related pair.
-    fn all_have_pairs(&self, indexes: [IndexId; 2]) -> Result<bool> {
-        let snapshot = self.node.store()?.snapshot();
+    async fn all_have_pairs(&self, indexes: [IndexId; 2]) -> Result<bool> {
+        let snapshot = self.node.cluster_snapshot()?;
         let related = |index| {
             // Null references sort first.
             let mut range = KeyRange::prefix(&key::index(self.database, index));
             range.start = relation_prefix(self.database, index, DocumentId([0; 16])).into_boxed_slice();
             Scan { range, reverse: false, limit: 1 }
         };
-        let rows = snapshot.scan_many(Space::Index, &indexes.map(related), snapshot.version())?;
+        let rows = snapshot.scan_many(Space::Index, &indexes.map(related)).await?;
         Ok(rows.iter().all(|rows| !rows.is_empty()))
     }
 
@@ -191,12 +191,12 @@ impl DataCounter<'_> {
     /// How many records have a value in a field.
     async fn value_count(&self, previous: &Catalog, id: CollectionId, field: FieldId) -> Result<ValueCount> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
-        let snapshot = self.node.store()?.snapshot();
+        let snapshot = self.node.cluster_snapshot()?;
         let mut range = key::documents(self.database, id);
         let mut value_count = ValueCount { with: 0, of: 0, whole: false };
         while value_count.of < COUNTED_MAX {
             let scan = Scan { range: range.clone(), reverse: false, limit: SCAN_ROWS };
-            let rows = snapshot.scan_many(Space::Document, &[scan], snapshot.version())?.pop().unwrap_or_default();
+            let rows = snapshot.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
             let has = |cell: &[u8]| {
                 let seen = computing.and_then(|known| compute::read(known, Document::trusted(cell)));
                 !Document::trusted(seen.as_deref().unwrap_or(cell)).field(field).is_null()

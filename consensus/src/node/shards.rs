@@ -1,0 +1,127 @@
+//! The node's public calls about shards, and the task that runs their background work.
+
+use super::Node;
+use super::lifecycle::NodeLifecycle;
+use crate::rebalance::{self, Mover, Pace, Planner, ShardStatus, advance_floor};
+use crate::running_node::RunningNode;
+use crate::shards::Replicas;
+use crate::transaction::{ClusterSnapshot, update_shard_map};
+use crate::{Error, Result};
+use futures_util::future::join3;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::{Instant, sleep};
+use vivarium_storage::{KeyRange, Space, key};
+
+/// The pause between rounds that find nothing to do.
+const ROUND_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Rows that are measured between yields.
+const MEASURED_AT_ONCE: usize = 1_000;
+
+/// Whether shards move.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Moves {
+    /// Copies under way are completed, but no other begins and no replica is removed.
+    Paused,
+    /// Shards follow the members and the number of replicas.
+    Running,
+}
+
+impl Node {
+    /// Sets the number of replicas of each shard. The shards then move in the background.
+    ///
+    /// # Errors
+    /// `Refused` outside a cluster, and the first time while a member is unreachable or of an older release; those of
+    /// transactions.
+    pub async fn set_replicas(&self, replicas: Replicas, deadline: Instant) -> Result<()> {
+        rebalance::set_replicas(&self.running()?, replicas, deadline).await
+    }
+
+    /// Pauses or resumes the moves of shards.
+    ///
+    /// # Errors
+    /// `Refused` if the number of replicas was never set; those of transactions.
+    pub async fn set_moves(&self, moves: Moves, deadline: Instant) -> Result<()> {
+        let set = |map: &mut crate::shards::ShardMap| {
+            map.is_paused = moves == Moves::Paused;
+            Ok(())
+        };
+        update_shard_map(&self.running()?, deadline, set).await
+    }
+
+    /// Asks every member for its shards. Needs no leader, and takes 1.5 seconds at most.
+    ///
+    /// # Errors
+    /// `Reopened`, `Stopped`, storage errors.
+    pub async fn shard_status(&self) -> Result<ShardStatus> {
+        rebalance::status(&*self.running()?).await
+    }
+
+    /// The rows of all shards as of the local store's version.
+    ///
+    /// # Errors
+    /// `Reopened`, `Stopped`.
+    pub fn cluster_snapshot(&self) -> Result<ClusterSnapshot> {
+        Ok(ClusterSnapshot::new(&*self.running()?))
+    }
+
+    /// The bytes of the keys and values in a range of records, index entries or pairs, before compression.
+    ///
+    /// # Errors
+    /// As [`ClusterSnapshot::scan_many`].
+    pub async fn measure(&self, space: Space, range: KeyRange) -> Result<u64> {
+        let (mut scan, mut total) = (Scan { range, reverse: false, limit: MEASURED_AT_ONCE }, 0);
+        loop {
+            // A new snapshot for each batch: a long-lived one would pin history.
+            let (bytes, last) = self.cluster_snapshot()?.measure(space, &scan).await?;
+            total += bytes;
+            let Some(last) = last else { return Ok(total) };
+            scan.range.start = key::successor(&last);
+            tokio::task::yield_now().await;
+        }
+    }
+}
+
+/// Runs until the node is closed or has stopped. It blocks on the store's disk, so it needs a thread of its own.
+pub(super) async fn rebalance(lifecycle: Weak<NodeLifecycle>) {
+    let (mut mover, mut planner) = (Mover::default(), Planner::default());
+    let moves = async {
+        while let Some(node) = next_round(&lifecycle).await {
+            pace(mover.round(&node).await, node).await;
+        }
+    };
+    let plans = async {
+        while let Some(node) = next_round(&lifecycle).await {
+            pace(planner.round(&node).await, node).await;
+        }
+    };
+    let purges = async {
+        while let Some(node) = next_round(&lifecycle).await {
+            pace(advance_floor(&node).await, node).await;
+        }
+    };
+    join3(moves, plans, purges).await;
+}
+
+/// The running node, once it is not reopening; `None` when it has ended.
+async fn next_round(lifecycle: &Weak<NodeLifecycle>) -> Option<Arc<RunningNode>> {
+    loop {
+        let running = lifecycle.upgrade()?.running();
+        match running.and_then(|node| node.progress.check().map(|()| node)) {
+            Ok(node) => return Some(node),
+            Err(Error::Reopened) => sleep(ROUND_INTERVAL).await,
+            Err(_) => return None,
+        }
+    }
+}
+
+/// Lets go of the node, which may have to reopen, and waits for the next round.
+async fn pace(round: Result<Pace>, node: Arc<RunningNode>) {
+    drop(node);
+    match round.inspect_err(|error| tracing::debug!(%error, "work on shards is put off")) {
+        Ok(Pace::Busy) => tokio::task::yield_now().await,
+        Ok(Pace::Idle) | Err(_) => sleep(ROUND_INTERVAL).await,
+    }
+}

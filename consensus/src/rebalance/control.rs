@@ -1,0 +1,121 @@
+//! What an operator does with shards: sets their number of replicas, and looks where they are.
+
+use super::planner::views;
+use crate::membership::{members_below, read_table};
+use crate::running_node::RunningNode;
+use crate::shard_rpc::ShardReport;
+use crate::shards::{Assignment, Placement, Replicas, ShardMap, next_step};
+use crate::state_machine::FeatureLevel;
+use crate::transaction::{CommitOptions, Consistency, Transaction};
+use crate::{Error, Result};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_storage::engine::ShardSet;
+use vivarium_storage::runtime::Instant;
+
+/// Where the shards of a cluster are, as one node sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShardStatus {
+    /// The wanted number of replicas.
+    pub replicas: Replicas,
+    /// No move begins, and no replica is removed.
+    pub is_paused: bool,
+    /// Nothing is left to move, copy or delete, as far as the nodes that responded are concerned.
+    pub is_settled: bool,
+    /// The members, ascending.
+    pub nodes: Vec<NodeShards>,
+    /// Shards that fewer nodes than wanted were found to serve.
+    pub under_replicated: ShardSet,
+    /// Shards that no node was found to serve.
+    pub unavailable: ShardSet,
+}
+
+/// The shards of one member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeShards {
+    /// Its id.
+    pub node: u64,
+    /// Its zone, and whether it is being drained.
+    pub placement: Placement,
+    /// What the shard map assigns to it.
+    pub assignment: Assignment,
+    /// What it has; `None` if it did not respond.
+    pub report: Option<ShardReport>,
+}
+
+/// See [`crate::Node::shard_status`].
+pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
+    let (member_table, stored) = (node.address_book.member_table(), node.address_book.shard_map());
+    let ids: BTreeSet<u64> = member_table.present().map(|(id, _)| id).chain([node.identity.node]).collect();
+    let map = stored.as_deref().cloned().unwrap_or_else(|| ShardMap::fully_replicated(ids.iter().copied()));
+    let survey = node.shards.survey(node.progress.applied(), None, |_| false).await?;
+    let describe = |id: &u64| {
+        let report = survey.0.get(id).cloned();
+        let reported =
+            || Placement { zone: report.as_ref().map(|it| it.zone.clone()).unwrap_or_default(), is_leaving: false };
+        let placement = map.members.get(id).cloned().unwrap_or_else(reported);
+        NodeShards { node: *id, placement, assignment: map.assignment(*id), report }
+    };
+    let nodes: Vec<NodeShards> = ids.iter().map(describe).collect();
+    let wanted = map.replicas.on(nodes.iter().filter(|node| !node.placement.is_leaving).count());
+    let serving = |shard| survey.0.values().filter(|report| report.served.contains(shard)).count();
+    let has_followed = |node: &NodeShards| {
+        let has_followed = |report: &ShardReport| report.held == node.assignment.holds && report.released.is_empty();
+        let is_placed = map.members.get(&node.node).is_some_and(|member| !member.is_leaving);
+        is_placed && node.report.as_ref().is_none_or(has_followed)
+    };
+    let unpaused = ShardMap { is_paused: false, ..map.clone() };
+    let is_planned =
+        map.is_settled() && map.members.len() == ids.len() && next_step(&unpaused, &views(&map, |_| true)).is_none();
+    Ok(ShardStatus {
+        replicas: map.replicas,
+        is_paused: map.is_paused,
+        is_settled: stored.is_none() || is_planned && nodes.iter().all(has_followed),
+        nodes,
+        under_replicated: ShardSet::ALL.iter().filter(|shard| serving(*shard) < wanted).collect(),
+        unavailable: ShardSet::ALL - survey.served(0),
+    })
+}
+
+/// See [`crate::Node::set_replicas`].
+pub(crate) async fn set_replicas(node: &Arc<RunningNode>, replicas: Replicas, deadline: Instant) -> Result<()> {
+    loop {
+        let mut transaction = Transaction::begin(node.clone(), Consistency::Strong, deadline).await?;
+        let map = match transaction.shard_map()? {
+            Some(map) if map.replicas == replicas => return Ok(()),
+            None if replicas == Replicas::All => return Ok(()),
+            Some(map) => map,
+            None => first_map(node, &mut transaction).await?,
+        };
+        transaction.put_shard_map(&ShardMap { replicas, ..map });
+        match transaction.commit(CommitOptions::default(), deadline).await {
+            Err(Error::Conflict | Error::UnknownOutcome) => {}
+            committed => return committed.map(drop),
+        }
+    }
+}
+
+/// The map in which every member holds all shards, as it does without one.
+async fn first_map(node: &Arc<RunningNode>, transaction: &mut Transaction) -> Result<ShardMap> {
+    let ids: Vec<u64> = read_table(transaction).await?.present().map(|(id, _)| id).collect();
+    if ids.is_empty() || node.address_book.transport().is_none() {
+        return Err(Error::Refused("this node is in no cluster: serve it with --cluster-listen first".to_owned()));
+    }
+    let refuse = |ids: &[u64], reason: &str| {
+        let nodes: Vec<String> = ids.iter().map(|id| format!("node {id}")).collect();
+        Err(Error::Refused(format!("{reason}: {}", nodes.join(", "))))
+    };
+    let outdated = members_below(node, FeatureLevel::SHARDS).await?;
+    if !outdated.is_empty() {
+        return refuse(&outdated, "shards need a newer release on every node; upgrade or remove these first");
+    }
+    // Without its zone, a node would be given shards that must move again.
+    let mut survey = node.shards.survey(0, None, |_| false).await?;
+    let silent: Vec<u64> = ids.iter().copied().filter(|id| !survey.0.contains_key(id)).collect();
+    if !silent.is_empty() {
+        return refuse(&silent, "every node must be reachable when data is first spread; start or remove these");
+    }
+    transaction.require_level(FeatureLevel::SHARDS)?;
+    let mut placement = |id: &u64| Some((*id, Placement { zone: survey.0.remove(id)?.zone, is_leaving: false }));
+    Ok(ShardMap { members: ids.iter().filter_map(&mut placement).collect(), ..ShardMap::fully_replicated(ids) })
+}

@@ -1,0 +1,97 @@
+//! The leader's task that commits the next steps of the shard map, and removes the members that have been drained.
+
+use super::{COMMIT_TIME_MAX, Pace};
+use crate::Result;
+use crate::membership::{mark_removed, read_table};
+use crate::raft::Role;
+use crate::rpc::Request;
+use crate::running_node::RunningNode;
+use crate::shard_rpc::Survey;
+use crate::shards::{Assignment, NodeView, ShardMap, Step, next_step};
+use crate::state_machine::MemberTable;
+use crate::transaction::{CommitOptions, Consistency, Transaction};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_storage::runtime::{Instant, now, sometimes};
+
+/// How long a node may be down or behind before the copies from it are given up.
+const GRACE: Duration = Duration::from_secs(10);
+
+/// The task's state between rounds.
+#[derive(Default)]
+pub(crate) struct Planner {
+    /// Since when each member has been down or behind, as far as this leader has seen.
+    unhealthy: BTreeMap<u64, Instant>,
+}
+
+impl Planner {
+    /// Commits the steps that are possible now, if this node leads.
+    ///
+    /// # Errors
+    /// Transaction errors.
+    pub async fn round(&mut self, node: &Arc<RunningNode>) -> Result<Pace> {
+        let has_work = |map: Arc<ShardMap>| has_work(&map, &node.address_book.member_table());
+        if node.raft_status.load().role != Role::Leader || !node.address_book.shard_map().is_some_and(has_work) {
+            self.unhealthy.clear();
+            return Ok(Pace::Idle);
+        }
+        let deadline = now() + COMMIT_TIME_MAX;
+        let mut transaction = Transaction::begin(node.clone(), Consistency::Strong, deadline).await?;
+        let Some(before) = transaction.shard_map()? else { return Ok(Pace::Idle) };
+        let (member_table, mut map) = (read_table(&mut transaction).await?, before.clone());
+        map.members.retain(|id, _| !member_table.is_removed(*id));
+        let survey = node.shards.survey(transaction.index(), None, |_| false).await?;
+        self.take_steps(&mut map, &survey, transaction.index());
+        if map != before {
+            transaction.put_shard_map(&map);
+            return transaction.commit(CommitOptions::default(), deadline).await.map(|_| Pace::Busy);
+        }
+        drop(transaction);
+        let is_drained = |id: u64| map.assignment(id) == Assignment::default();
+        if let Some((&id, _)) = map.members.iter().find(|(id, member)| member.is_leaving && is_drained(**id)) {
+            node.leader.call_leader(&Request::Remove(id), deadline).await?;
+            mark_removed(node, id, deadline).await?;
+            sometimes("a node is removed after its shards have moved");
+        }
+        Ok(Pace::Idle)
+    }
+
+    fn take_steps(&mut self, map: &mut ShardMap, survey: &Survey, index: u64) {
+        let is_healthy = |id: &u64| {
+            let is_complete = |held| (map.assignment(*id).holds - held).is_empty();
+            survey.0.get(id).is_some_and(|report| report.index >= index && is_complete(report.held))
+        };
+        let unhealthy = map.members.keys().filter(|id| !is_healthy(id));
+        self.unhealthy = unhealthy.map(|id| (*id, self.unhealthy.get(id).copied().unwrap_or_else(now))).collect();
+        let healthy = views(map, |id| !self.unhealthy.contains_key(&id));
+        let recently_healthy = views(map, |id| self.unhealthy.get(&id).is_none_or(|since| now() < *since + GRACE));
+        // A step needs the nodes to be healthy now, except that a copy outlasts a short outage of its source.
+        while let Some(step) = next_step(map, &healthy) {
+            let ends_copy =
+                matches!(step, Step::Remove { node, shards } if !(shards & map.assignment(node).copies).is_empty());
+            if ends_copy && next_step(map, &recently_healthy).as_ref() != Some(&step) {
+                break;
+            }
+            tracing::debug!(?step, "the shard map changes");
+            map.apply(&step);
+        }
+    }
+}
+
+/// False if the map is done, or paused.
+fn has_work(map: &ShardMap, member_table: &MemberTable) -> bool {
+    map.members.iter().any(|(id, member)| member.is_leaving || member_table.is_removed(*id))
+        || !map.is_paused && !map.is_settled()
+        || next_step(map, &views(map, |_| true)).is_some()
+}
+
+pub(super) fn views(map: &ShardMap, is_reachable: impl Fn(u64) -> bool) -> Vec<NodeView> {
+    let view = |(id, member): (&u64, &crate::shards::Placement)| NodeView {
+        id: *id,
+        zone: member.zone.clone(),
+        is_leaving: member.is_leaving,
+        is_reachable: is_reachable(*id),
+    };
+    map.members.iter().map(view).collect()
+}

@@ -1,0 +1,25 @@
+//! Carries the requests about shards inside RPC requests.
+
+use super::message::{Request, Response};
+use crate::shard_rpc::Call;
+use crate::transport::{Transport, WaitPolicy};
+use vivarium_storage::runtime::now;
+
+/// Calls peers over `transport`. A peer without a connection fails at once, since another replica may be there.
+pub(crate) fn shard_call(transport: Option<Transport>) -> Call {
+    Box::new(move |peer, body, deadline| {
+        let transport = transport.clone();
+        Box::pin(async move {
+            let transport = transport?;
+            let request = Request::Shards(body).encode(deadline.saturating_duration_since(now()));
+            let wait_policy = || if transport.is_connected(peer) { WaitPolicy::Wait } else { WaitPolicy::GiveUp };
+            match Response::decode(&transport.request_while(peer, request, deadline, wait_policy).await.ok()?) {
+                Ok(Response::Bytes(response)) => Some(response),
+                other => {
+                    tracing::debug!(peer, ?other, "a request about shards failed");
+                    None
+                }
+            }
+        })
+    })
+}

@@ -1,0 +1,59 @@
+//! Sends requests about shards to peers, and remembers which of them have recently failed to respond.
+
+use super::message::{ShardRequest, ShardResponse};
+use crate::address_book::AddressBook;
+use crate::progress::Progress;
+use crate::transport::Transport;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use vivarium_storage::runtime::{BoxFuture, Instant, now};
+
+/// How long reads prefer other replicas to one that did not respond.
+const SUSPICION_TIME: Duration = Duration::from_secs(2);
+
+/// Maps (peer, request, deadline) to the response; `None` if the peer failed or could not be reached.
+pub(crate) type Call = Box<dyn Fn(u64, Vec<u8>, Instant) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
+
+/// A node's means of asking its peers. It does not keep the store open.
+pub(crate) struct ShardClient {
+    /// The local node's id.
+    pub node: u64,
+    pub address_book: Arc<AddressBook>,
+    pub progress: Arc<Progress>,
+    call: Call,
+    /// When each peer last failed.
+    failed: Mutex<BTreeMap<u64, Instant>>,
+}
+
+impl ShardClient {
+    pub fn new(node: u64, address_book: Arc<AddressBook>, progress: Arc<Progress>, call: Call) -> ShardClient {
+        ShardClient { node, address_book, progress, call, failed: Mutex::default() }
+    }
+
+    /// The peer's response; `None` if there is none by `deadline`, or this node stops or reopens first.
+    pub async fn call(&self, peer: u64, request: &ShardRequest, deadline: Instant) -> Option<ShardResponse> {
+        let response = self.progress.unless_terminated((self.call)(peer, request.encode(), deadline)).await.flatten();
+        let response = response.and_then(|bytes| ShardResponse::decode(&bytes));
+        if response.is_none() {
+            self.failed().insert(peer, now());
+        }
+        response
+    }
+
+    /// The other members, ascending.
+    pub fn peers(&self) -> Vec<u64> {
+        let member_table = self.address_book.member_table();
+        let peers = self.address_book.transport().map(Transport::peers).unwrap_or_default();
+        peers.into_iter().map(|peer| peer.node).filter(|node| !member_table.is_removed(*node)).collect()
+    }
+
+    /// True if `peer` has recently failed to respond.
+    pub fn suspects(&self, peer: u64) -> bool {
+        self.failed().get(&peer).is_some_and(|at| now() < *at + SUSPICION_TIME)
+    }
+
+    fn failed(&self) -> MutexGuard<'_, BTreeMap<u64, Instant>> {
+        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

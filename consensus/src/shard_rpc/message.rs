@@ -1,0 +1,114 @@
+//! The requests and responses about shards, and their encoding: docs/wire.md, "Shards".
+
+use super::read::{Answer, Read};
+use super::survey::ShardReport;
+use crate::state_machine::{Part, Prepared};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use vivarium_storage::Version;
+use vivarium_storage::engine::{ChunkRequest, ExportCursor, ExportPage, ShardChunk, ShardRefusal, ShardSet};
+
+/// A request about the receiver's shards. Each may be repeated.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum ShardRequest {
+    /// Report, once this entry is applied or a second has passed.
+    Report { index: u64 },
+    /// Read these shards as of a version.
+    Read { shards: ShardSet, at: Version, read: Read },
+    /// The next chunk of a copy.
+    Chunk(ChunkRequest),
+    /// Store this part durably: the vote of a two-phase commit.
+    Prepare(Part),
+    /// What the receiver has of these shards of a transaction.
+    Part { prepared: Prepared, shards: ShardSet },
+    /// A page of the shards that [`Read::Pin`] has pinned.
+    Page { pin: u64, cursor: ExportCursor },
+    /// Release a pin.
+    Unpin(u64),
+}
+
+/// The response to a [`ShardRequest`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum ShardResponse {
+    Done,
+    Refused(ShardRefusal),
+    /// The version is older than the history that the receiver keeps.
+    Gone {
+        oldest: Version,
+    },
+    Report(ShardReport),
+    Answer(Answer),
+    Chunk(ShardChunk),
+    Part(Part),
+    Page(ExportPage),
+}
+
+impl ShardRequest {
+    pub fn encode(&self) -> Vec<u8> {
+        encode(self)
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<ShardRequest> {
+        decode(bytes)
+    }
+
+    /// True for the requests whose responses count against the bandwidth of snapshots.
+    pub fn is_bulk(&self) -> bool {
+        matches!(self, ShardRequest::Chunk(_) | ShardRequest::Page { .. })
+    }
+}
+
+impl ShardResponse {
+    pub fn encode(&self) -> Vec<u8> {
+        encode(self)
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<ShardResponse> {
+        decode(bytes)
+    }
+}
+
+fn encode(message: &impl Serialize) -> Vec<u8> {
+    postcard::to_allocvec(message).expect("bytes in memory can always be encoded")
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let (message, rest) = postcard::take_from_bytes(bytes).ok()?;
+    rest.is_empty().then_some(message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state_machine::PartValue;
+    use proptest::prelude::*;
+    use vivarium_storage::Space;
+
+    #[test]
+    fn the_encodings_are_stable() {
+        let (shards, prepared) = (ShardSet(6), Prepared { id: 300, expires: Version(9) });
+        let read = Read::Get { space: Space::Document, keys: vec![(1, [7, 8].into())] };
+        let part = Part { prepared, shards, values: vec![PartValue { nth: 3, shard: 2, value: [5][..].into() }] };
+        let requests = [
+            (ShardRequest::Report { index: 5 }, &[0, 5][..]),
+            (ShardRequest::Read { shards, at: Version(4), read }, &[1, 6, 4, 0, 1, 1, 1, 2, 7, 8]),
+            (ShardRequest::Prepare(part), &[3, 0xAC, 2, 9, 6, 1, 3, 2, 1, 5]),
+            (ShardRequest::Part { prepared, shards }, &[4, 0xAC, 2, 9, 6]),
+            (ShardRequest::Unpin(2), &[6, 2]),
+        ];
+        for (request, bytes) in requests {
+            assert_eq!(request.encode(), bytes);
+            assert_eq!(ShardRequest::decode(bytes).unwrap().encode(), bytes);
+        }
+        assert_eq!(ShardResponse::Refused(ShardRefusal::NotHeld(shards)).encode(), [1, 0, 6]);
+        assert_eq!(ShardResponse::Gone { oldest: Version(3) }.encode(), [2, 3]);
+    }
+
+    proptest! {
+        #[test]
+        fn any_bytes_are_decoded_or_refused(kind in 0..8u8, bytes: Vec<u8>) {
+            let bytes = [&[kind][..], &bytes].concat();
+            let _ = (ShardRequest::decode(&bytes), ShardResponse::decode(&bytes));
+        }
+    }
+}

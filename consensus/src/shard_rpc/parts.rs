@@ -1,0 +1,101 @@
+//! Fetches the parts of a decided transaction that this node did not get when it was prepared.
+
+use super::local::LocalShards;
+use super::message::{ShardRequest, ShardResponse};
+use crate::state_machine::{Decision, Part, Prepared};
+use crate::{Error, Result};
+use futures_util::future::join_all;
+use std::time::Duration;
+use vivarium_storage::engine::ShardSet;
+use vivarium_storage::runtime::{mutant, now, sleep, sometimes};
+
+/// How long a peer may take to send a part, which has at most 16 MiB.
+const FETCH_TIME_MAX: Duration = Duration::from_secs(3);
+/// The pause before the peers are asked again.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+impl LocalShards {
+    /// The shards of a decision that the store applies, and whose parts are not here.
+    pub fn missing_parts(&self, decision: &Decision) -> ShardSet {
+        // A planted bug: a decision is applied without its part.
+        if mutant("prepare-05") {
+            return ShardSet::EMPTY;
+        }
+        let holdings = self.store.snapshot().holdings().clone();
+        (decision.shards() & (holdings.held | holdings.copying)) - self.parts.shards(decision.prepared)
+    }
+
+    /// Makes the decision at `index` applicable. Stores the missing parts, or gives up the shards whose parts no peer
+    /// has any more: they are copied anew.
+    ///
+    /// # Errors
+    /// `Stopped`, `Reopened`; `ShardsUnavailable` on a node without peers; storage errors.
+    pub async fn obtain_parts(&self, index: u64, decision: &Decision) -> Result<()> {
+        loop {
+            let missing = self.missing_parts(decision);
+            if missing.is_empty() {
+                return Ok(());
+            }
+            self.client.progress.check()?;
+            self.client.address_book.transport().ok_or(Error::ShardsUnavailable(missing))?;
+            let (part, _) = self.fetch_part(decision.prepared, missing).await;
+            if !part.shards.is_empty() {
+                sometimes("a part is fetched from another replica");
+                self.parts.store(&part).await?;
+            } else if !self.abandon(missing, index).await? {
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+
+    /// What the peers have of `shards` of a transaction, and whether all that were asked have responded.
+    pub async fn fetch_part(&self, prepared: Prepared, shards: ShardSet) -> (Part, bool) {
+        let (client, mut found, mut have_all_responded) = (&self.client, Part::empty(prepared), true);
+        let ask = |peer, shards| async move {
+            match client.call(peer, &ShardRequest::Part { prepared, shards }, now() + FETCH_TIME_MAX).await {
+                Some(ShardResponse::Part(part)) if part.prepared == prepared => Some(part),
+                _ => None,
+            }
+        };
+        // The replicas first, each for other shards; then every peer, since the map may have changed.
+        let is_usable = |node| node != client.node && !client.suspects(node);
+        let cover = client.address_book.shard_map().and_then(|map| map.cover(shards, client.node, is_usable).ok());
+        let parts = join_all(cover.into_iter().flatten().map(|(peer, shards)| ask(peer, shards))).await;
+        parts.iter().flatten().for_each(|part| found.merge(part));
+        let mut peers = client.peers();
+        peers.sort_by_key(|peer| client.suspects(*peer));
+        for peer in peers {
+            if found.shards == shards {
+                break;
+            }
+            match ask(peer, shards - found.shards).await {
+                Some(part) => found.merge(&part),
+                None => have_all_responded = false,
+            }
+        }
+        (found, have_all_responded)
+    }
+
+    /// Releases those of `shards` that are being copied, or that another replica serves at `index`. False if there are none.
+    async fn abandon(&self, shards: ShardSet, index: u64) -> Result<bool> {
+        let survey = self.survey(index, Some(self.client.node), |_| false).await?;
+        // The replicas may have joined after this entry.
+        for (node, address) in survey.0.values().flat_map(|report| &report.members) {
+            if self.client.address_book.member_table().get(*node).is_none() {
+                self.client.address_book.learn(*node, address);
+            }
+        }
+        let mut abandoned = ShardSet::EMPTY;
+        self.assign(|holdings| {
+            abandoned = shards & (holdings.copying | survey.served(index));
+            (holdings.held | holdings.copying) - abandoned
+        })?;
+        if abandoned.is_empty() {
+            tracing::warn!(index, %shards, "the log cannot be applied: no replica has the values of a transaction");
+        } else {
+            sometimes("a replica that lacks a part copies its shard anew");
+            tracing::warn!(index, shards = %abandoned, "the values of a transaction are gone; shards are copied anew");
+        }
+        Ok(!abandoned.is_empty())
+    }
+}

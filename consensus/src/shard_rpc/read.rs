@@ -1,0 +1,168 @@
+//! The reads that a replica runs on its shards for a transaction, here or on another node.
+//!
+//! The answers of disjoint sets of shards add up to the whole. An answer is bounded, and says how to go on.
+
+use serde::{Deserialize, Serialize};
+use vivarium_storage::engine::{Bytes, ChangePage, CommitChanges, Scan, Shard, ShardReader, ShardSet};
+use vivarium_storage::runtime::buggify;
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Result, Space, Version};
+
+/// Bytes of rows after which an answer ends: a few milliseconds of work.
+const ANSWER_BYTES: usize = 1 << 20;
+
+/// One batch of reads. Keys and scans carry their place in the batch.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Read {
+    Get {
+        space: Space,
+        keys: Vec<(usize, Key)>,
+    },
+    Scan {
+        space: Space,
+        scans: Vec<(usize, Scan)>,
+        values: Values,
+    },
+    Changes {
+        collection: (DatabaseId, CollectionId),
+        after: Version,
+        limit: usize,
+    },
+    /// The changes of one document.
+    Versions {
+        key: Key,
+        limit: usize,
+    },
+    /// Keep the shards readable for an export with this random id.
+    Pin {
+        id: u64,
+    },
+}
+
+/// What a scan returns of values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Values {
+    Whole,
+    /// Their lengths, as four big-endian bytes.
+    Lengths,
+}
+
+/// What a replica has read, and the read that is left.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Answer {
+    pub found: Found,
+    pub rest: Option<Read>,
+}
+
+/// The result of a [`Read`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Found {
+    Rows(Vec<Row>),
+    Changes(ChangePage),
+    Versions(Vec<CommitChanges>),
+    Pin(u64),
+}
+
+/// A row that was found for the `nth` key or scan of a batch.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Row {
+    pub nth: usize,
+    /// Empty for [`Read::Get`].
+    pub key: Bytes,
+    pub cell: Cell,
+}
+
+impl Read {
+    /// The shards that it may find rows in.
+    pub fn shards(&self) -> ShardSet {
+        match self {
+            Read::Get { space, keys } => keys.iter().filter_map(|(_, key)| Shard::of_key(*space, key)).collect(),
+            Read::Scan { space, scans, .. } => {
+                scans.iter().fold(ShardSet::EMPTY, |all, (_, scan)| all | ShardSet::of_range(*space, &scan.range))
+            }
+            Read::Versions { key, .. } => Shard::of_key(Space::Document, key).into_iter().collect(),
+            Read::Changes { .. } | Read::Pin { .. } => ShardSet::ALL,
+        }
+    }
+
+    /// Without the keys and scans that have nothing in `shards`.
+    pub(super) fn only(&self, shards: ShardSet) -> Read {
+        match *self {
+            Read::Get { space, ref keys } => {
+                let is_wanted =
+                    |(_, key): &&(usize, Key)| Shard::of_key(space, key).is_some_and(|of| shards.contains(of));
+                Read::Get { space, keys: keys.iter().filter(is_wanted).cloned().collect() }
+            }
+            Read::Scan { space, ref scans, values } => {
+                let is_wanted =
+                    |(_, scan): &&(usize, Scan)| !(ShardSet::of_range(space, &scan.range) & shards).is_empty();
+                Read::Scan { space, scans: scans.iter().filter(is_wanted).cloned().collect(), values }
+            }
+            Read::Versions { ref key, .. } if (self.shards() & shards).is_empty() => {
+                Read::Versions { key: key.clone(), limit: 0 }
+            }
+            _ => self.clone(),
+        }
+    }
+
+    /// True if it reads key-value pairs.
+    pub(super) fn is_of_pairs(&self) -> bool {
+        match self {
+            Read::Get { space, .. } | Read::Scan { space, .. } => *space == Space::KeyValue,
+            Read::Changes { .. } | Read::Versions { .. } => false,
+            Read::Pin { .. } => true,
+        }
+    }
+
+    /// Runs the result of [`Read::only`].
+    pub(super) fn run(self, reader: &ShardReader<'_>) -> Result<Answer> {
+        let bytes_max = if buggify("buggify: a replica answers with a few rows") { 256 } else { ANSWER_BYTES };
+        let whole = |found| Answer { found, rest: None };
+        match self {
+            Read::Get { space, keys } => get(reader, space, keys, bytes_max),
+            Read::Scan { space, scans, values } => {
+                let (mut rows, scans) = scan(reader, space, scans, bytes_max)?;
+                for Row { cell, .. } in rows.iter_mut().filter(|_| values == Values::Lengths) {
+                    cell.value = (cell.value.len() as u32).to_be_bytes()[..].into();
+                }
+                let rest = (!scans.is_empty()).then_some(Read::Scan { space, scans, values });
+                Ok(Answer { found: Found::Rows(rows), rest })
+            }
+            Read::Changes { collection, after, limit } => {
+                Ok(whole(Found::Changes(reader.changes(collection, after, limit)?)))
+            }
+            Read::Versions { limit: 0, .. } => Ok(whole(Found::Versions(Vec::new()))),
+            Read::Versions { key, limit } => Ok(whole(Found::Versions(reader.versions(&key, limit)?))),
+            Read::Pin { .. } => unreachable!("only shards that the reader's snapshot lacks are pinned"),
+        }
+    }
+}
+
+fn get(reader: &ShardReader<'_>, space: Space, keys: Vec<(usize, Key)>, bytes_max: usize) -> Result<Answer> {
+    let (mut keys, mut rows, mut bytes) = (keys.into_iter(), Vec::new(), 0);
+    while bytes < bytes_max
+        && let Some((nth, key)) = keys.next()
+    {
+        let cell = reader.get_many(space, std::slice::from_ref(&key))?.pop().flatten();
+        bytes += key.len() + cell.as_ref().map_or(0, |cell| cell.value.len());
+        rows.extend(cell.map(|cell| Row { nth, key: Bytes::default(), cell }));
+    }
+    let rest = (keys.len() > 0).then(|| Read::Get { space, keys: keys.collect() });
+    Ok(Answer { found: Found::Rows(rows), rest })
+}
+
+type Scans = Vec<(usize, Scan)>;
+
+/// The first rows, and the scans that are left.
+fn scan(reader: &ShardReader<'_>, space: Space, scans: Scans, bytes_max: usize) -> Result<(Vec<Row>, Scans)> {
+    let (mut scans, mut rows, mut rest, mut bytes) = (scans.into_iter(), Vec::new(), Vec::new(), 0);
+    while bytes < bytes_max
+        && let Some((nth, scan)) = scans.next()
+    {
+        let page = reader.scan(space, &scan, bytes_max - bytes)?;
+        bytes += page.bytes_read;
+        rows.extend(page.rows.into_iter().map(|(key, cell)| Row { nth, key, cell }));
+        rest.extend(page.rest.map(|scan| (nth, scan)));
+    }
+    rest.extend(scans);
+    Ok((rows, rest))
+}

@@ -1,0 +1,90 @@
+//! The two halves of a two-phase commit: the decision, which has every key, and the parts, which have the values of
+//! records and pairs. docs/format.md, "Two-phase commits".
+
+use super::command::Commit;
+use serde::{Deserialize, Serialize};
+use vivarium_storage::engine::{Bytes, Shard, ShardSet};
+use vivarium_storage::{Space, Version};
+
+/// Ties a decision to its parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Prepared {
+    /// A hash of the values, so that equal ids mean equal parts.
+    pub id: u128,
+    /// The leader decides nothing at or after this version, so a part may be deleted once the log has passed it.
+    pub expires: Version,
+}
+
+/// All values that a transaction writes into some shards.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Part {
+    pub prepared: Prepared,
+    pub shards: ShardSet,
+    pub values: Vec<PartValue>,
+}
+
+/// The value of one write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PartValue {
+    /// The write's place in the decision.
+    pub nth: usize,
+    /// The number of its shard.
+    pub shard: u8,
+    pub value: Bytes,
+}
+
+/// A commit in which the values of records and pairs are empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Decision {
+    pub prepared: Prepared,
+    pub commit: Commit,
+}
+
+/// The shard in whose part the value of a key travels; `None` if it stays in the decision.
+pub(crate) fn part_shard(space: Space, key: &[u8]) -> Option<Shard> {
+    matches!(space, Space::Document | Space::KeyValue).then(|| Shard::of_key(space, key)).flatten()
+}
+
+impl Part {
+    /// The part of no shard.
+    pub fn empty(prepared: Prepared) -> Part {
+        Part { prepared, shards: ShardSet::EMPTY, values: Vec::new() }
+    }
+
+    /// The part of those of `shards` that it has.
+    pub fn only(&self, shards: ShardSet) -> Part {
+        let is_wanted = |value: &&PartValue| Shard::new(value.shard).is_some_and(|shard| shards.contains(shard));
+        let values = self.values.iter().filter(is_wanted).cloned().collect();
+        Part { prepared: self.prepared, shards: self.shards & shards, values }
+    }
+
+    /// Adds the shards of another part of the same transaction.
+    pub fn merge(&mut self, other: &Part) {
+        let Part { shards, values, .. } = other.only(ShardSet::ALL - self.shards);
+        self.shards = self.shards | shards;
+        self.values.extend(values);
+    }
+
+    /// Bytes of its values.
+    pub fn bytes(&self) -> usize {
+        self.values.iter().map(|value| value.value.len()).sum()
+    }
+}
+
+impl Decision {
+    /// The shards that have a part.
+    pub fn shards(&self) -> ShardSet {
+        let puts = self.commit.mutations.iter().filter(|write| write.value.is_some());
+        puts.filter_map(|write| part_shard(write.space, &write.key)).collect()
+    }
+
+    /// The commit with the values of `part`. Those of other shards stay empty.
+    pub fn complete(mut self, part: &Part) -> Commit {
+        for PartValue { nth, value, .. } in &part.values {
+            if let Some(write) = self.commit.mutations.get_mut(*nth) {
+                write.value = Some((**value).into());
+            }
+        }
+        self.commit
+    }
+}

@@ -1,0 +1,152 @@
+//! The parts that this node has stored, in its write-ahead log beside the entries of Raft.
+//!
+//! Invariant: a part is found only once it is durable, so a replay after a crash finds every part that was applied.
+
+use super::part::{Part, Prepared};
+use crate::{Error, Result};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::oneshot;
+use vivarium_storage::engine::ShardSet;
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::wal::{PARTS, Record};
+use vivarium_storage::{Version, Wal};
+
+const FORMAT: u8 = 1;
+
+/// The parts in one node's log.
+pub(crate) struct PartLog {
+    wal: Wal,
+    index: Mutex<PartIndex>,
+    /// The last record that is durable.
+    durable: Arc<AtomicU64>,
+    stored_bytes: AtomicU64,
+}
+
+#[derive(Default)]
+struct PartIndex {
+    /// The last record that was purged.
+    purged: u64,
+    /// The records after it.
+    records: VecDeque<Prepared>,
+    /// By transaction and record. A node may get the shards of one transaction in several parts.
+    shards: BTreeMap<(u128, u64), ShardSet>,
+}
+
+impl PartLog {
+    /// Indexes the parts in `wal`.
+    ///
+    /// # Errors
+    /// `Corrupt`.
+    pub fn open(wal: Wal) -> Result<PartLog> {
+        let recovered = wal.recovered(PARTS);
+        let (purged, last) = (recovered.first.0, recovered.last.0);
+        let index = Mutex::new(PartIndex { purged, ..PartIndex::default() });
+        let log = PartLog { wal, index, durable: Arc::new(AtomicU64::new(last)), stored_bytes: AtomicU64::new(0) };
+        for number in purged + 1..=last {
+            let part = log.read(number)?.expect("the log has the records that it has recovered");
+            log.index().push(&part);
+        }
+        Ok(log)
+    }
+
+    /// Stores a part durably.
+    ///
+    /// # Errors
+    /// The log has failed or is closed.
+    pub async fn store(&self, part: &Part) -> Result<()> {
+        let payload = postcard::to_extend(part, vec![FORMAT]).expect("bytes in memory can always be encoded").into();
+        self.stored_bytes.fetch_add(part.bytes() as u64, Ordering::Relaxed);
+        let ((done, written), durable) = (oneshot::channel(), self.durable.clone());
+        {
+            // Under the lock, so that records are queued in the order of their numbers.
+            let mut index = self.index();
+            let number = index.push(part);
+            let on_written = move |written: vivarium_storage::Result<()>| {
+                durable.fetch_max(if written.is_ok() { number } else { 0 }, Ordering::AcqRel);
+                // The receiver may be dropped.
+                let _ = done.send(written);
+            };
+            self.wal.append(PARTS, vec![Record::Entry { term: 0, index: number, payload }], Box::new(on_written));
+        }
+        Ok(written.await.map_err(|_| Error::Stopped("the log has ended".to_owned()))??)
+    }
+
+    /// The bytes that were stored since the last call.
+    pub fn take_bytes(&self) -> u64 {
+        self.stored_bytes.swap(0, Ordering::Relaxed)
+    }
+
+    /// True if the log's write queue has room for a part.
+    pub fn has_room(&self, part: &Part) -> bool {
+        self.wal.backlog().takes(part.bytes())
+    }
+
+    /// The shards of a transaction that it has.
+    pub fn shards(&self, prepared: Prepared) -> ShardSet {
+        self.records(prepared).into_iter().fold(ShardSet::EMPTY, |all, (_, shards)| all | shards)
+    }
+
+    /// What it has of `shards` of a transaction.
+    ///
+    /// # Errors
+    /// Storage errors.
+    pub fn find(&self, prepared: Prepared, shards: ShardSet) -> Result<Part> {
+        let mut found = Part::empty(prepared);
+        for (number, stored) in self.records(prepared) {
+            if !((stored & shards) - found.shards).is_empty()
+                && let Some(part) = self.read(number)?
+            {
+                found.merge(&part.only(shards));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Deletes the oldest parts, as far as they have expired by `version`. No replica may need the log up to there.
+    pub fn purge(&self, version: Version) {
+        let mut index = self.index();
+        let before = index.purged;
+        // A planted bug: parts are deleted although they can still be decided.
+        while let Some(oldest) = index.records.pop_front_if(|oldest| oldest.expires <= version || mutant("prepare-03"))
+        {
+            index.purged += 1;
+            let key = (oldest.id, index.purged);
+            index.shards.remove(&key);
+        }
+        if index.purged > before {
+            sometimes("parts are purged");
+            // A failure stops the log, and the driver reports it with the next entry.
+            self.wal.append(PARTS, vec![Record::PurgePrefix { index: index.purged, term: 0 }], Box::new(drop));
+        }
+    }
+
+    fn records(&self, Prepared { id, .. }: Prepared) -> Vec<(u64, ShardSet)> {
+        let durable = self.durable.load(Ordering::Acquire);
+        self.index().shards.range((id, 0)..=(id, durable)).map(|((_, number), shards)| (*number, *shards)).collect()
+    }
+
+    /// `None` after a concurrent purge.
+    fn read(&self, number: u64) -> Result<Option<Part>> {
+        let Some((.., payload)) = self.wal.entries(PARTS, number..number + 1, 0)?.pop() else { return Ok(None) };
+        let part = payload.strip_prefix(&[FORMAT]).and_then(|bytes| postcard::from_bytes(bytes).ok());
+        let detail = || format!("record {number} is malformed");
+        let corrupt = || vivarium_storage::Error::Corrupt { what: "part", path: "log".into(), detail: detail() };
+        Ok(Some(part.ok_or_else(corrupt)?))
+    }
+
+    fn index(&self) -> MutexGuard<'_, PartIndex> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PartIndex {
+    /// Returns the number of the part's record.
+    fn push(&mut self, part: &Part) -> u64 {
+        self.records.push_back(part.prepared);
+        let number = self.purged + self.records.len() as u64;
+        self.shards.insert((part.prepared.id, number), part.shards);
+        number
+    }
+}

@@ -1,0 +1,224 @@
+//! Reads of all shards at one version: of the local store if it holds them all, otherwise merged from replicas.
+
+use crate::running_node::RunningNode;
+use crate::shard_rpc::{Found, LocalShards, Read, Row, Values};
+use crate::{Error, Result};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version};
+
+/// Link tombstones have the database 0.
+const TOMBSTONES_END: [u8; 4] = [0, 0, 0, 1];
+
+type Rows = Vec<(Bytes, Cell)>;
+
+/// The stored rows of all shards as of this node's newest version, for reads outside a transaction. Tombstones hide
+/// no links here. Drop it soon: no snapshot can be installed while it is held.
+pub struct ClusterSnapshot {
+    shards: Arc<LocalShards>,
+    snapshot: Arc<Snapshot>,
+}
+
+/// Reads for a store that lacks shards.
+#[derive(Clone, Copy)]
+pub(super) struct RoutedReader<'a> {
+    pub shards: &'a LocalShards,
+    pub snapshot: &'a Snapshot,
+    pub at: Version,
+    pub deadline: Option<Instant>,
+}
+
+impl ClusterSnapshot {
+    pub(crate) fn new(node: &RunningNode) -> ClusterSnapshot {
+        ClusterSnapshot { shards: node.shards.clone(), snapshot: node.store.snapshot() }
+    }
+
+    /// As [`Snapshot::scan_many`].
+    ///
+    /// # Errors
+    /// Storage errors; `ShardsUnavailable`, `Reopened`.
+    pub async fn scan_many(&self, space: Space, scans: &[Scan]) -> Result<Vec<Rows>> {
+        match self.routed() {
+            Some(reader) => reader.scan_many(space, scans).await,
+            None => Ok(self.snapshot.scan_many(space, scans, self.snapshot.version())?),
+        }
+    }
+
+    /// As [`Snapshot::visit_keys`].
+    ///
+    /// # Errors
+    /// As [`ClusterSnapshot::scan_many`].
+    pub async fn visit_keys(
+        &self,
+        space: Space,
+        scan: &Scan,
+        visit: &mut (dyn FnMut(&[u8]) + Send),
+    ) -> Result<Option<Bytes>> {
+        match self.routed() {
+            Some(reader) => reader.visit_keys(space, scan, visit).await,
+            None => Ok(self.snapshot.visit_keys(space, scan, self.snapshot.version(), visit)?),
+        }
+    }
+
+    /// The bytes of the keys and values of a scan, and its last key if it reached its limit.
+    pub(crate) async fn measure(&self, space: Space, scan: &Scan) -> Result<(u64, Option<Bytes>)> {
+        let (mut rows, mut bytes, mut last) = (0, 0, None);
+        let Some(reader) = self.routed() else {
+            for row in self.snapshot.scan(space, scan, self.snapshot.version())? {
+                let (key, cell) = row?;
+                (rows, bytes) = (rows + 1, bytes + (key.len() + cell.value.len()) as u64);
+                last = Some(key);
+            }
+            return Ok((bytes, last.filter(|_| rows == scan.limit)));
+        };
+        let read = Read::Scan { space, scans: vec![(0, scan.clone())], values: Values::Lengths };
+        for (key, cell) in reader.merge_scans(space, std::slice::from_ref(scan), read).await?.concat() {
+            let length = (*cell.value).try_into().map(u32::from_be_bytes).map_err(|_| malformed())?;
+            (rows, bytes) = (rows + 1, bytes + key.len() as u64 + u64::from(length));
+            last = Some(key);
+        }
+        Ok((bytes, last.filter(|_| rows == scan.limit)))
+    }
+
+    fn routed(&self) -> Option<RoutedReader<'_>> {
+        let (shards, snapshot) = (&*self.shards, &*self.snapshot);
+        let reader = RoutedReader { shards, snapshot, at: snapshot.version(), deadline: None };
+        (!snapshot.holdings().is_complete()).then_some(reader)
+    }
+}
+
+impl<'a> RoutedReader<'a> {
+    /// As [`Snapshot::get_many`].
+    pub fn get_many(self, space: Space, keys: &'a [Key]) -> BoxFuture<'a, Result<Vec<Option<Cell>>>> {
+        Box::pin(async move {
+            let (mut cells, mut sharded) = (vec![None; keys.len()], Vec::new());
+            for (nth, key) in keys.iter().enumerate() {
+                match Shard::of_key(space, key) {
+                    Some(_) => sharded.push((nth, key.clone())),
+                    None => cells[nth] = self.snapshot.get_many(space, &keys[nth..=nth], self.at)?.pop().flatten(),
+                }
+            }
+            for Row { nth, cell, .. } in self.rows(Read::Get { space, keys: sharded }).await? {
+                *cells.get_mut(nth).ok_or_else(malformed)? = Some(cell);
+            }
+            Ok(cells)
+        })
+    }
+
+    /// As [`Snapshot::scan_many`].
+    pub fn scan_many(self, space: Space, scans: &'a [Scan]) -> BoxFuture<'a, Result<Vec<Rows>>> {
+        let numbered = scans.iter().cloned().enumerate().collect();
+        Box::pin(self.merge_scans(space, scans, Read::Scan { space, scans: numbered, values: Values::Whole }))
+    }
+
+    /// As [`Snapshot::visit_keys`].
+    pub fn visit_keys(
+        self,
+        space: Space,
+        scan: &'a Scan,
+        visit: &'a mut (dyn FnMut(&[u8]) + Send),
+    ) -> BoxFuture<'a, Result<Option<Bytes>>> {
+        Box::pin(async move {
+            let read = Read::Scan { space, scans: vec![(0, scan.clone())], values: Values::Lengths };
+            let mut rows = self.merge_scans(space, std::slice::from_ref(scan), read).await?.concat();
+            rows.iter().for_each(|(key, _)| visit(key));
+            Ok((rows.len() == scan.limit).then(|| rows.pop()).flatten().map(|(key, _)| key))
+        })
+    }
+
+    /// As [`Snapshot::changes`].
+    pub fn changes(
+        self,
+        collection: (DatabaseId, CollectionId),
+        after: Version,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<ChangePage>> {
+        Box::pin(async move {
+            let (mut through, mut merged) = (self.at, BTreeMap::<Version, Vec<Change>>::new());
+            let gone = |error| match error {
+                Error::VersionGone { oldest, .. } => Error::VersionGone { version: after, oldest },
+                error => error,
+            };
+            for found in self.read(Read::Changes { collection, after, limit }).await.map_err(gone)? {
+                let Found::Changes(page) = found else { return Err(malformed()) };
+                // A planted bug: a page of changes ends where the replica that has come furthest ends.
+                through = if mutant("shard-10") { through } else { through.min(page.through) };
+                page.commits
+                    .into_iter()
+                    .for_each(|commit| merged.entry(commit.version).or_default().extend(commit.changes));
+            }
+            let (mut page, mut count) = (ChangePage { commits: Vec::new(), through }, 0);
+            // Only up to there has every replica answered.
+            for (version, mut changes) in merged.into_iter().take_while(|(version, _)| *version <= through) {
+                if let Some(last) = page.commits.last().filter(|_| count >= limit) {
+                    page.through = last.version;
+                    break;
+                }
+                changes.sort_by_key(|change| change.id);
+                count += changes.len();
+                page.commits.push(CommitChanges { version, changes });
+            }
+            Ok(page)
+        })
+    }
+
+    /// As [`Snapshot::versions`], up to the reader's version.
+    pub fn versions(self, key: Key, limit: usize) -> BoxFuture<'a, Result<Vec<CommitChanges>>> {
+        Box::pin(async move {
+            match self.read(Read::Versions { key, limit }).await?.pop() {
+                Some(Found::Versions(versions)) => Ok(versions),
+                _ => Err(malformed()),
+            }
+        })
+    }
+
+    async fn merge_scans(self, space: Space, scans: &[Scan], read: Read) -> Result<Vec<Rows>> {
+        let mut found = scans.iter().map(|scan| self.unsharded_rows(space, scan)).collect::<Result<Vec<_>>>()?;
+        for Row { nth, key, cell } in self.rows(read).await? {
+            found.get_mut(nth).ok_or_else(malformed)?.push((key, cell));
+        }
+        for (rows, scan) in found.iter_mut().zip(scans) {
+            // A stable sort merges the replicas' sorted runs.
+            if !mutant("shard-07") {
+                rows.sort_by(|(one, _), (other, _)| if scan.reverse { other.cmp(one) } else { one.cmp(other) });
+            }
+            rows.truncate(scan.limit);
+        }
+        Ok(found)
+    }
+
+    /// The rows of a scan that every node has: metadata and link tombstones.
+    fn unsharded_rows(self, space: Space, scan: &Scan) -> Result<Rows> {
+        let mut scan = scan.clone();
+        match space {
+            Space::Meta => {}
+            Space::Index => scan.range.end = scan.range.end.min(TOMBSTONES_END.into()),
+            Space::Document | Space::KeyValue => return Ok(Vec::new()),
+        }
+        if scan.range.is_empty() {
+            return Ok(Vec::new());
+        }
+        Ok(self.snapshot.scan(space, &scan, self.at)?.collect::<vivarium_storage::Result<_>>()?)
+    }
+
+    async fn rows(self, read: Read) -> Result<Vec<Row>> {
+        let mut all = Vec::new();
+        for found in self.read(read).await? {
+            let Found::Rows(rows) = found else { return Err(malformed()) };
+            all.extend(rows);
+        }
+        Ok(all)
+    }
+
+    async fn read(self, read: Read) -> Result<Vec<Found>> {
+        let found = self.shards.read((self.snapshot, self.at), (read.shards(), read), self.deadline).await?;
+        Ok(found.into_iter().map(|(_, found)| found).collect())
+    }
+}
+
+fn malformed() -> Error {
+    let detail = "it does not fit the request".to_owned();
+    vivarium_storage::Error::Corrupt { what: "answer of a replica", path: "store".into(), detail }.into()
+}

@@ -1,0 +1,149 @@
+//! Commits a large transaction in two phases: its values go to the replicas of their shards, then its keys into the log.
+//!
+//! Nothing is locked, and only the log decides. If the first phase fails, the transaction is committed as one entry.
+
+use super::Transaction;
+use crate::conflict_check::WriteSet;
+use crate::progress::with_deadline;
+use crate::raft_loop::CommitRequest;
+use crate::running_node::RunningNode;
+use crate::shard_rpc::{ShardRequest, ShardResponse};
+use crate::shards::ShardMap;
+use crate::state_machine::{
+    EncodedCommit, IdempotencyKey, Outcome, Part, PartValue, Prepared, Write, member_scan, part_shard,
+};
+use crate::{Error, Result};
+use futures_util::future::join;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use vivarium_storage::engine::{Shard, ShardSet};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sometimes, spawn};
+use vivarium_storage::{Space, Version};
+use xxhash_rust::xxh3::Xxh3;
+
+/// How long the replicas may take to vote.
+const VOTE_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// A transaction that is split into its values and its decision.
+pub(super) struct TwoPhaseCommit {
+    map: ShardMap,
+    values: Part,
+    decision: EncodedCommit,
+}
+
+impl Transaction {
+    /// Splits the writes if that saves enough. The commit then conflicts with a change of the replicas.
+    pub(super) fn split(
+        &mut self,
+        idempotency: Option<(&IdempotencyKey, &[u8])>,
+    ) -> Result<Option<Box<TwoPhaseCommit>>> {
+        let Some(current) = self.node.address_book.shard_map() else { return Ok(None) };
+        let (nodes, options) = (current.members.len(), self.node.two_phase);
+        let is_worthwhile = |bytes: usize| bytes * (nodes - current.replicas.on(nodes)) > options.surplus_bytes_max;
+        if !is_worthwhile(self.writes.bytes()) {
+            return Ok(None);
+        }
+        let (writes, values) = detach(&self.writes, Version(self.node.progress.version().0 + options.lifetime_micros));
+        let Some(map) = ShardMap::read(&self.snapshot)?.filter(|_| is_worthwhile(values.bytes())) else {
+            return Ok(None);
+        };
+        let decision = EncodedCommit::commit(self.version, &writes, idempotency).into_decision(values.prepared);
+        // A planted bug: what was prepared at former replicas is decided.
+        if !mutant("prepare-02") {
+            self.read_set.key(Space::Meta, &ShardMap::KEY.into());
+            self.read_set.range(Space::Meta, member_scan().range);
+        }
+        Ok(Some(Box::new(TwoPhaseCommit { map, values, decision })))
+    }
+}
+
+impl TwoPhaseCommit {
+    /// Commits in two phases if it can, and otherwise `whole`, which is the same transaction as one entry.
+    pub fn commit(self, node: &RunningNode, whole: CommitRequest, deadline: Instant) -> BoxFuture<'_, Result<Outcome>> {
+        Box::pin(async move {
+            if self.prepare(node, deadline.min(now() + VOTE_TIME_MAX)).await {
+                let (read_set, written) = (whole.read_set.clone(), whole.written.clone());
+                let decision = CommitRequest { read_set, written, encoded: self.decision, ..whole };
+                match node.leader.commit(decision, deadline).await {
+                    Err(Error::VersionGone { .. }) => sometimes("a prepared transaction has expired"),
+                    outcome => return outcome.inspect(|_| sometimes("a transaction is committed in two phases")),
+                }
+            }
+            node.leader.commit(whole, deadline).await
+        })
+    }
+
+    /// Sends each replica its part. True once a majority of the replicas of every shard has stored it.
+    async fn prepare(&self, node: &RunningNode, deadline: Instant) -> bool {
+        let (vote, mut votes) = mpsc::unbounded_channel();
+        let mut own = None;
+        for (replica, assignment) in self.map.assignments() {
+            let part = self.values.only(assignment.holds | assignment.copies);
+            if part.shards.is_empty() {
+                continue;
+            }
+            if replica == node.identity.node {
+                own = Some((part, vote.clone()));
+                continue;
+            }
+            // The slower replicas get their parts too, although the commit does not wait for them.
+            let (client, vote) = (node.shards.client.clone(), vote.clone());
+            let send = async move {
+                if let Some(ShardResponse::Done) = client.call(replica, &ShardRequest::Prepare(part), deadline).await {
+                    // The receiver is dropped once it has a majority.
+                    let _ = vote.send(assignment.holds);
+                }
+            };
+            spawn("prepare", send).detach();
+        }
+        drop(vote);
+        let store_own = async {
+            if let Some((part, vote)) = own
+                && node.shards.parts.has_room(&part)
+                && node.shards.parts.store(&part).await.is_ok()
+            {
+                let _ = vote.send(self.map.assignment(node.identity.node).holds);
+            }
+        };
+        let count = async {
+            let mut voted = Vec::new();
+            while !self.has_majorities(&voted) {
+                let Some(shards) = votes.recv().await else {
+                    sometimes("a transaction is not prepared, and is committed as one entry");
+                    return false;
+                };
+                voted.push(shards);
+            }
+            true
+        };
+        let prepared = with_deadline(deadline, join(store_own, count)).await;
+        prepared.is_some_and(|((), is_prepared)| is_prepared)
+    }
+
+    /// `voted` has the shards of each replica that has stored its part.
+    fn has_majorities(&self, voted: &[ShardSet]) -> bool {
+        self.values.shards.iter().all(|shard| {
+            let votes = voted.iter().filter(|shards| shards.contains(shard)).count();
+            // A planted bug: a transaction is decided before any replica has its part.
+            2 * votes > self.map.holders(shard) || mutant("prepare-01")
+        })
+    }
+}
+
+/// The writes without the values of records and pairs, and those values.
+fn detach(whole: &WriteSet, expires: Version) -> (Vec<Write<'_>>, Part) {
+    let (mut writes, mut values, mut hash) = (Vec::new(), Vec::new(), Xxh3::new());
+    hash.update(&expires.0.to_le_bytes());
+    for (nth, (space, key, value)) in whole.iter().enumerate() {
+        let Some((shard, value)) = part_shard(space, key).zip(value) else {
+            writes.push(Write { space, key, value });
+            continue;
+        };
+        hash.update([nth as u64, shard.number().into(), value.len() as u64].map(u64::to_le_bytes).as_flattened());
+        hash.update(value);
+        values.push(PartValue { nth, shard: shard.number(), value: value.into() });
+        writes.push(Write { space, key, value: Some(&[]) });
+    }
+    let shards = values.iter().filter_map(|value| Shard::new(value.shard)).collect();
+    (writes, Part { prepared: Prepared { id: hash.digest128(), expires }, shards, values })
+}
