@@ -22,6 +22,8 @@ pub mod resources;
 pub mod rows;
 pub mod schema_model;
 #[cfg(madsim)]
+pub mod shards;
+#[cfg(madsim)]
 pub mod status;
 pub mod task_model;
 pub mod temporal;
@@ -30,7 +32,7 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 25] = [
+pub const CHECKERS: [&str; 26] = [
     "access",
     "bank",
     "certificate",
@@ -52,6 +54,7 @@ pub const CHECKERS: [&str; 25] = [
     "replica",
     "resources",
     "set",
+    "shards",
     "state",
     "stream",
     "unique",

@@ -24,7 +24,7 @@ const FINISHED_TIME_MAX: Duration = Duration::from_secs(20);
 impl Cluster {
     /// Asks a node for a change of the schema, lets it die, and sees that what it began is not left half done.
     pub(super) async fn abandon_schema_change(&mut self) -> Result<(), Violation> {
-        if self.plan.knobs.workload != Workload::Schema || self.members.len() < 3 {
+        if self.plan.knobs.workload != Workload::Schema || self.members.len() < 3 || !self.cluster.is_redundant() {
             return Ok(());
         }
         let mut rng = Rng::stream(self.plan.seed, "orphan");

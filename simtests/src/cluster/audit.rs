@@ -68,7 +68,7 @@ impl Cluster {
             if dumps.len() == self.members.len() && dumps.iter().all(|(_, dump)| dump.version == dumps[0].1.version) {
                 let cells = dumps[0].1.len();
                 trace::event("audit", &format!("{} replicas of {cells} cells agree", dumps.len()), &[]);
-                return Ok(());
+                return self.compare_shards().await;
             }
             if now() - since > RECOVERY_TIME_MAX {
                 let versions: Vec<_> = dumps.iter().map(|(name, dump)| (name, dump.version)).collect();

@@ -22,7 +22,7 @@ impl Cluster {
         }
         self.power_cycle().await?;
         // A follower misses the writes, so that it may get its history from a checkpoint.
-        let can_spare = self.members.len() > 2 && self.atlas.is_clear();
+        let can_spare = self.members.len() > 2 && self.atlas.is_clear() && self.cluster.is_redundant();
         let follower = self.members.iter().copied().find(|index| can_spare && Some(*index) != self.leader());
         if let Some(index) = follower {
             self.slots[index].kill_until_healed(&self.shared);
@@ -33,7 +33,10 @@ impl Cluster {
         self.poll_during(epilogue.revisit()).await
     }
 
-    async fn poll_during(&mut self, work: impl Future<Output = Result<(), Violation>>) -> Result<(), Violation> {
+    pub(super) async fn poll_during<T>(
+        &mut self,
+        work: impl Future<Output = Result<T, Violation>>,
+    ) -> Result<T, Violation> {
         let mut work = Box::pin(work);
         loop {
             match timeout(POLL_INTERVAL, &mut work).await {

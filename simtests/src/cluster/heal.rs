@@ -51,6 +51,10 @@ impl Cluster {
         if !self.atlas.is_clear() || others.len() <= self.members.len() / 2 || others.len() == self.members.len() {
             return Ok(());
         }
+        // Every shard must keep a replica.
+        if self.cluster.sharding.is_some() && (broken.len() > 2 || !self.cluster.is_redundant()) {
+            return Ok(());
+        }
         trace::event("nemesis", &format!("leaves {broken:?} broken, cut off: {}", broken_minority.cut_off), &[]);
         self.stats.broken_minorities += 1;
         timeline::stage("core");

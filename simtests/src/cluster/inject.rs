@@ -55,6 +55,9 @@ impl Cluster {
 
     async fn begin(&mut self, scheduled: &ScheduledFault) -> Result<(), Violation> {
         let lasts = Duration::from_millis(scheduled.lasts_ms);
+        if !self.shards_can_bear(&scheduled.fault).await? {
+            return Ok(());
+        }
         let topology = self.topology();
         let leader = topology.leader;
         trace::event("nemesis", &format!("{:?}; leader {leader:?}", scheduled.fault), &[]);
@@ -125,6 +128,9 @@ impl Cluster {
             }
             Fault::Unmount { node } => self.unmount(*node, lasts).await?,
             Fault::Wipe { node, wipe } => self.wipe(*node, *wipe).await?,
+            request @ (Fault::Replicas { .. } | Fault::PauseMoves | Fault::Backup { .. }) => {
+                self.request_of_shards(request, lasts)
+            }
             change => self.change(change)?,
         }
         Ok(())

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_consensus::Token;
 
-/// The most members that the product lets a cluster have.
+/// The most members that the product lets a cluster have as voters.
 const MEMBERS_MAX: usize = 7;
 /// Before something is asked for again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -174,7 +174,7 @@ impl Cluster {
     }
 
     /// The handle of a member that serves: another one than `but`, if there is one.
-    fn serving_member(&self, but: Option<usize>) -> Option<crate::node::NodeHandle> {
+    pub(super) fn serving_member(&self, but: Option<usize>) -> Option<crate::node::NodeHandle> {
         let handles = || self.members.iter().filter_map(|index| Some((*index, self.slots[*index].handle()?)));
         let other = handles().find(|(index, _)| Some(*index) != but);
         other.or_else(|| handles().next()).map(|(_, handle)| handle.clone())
@@ -234,6 +234,15 @@ impl Cluster {
             // The removal of a node whose disk is lost is retried until it succeeds.
             // The last one stays, whatever was lost before.
             (AdminResult::Refused(_), Some(index)) if !removal.unsure || self.members.len() < 2 => {
+                self.slots[index].cancel_removal();
+                false
+            }
+            // No earlier request can have removed a node that has been off with the last copy of a shard.
+            (AdminResult::Refused(reason), Some(index))
+                if reason.contains("is known to have")
+                    && self.slots[index].is_powered_off()
+                    && !self.cluster.is_redundant() =>
+            {
                 self.slots[index].cancel_removal();
                 false
             }

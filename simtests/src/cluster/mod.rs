@@ -11,6 +11,7 @@ mod isolated_revocation;
 mod lost_majority;
 mod membership;
 mod set_up;
+mod shards;
 mod wiped_folder;
 
 use crate::check::isolation::{IsolatedNode, IsolationChecker};
@@ -31,6 +32,7 @@ use crate::verdict::RunStats;
 use lost_majority::StaleNodes;
 use madsim::runtime::Handle;
 use membership::Membership;
+use shards::ShardRequests;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
@@ -54,6 +56,7 @@ pub struct Cluster {
     /// The places of those whose nodes belong to the cluster, as the harness has arranged it.
     members: BTreeSet<usize>,
     membership: Membership,
+    shard_requests: ShardRequests,
     network: Network,
     statuses: StatusChecker,
     atlas: Atlas,
@@ -111,6 +114,7 @@ pub async fn run(
         slots,
         members: BTreeSet::new(),
         membership: Membership::default(),
+        shard_requests: ShardRequests::default(),
         network,
         statuses,
         atlas: Atlas::default(),
@@ -144,7 +148,9 @@ impl Cluster {
         }
         self.inject_faults().await?;
         self.heal();
+        self.resume_moves().await?;
         self.settle_membership().await?;
+        self.settle_shards().await?;
         self.run_with_broken_minority().await?;
         self.recover().await?;
         if self.membership.asked > 0 {
@@ -157,6 +163,7 @@ impl Cluster {
         self.abandon_schema_change().await?;
         self.revoke_behind_partition().await?;
         self.run_epilogue().await?;
+        self.settle_shards().await?;
         timeline::stage("audit");
         self.audit().await?;
         self.check_resources().await?;

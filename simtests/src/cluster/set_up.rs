@@ -33,6 +33,7 @@ impl Cluster {
             self.members.insert(index);
         }
         self.recover().await?;
+        self.spread().await?;
         self.set_up_at = interpose::stamp();
         Ok(())
     }

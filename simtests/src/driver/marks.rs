@@ -13,6 +13,8 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Recover => &["recovery"],
         Profile::ClusterDisk => &["node"],
         Profile::Found => &["founding"],
+        Profile::Shards if runs >= LONG => &["shards", "long_shard_runs"],
+        Profile::Shards => &["shards"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],
         Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],

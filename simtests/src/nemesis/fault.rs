@@ -157,6 +157,18 @@ pub enum Fault {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         to: Option<Target>,
     },
+    /// An operator changes the number of replicas.
+    Replicas {
+        /// The replicas of each shard; 0 for one on every node.
+        replicas: u8,
+    },
+    /// An operator pauses the moves of shards, and resumes them.
+    PauseMoves,
+    /// A node exports all shards. They must be what a transaction reads at the same version.
+    Backup {
+        /// The first of these.
+        target: Target,
+    },
 }
 
 impl Fault {

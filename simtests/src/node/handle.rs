@@ -1,5 +1,6 @@
 //! The handle through which clients and checkers call a simulated node.
 
+use super::shards::ShardRequest;
 use super::{ANSWER_TIME_MAX, Pull, RETRY};
 use crate::check::replica::Dump;
 use crate::simfs::Drive;
@@ -32,6 +33,7 @@ pub(super) enum NodeRequest {
     Close(oneshot::Sender<Result<(), String>>),
     Remove(u64, oneshot::Sender<AdminResult>),
     Transfer(Option<u64>, oneshot::Sender<AdminResult>),
+    Shards(ShardRequest),
     Skew(i64),
 }
 
@@ -132,7 +134,7 @@ impl NodeHandle {
         self.ask(NodeRequest::Schema).await
     }
 
-    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> NodeRequest) -> Option<T> {
+    pub(super) async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> NodeRequest) -> Option<T> {
         let (answer, answered) = oneshot::channel();
         self.requests.send(ask(answer)).ok()?;
         timeout(ANSWER_TIME_MAX, answered).await.ok()?.ok()

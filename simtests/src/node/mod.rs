@@ -5,6 +5,7 @@
 mod access;
 mod handle;
 mod notes;
+mod shards;
 
 pub use handle::{AdminResult, NodeHandle};
 pub use notes::Pull;
@@ -24,7 +25,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, Role, Status, Token};
+use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, Role, Status, Token, TwoPhaseOptions};
 use vivarium_schema::database::bulk::BulkBatch;
 use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::plan::Limits;
@@ -182,7 +183,17 @@ impl StartOptions {
                 queue_bytes_max: QUEUE_BYTES_MAX,
             },
             runtime,
-            cluster: self.start.cluster(),
+            cluster: self.start.cluster().map(|cluster| match knobs.sharding {
+                Some(sharding) => ClusterOptions {
+                    zone: format!("zone-{}", self.number % sharding.zones),
+                    two_phase: TwoPhaseOptions {
+                        surplus_bytes_max: bytes(sharding.surplus_bytes_max),
+                        lifetime_micros: sharding.lifetime_ms * 1000,
+                    },
+                    ..cluster
+                },
+                None => cluster,
+            }),
         }
     }
 }
@@ -272,6 +283,7 @@ async fn respond(database: Database, number: u64, workload: Workload, ask: NodeR
             let handed = database.node().transfer_leadership(to, now() + CHANGE_TIME_MAX).await;
             let _ = answer.send(AdminResult::of(handed));
         }
+        NodeRequest::Shards(request) => Box::pin(shards::respond(database.node(), request)).await,
         NodeRequest::Skew(micros) => database.node().runtime().skew(micros),
     }
 }

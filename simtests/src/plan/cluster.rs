@@ -4,6 +4,7 @@
 
 use super::bursts::Bursts;
 use super::founding::{self, Founding};
+use super::sharding::{self, Sharding};
 use super::{BURST_MS, Profile};
 use crate::defaults::is_default;
 use crate::nemesis::{
@@ -38,6 +39,9 @@ pub struct Cluster {
     /// The nodes found the cluster by themselves, and the run is about nothing else.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founding: Option<Founding>,
+    /// How the data is spread when the clients begin; on every node when absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sharding: Option<Sharding>,
     /// What goes wrong, in order.
     #[serde(default, skip_serializing_if = "is_default", alias = "disturbances")]
     pub faults: Vec<ScheduledFault>,
@@ -127,7 +131,7 @@ pub struct ScheduledFault {
     pub fault: Fault,
 }
 
-/// As many as the product lets a cluster have members.
+/// As many as the product lets a cluster have voters.
 const MACHINES_MAX: u64 = 7;
 /// A longer fault would exercise nothing new.
 const LASTS_MS_MAX: u64 = 30_000;
@@ -205,6 +209,24 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
             let mut on = || rng.chance(1, 2);
             FaultKinds { messages: on(), partitions: on(), pauses: on(), crashes: true, ..FaultKinds::default() }
         }
+        Profile::Shards => {
+            let mut on = || rng.chance(1, 2);
+            let (messages, partitions, crashes, pauses) = (on(), on(), on(), on());
+            let (disks, broken_minority, membership) = (on(), on(), on());
+            let (clocks, calls) = (rng.chance(1, 4), rng.chance(1, 4));
+            FaultKinds {
+                messages,
+                partitions,
+                crashes,
+                clocks,
+                pauses,
+                calls,
+                disks,
+                rot: false,
+                broken_minority,
+                membership,
+            }
+        }
         Profile::Found => FaultKinds { messages: rng.chance(1, 3), ..FaultKinds::default() },
         Profile::Mix | Profile::Calm | Profile::Crash | Profile::Disk => return None,
     };
@@ -212,6 +234,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::Partition | Profile::Recover => *rng.pick(&[3, 3, 5]),
         Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
         Profile::Found => *rng.pick(&[2, 3, 3, 3, 3, 5]),
+        Profile::Shards => *rng.pick(&[4, 4, 4, 5, 5, 6, 7]),
         Profile::Membership => *rng.pick(&[1, 2, 3, 3, 3, 4]),
         Profile::Swarm => *rng.pick(&[1, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7]),
         _ => *rng.pick(&[1, 3, 3, 3, 5]),
@@ -223,7 +246,12 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
     let has_machine_faults = profile == Profile::Machine || profile == Profile::Swarm && machine_rng.chance(1, 3);
     let machine_faults =
         if has_machine_faults { draw_machine_faults(nodes, bursts, &mut machine_rng) } else { Vec::new() };
+    let (sharding, shard_faults) = match profile {
+        Profile::Shards => sharding::draw(nodes, bursts, &mut Rng::stream(seed, "shards")),
+        _ => (None, Vec::new()),
+    };
     Some(Cluster {
+        sharding,
         nodes,
         spares: if enabled.membership { (1 + nodes % 2).min(MACHINES_MAX - nodes) } else { 0 },
         skews_micros: if enabled.clocks {
@@ -236,13 +264,21 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         broken_minority: (enabled.broken_minority && nodes > 2).then(|| draw_broken_minority(nodes, &mut rng)),
         lost_majority: (profile == Profile::Recover).then(|| draw_lost(nodes, bursts, &mut Rng::stream(seed, "lost"))),
         founding: (profile == Profile::Found).then(|| founding::draw(nodes, &mut Rng::stream(seed, "founding"))),
-        faults: schedule([draw_faults(enabled, nodes, bursts, &mut rng), machine_faults].concat()),
+        faults: schedule([draw_faults(enabled, nodes, bursts, &mut rng), machine_faults, shard_faults].concat()),
         isolated_faults: if has_machine_faults { machine::draw_isolated(&mut machine_rng) } else { Vec::new() },
     })
 }
 
+impl Cluster {
+    /// False if a shard has a single replica at some time of the run, so that no node can be spared.
+    pub fn is_redundant(&self) -> bool {
+        let is_single = |scheduled: &ScheduledFault| scheduled.fault == Fault::Replicas { replicas: 1 };
+        self.sharding.is_none_or(|sharding| sharding.replicas != 1) && !self.faults.iter().any(is_single)
+    }
+}
+
 /// A fault after its start time and duration, both in milliseconds.
-type TimedFault = (u64, u64, Fault);
+pub(super) type TimedFault = (u64, u64, Fault);
 
 fn draw_faults(enabled: FaultKinds, nodes: u64, bursts: &Bursts, rng: &mut Rng) -> Vec<TimedFault> {
     let mut kinds: Vec<FaultGenerator> = Vec::new();

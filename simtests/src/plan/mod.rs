@@ -5,10 +5,12 @@
 mod bursts;
 mod cluster;
 mod founding;
+mod sharding;
 mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
+pub use sharding::{Sharding, ShardingKnobs};
 
 use crate::defaults::is_default;
 use crate::nemesis::disk::draw_io_fault;
@@ -63,6 +65,8 @@ pub enum Profile {
     Recover,
     /// Several nodes that found their cluster by themselves, start in any order and lose volumes.
     Found,
+    /// More nodes than replicas: shards move while nodes come, go and fail.
+    Shards,
     /// Several nodes; each kind of fault is there or not.
     Cluster,
 }
@@ -82,6 +86,7 @@ impl Profile {
             | Profile::Membership
             | Profile::Recover
             | Profile::Found
+            | Profile::Shards
             | Profile::Cluster => true,
         }
     }
@@ -114,6 +119,9 @@ pub struct Knobs {
     /// Whether rare things happen often inside the product: at sites of `runtime::buggify`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub buggify: bool,
+    /// The settings of nodes that matter once there are more nodes than replicas.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sharding: Option<ShardingKnobs>,
 }
 
 /// Crash images of a cluster are images of all its disks, and take that much longer to open.
@@ -216,6 +224,7 @@ impl Plan {
         };
         let workload = match options.workload {
             None if is_swarm => *rng.pick(&Workload::of_swarm()),
+            None if profile == Profile::Shards => *rng.pick(<Workload as clap::ValueEnum>::value_variants()),
             given => given.unwrap_or_default(),
         };
         let bursts = Bursts::draw(options.time_s, &mut Rng::stream(seed, "rhythm"));
@@ -252,7 +261,8 @@ impl Plan {
                 && (options.black_box || (is_swarm && Rng::stream(seed, "black box").chance(1, BLACK_BOX_ONE_IN))),
             acknowledged_min: if is_founding { 0 } else { (total / 8).max(2) },
             knobs: Knobs {
-                buggify: is_swarm && Rng::stream(seed, "buggify").chance(4, 5),
+                buggify: (is_swarm || profile == Profile::Shards) && Rng::stream(seed, "buggify").chance(4, 5),
+                sharding: (profile == Profile::Shards).then(|| ShardingKnobs::draw(&mut Rng::stream(seed, "zones"))),
                 ..draw_knobs(profile, workload, &mut Rng::stream(seed, "knobs"))
             },
             images: Images { count: images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
@@ -320,6 +330,7 @@ fn draw_knobs(profile: Profile, workload: Workload, rng: &mut Rng) -> Knobs {
         cache_bytes: rng.spread(64 << 10, 4 << 20),
         maintain_ms: rng.spread(5, 200),
         buggify: false,
+        sharding: None,
         // Half of the runs keep none, so that checkpoints stay common.
         segments_kept: if rng.chance(1, 2) { 0 } else { rng.between(1, 2) as u32 },
     };
@@ -401,7 +412,9 @@ mod tests {
     #[test]
     fn a_plan_survives_being_kept_as_text() {
         for seed in 0..200 {
-            for profile in [Profile::Mix, Profile::Cluster, Profile::Recover, Profile::Found, Profile::Swarm] {
+            for profile in
+                [Profile::Mix, Profile::Cluster, Profile::Recover, Profile::Found, Profile::Shards, Profile::Swarm]
+            {
                 let plan = Plan::draw(seed, &of(profile));
                 assert_eq!(Plan::parse(&plan.print()).unwrap(), plan, "seed {seed}");
             }

@@ -1,0 +1,152 @@
+//! An operator's work with shards during a run, and the wait until they are at rest.
+
+use super::{Cluster, now};
+use crate::check::{Violation, muted_checkers, shards};
+use crate::nemesis::{Fault, resolve};
+use crate::node::{AdminResult, NodeHandle};
+use crate::{timeline, trace};
+use madsim::task::{JoinHandle, spawn};
+use madsim::time::sleep;
+use std::time::Duration;
+use vivarium_consensus::{Moves, ShardStatus};
+
+/// After healing, shards stop moving within this time.
+const SETTLE_TIME_MAX: Duration = Duration::from_secs(120);
+const STATUS_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The operator's requests that are under way.
+#[derive(Default)]
+pub(super) struct ShardRequests(Vec<JoinHandle<Result<(), Violation>>>);
+
+impl Cluster {
+    /// Spreads the data as the plan says.
+    pub(super) async fn spread(&mut self) -> Result<(), Violation> {
+        let Some(sharding) = self.cluster.sharding else { return Ok(()) };
+        self.insist("the replicas are set", async |handle| {
+            handle.set_replicas(sharding.replicas).await == AdminResult::Done
+        })
+        .await?;
+        if sharding.settles { self.settle_shards().await } else { Ok(()) }
+    }
+
+    /// Begins a request. Whether it succeeds shows in the shard map.
+    pub(super) fn request_of_shards(&mut self, fault: &Fault, lasts: Duration) {
+        let handle = match fault {
+            Fault::Backup { target } => {
+                resolve(target, &self.topology()).first().and_then(|index| self.slots[*index].handle().cloned())
+            }
+            _ => self.serving_member(None),
+        };
+        let (Some(handle), fault) = (handle, fault.clone()) else { return };
+        self.shard_requests.0.push(spawn(async move {
+            match fault {
+                Fault::Replicas { replicas } => drop(handle.set_replicas(replicas).await),
+                Fault::PauseMoves => {
+                    handle.set_moves(Moves::Paused).await;
+                    sleep(lasts).await;
+                    handle.set_moves(Moves::Running).await;
+                }
+                _ => return handle.check_export().await.unwrap_or(Ok(())),
+            }
+            Ok(())
+        }));
+    }
+
+    /// False for a fault that destroys a replica, unless every shard can spare one now.
+    pub(super) async fn shards_can_bear(&mut self, fault: &Fault) -> Result<bool, Violation> {
+        let destroys = match fault {
+            // Without redundancy, the cluster must refuse the removal.
+            Fault::Remove { runs_on, .. } => !runs_on && self.cluster.is_redundant(),
+            Fault::Rot { .. } | Fault::Replace { .. } | Fault::Wipe { .. } => true,
+            _ => false,
+        };
+        if self.cluster.sharding.is_none() || !destroys {
+            return Ok(true);
+        }
+        let Some(handle) = self.serving_member(None).filter(|_| self.cluster.is_redundant()) else { return Ok(false) };
+        let status = self.poll_during(async { Ok(handle.shard_status().await) }).await?;
+        let is_replicated = |status: &ShardStatus| status.under_replicated.is_empty() && self.is_at_rest(status);
+        Ok(status.as_ref().is_some_and(is_replicated) && self.members.len() >= 3 && self.atlas.is_clear())
+    }
+
+    /// Awaits the operator's requests, and resumes moves that were left paused.
+    pub(super) async fn resume_moves(&mut self) -> Result<(), Violation> {
+        for request in std::mem::take(&mut self.shard_requests.0) {
+            let result = self.poll_during(async { Ok(request.await.unwrap_or(Ok(()))) }).await?;
+            muted_checkers::unless_muted(result)?;
+        }
+        if !self.cluster.faults.iter().any(|scheduled| scheduled.fault == Fault::PauseMoves) {
+            return Ok(());
+        }
+        self.insist("moves are resumed", async |handle| handle.set_moves(Moves::Running).await != AdminResult::Unknown)
+            .await
+    }
+
+    /// Waits until no shard moves, and checks where they are.
+    pub(super) async fn settle_shards(&mut self) -> Result<(), Violation> {
+        if self.cluster.sharding.is_none() {
+            return Ok(());
+        }
+        timeline::stage("shards settle");
+        let since = now();
+        loop {
+            let handle = self.serving_member(None);
+            let status = self.poll_during(async { Ok(shard_status(handle).await) }).await?;
+            if let Some(status) = status.as_ref().filter(|status| self.is_at_rest(status)) {
+                trace::event("audit", &format!("the shards are at rest on {} nodes", status.nodes.len()), &[]);
+                return muted_checkers::unless_muted(shards::check_placement(status)).map(drop);
+            }
+            if now() - since > SETTLE_TIME_MAX {
+                let detail = format!("after {SETTLE_TIME_MAX:?} in quiet: {status:?}");
+                return muted_checkers::unless_muted(Err(Violation::new("shards", "do-not-settle", detail))).map(drop);
+            }
+        }
+    }
+
+    /// Compares the stores of all members, and exports through one.
+    pub(super) async fn compare_shards(&mut self) -> Result<(), Violation> {
+        if self.cluster.sharding.is_none() {
+            return Ok(());
+        }
+        let mut dumps = Vec::new();
+        for slot in self.members.iter().map(|index| &self.slots[*index]) {
+            let Some(handle) = slot.handle() else { continue };
+            dumps.extend(handle.dump_store().await.map(|dump| (slot.machine.name(), dump)));
+        }
+        muted_checkers::unless_muted(shards::compare(&dumps))?;
+        let mut checked = Ok(());
+        let export = async |handle: NodeHandle| handle.check_export().await.map(|result| checked = result).is_some();
+        self.insist("all shards are exported", export).await?;
+        muted_checkers::unless_muted(checked).map(drop)
+    }
+
+    fn is_at_rest(&self, status: &ShardStatus) -> bool {
+        status.is_settled
+            && status.nodes.len() == self.members.len()
+            && status.nodes.iter().all(|node| node.report.is_some())
+    }
+
+    /// Repeats a request to a healed cluster until it is done.
+    async fn insist(&mut self, what: &str, mut is_done: impl AsyncFnMut(NodeHandle) -> bool) -> Result<(), Violation> {
+        let since = now();
+        while now() - since < SETTLE_TIME_MAX {
+            if let Some(handle) = self.serving_member(None)
+                && self.poll_during(async { Ok(is_done(handle).await) }).await?
+            {
+                return Ok(());
+            }
+            self.poll_for(STATUS_INTERVAL).await?;
+        }
+        Err(Violation::new(
+            "liveness",
+            "hangs",
+            format!("after {SETTLE_TIME_MAX:?} in quiet, it is not so that {what}"),
+        ))
+    }
+}
+
+/// The status after a pause.
+async fn shard_status(handle: Option<NodeHandle>) -> Option<ShardStatus> {
+    sleep(STATUS_INTERVAL).await;
+    handle?.shard_status().await
+}

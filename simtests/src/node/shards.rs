@@ -1,0 +1,62 @@
+//! What the harness asks a simulated node about shards.
+
+use super::handle::NodeRequest;
+use super::{AdminResult, CHANGE_TIME_MAX, NodeHandle};
+use crate::check::Violation;
+use crate::check::shards::{StoreDump, check_export};
+use tokio::sync::oneshot;
+use vivarium_consensus::shards::Replicas;
+use vivarium_consensus::{Moves, Node, ShardStatus};
+use vivarium_storage::runtime::now;
+
+/// One request.
+pub(super) enum ShardRequest {
+    Replicas(Replicas, oneshot::Sender<AdminResult>),
+    Moves(Moves, oneshot::Sender<AdminResult>),
+    Status(oneshot::Sender<Option<ShardStatus>>),
+    Dump(oneshot::Sender<Option<StoreDump>>),
+    Export(oneshot::Sender<Option<Result<(), Violation>>>),
+}
+
+/// Answers a request. Its receiver is dropped when the run ends.
+pub(super) async fn respond(node: &Node, request: ShardRequest) {
+    let deadline = now() + CHANGE_TIME_MAX;
+    match request {
+        ShardRequest::Replicas(replicas, answer) => {
+            drop(answer.send(AdminResult::of(node.set_replicas(replicas, deadline).await)));
+        }
+        ShardRequest::Moves(moves, answer) => drop(answer.send(AdminResult::of(node.set_moves(moves, deadline).await))),
+        ShardRequest::Status(answer) => drop(answer.send(node.shard_status().await.ok())),
+        ShardRequest::Dump(answer) => drop(answer.send(StoreDump::of(node).ok())),
+        ShardRequest::Export(answer) => drop(answer.send(check_export(node).await.ok())),
+    }
+}
+
+impl NodeHandle {
+    /// Sets the replicas of each shard; 0 for one on every node.
+    pub async fn set_replicas(&self, replicas: u8) -> AdminResult {
+        let replicas = replicas.to_string().parse().unwrap_or(Replicas::All);
+        let request = |answer| NodeRequest::Shards(ShardRequest::Replicas(replicas, answer));
+        self.ask(request).await.unwrap_or(AdminResult::Unknown)
+    }
+
+    /// Pauses or resumes the moves of shards.
+    pub async fn set_moves(&self, moves: Moves) -> AdminResult {
+        self.ask(|answer| NodeRequest::Shards(ShardRequest::Moves(moves, answer))).await.unwrap_or(AdminResult::Unknown)
+    }
+
+    /// Where the shards are. `None` when the node could not tell.
+    pub async fn shard_status(&self) -> Option<ShardStatus> {
+        self.ask(|answer| NodeRequest::Shards(ShardRequest::Status(answer))).await?
+    }
+
+    /// The cells in its own store. `None` when they could not be read.
+    pub async fn dump_store(&self) -> Option<StoreDump> {
+        self.ask(|answer| NodeRequest::Shards(ShardRequest::Dump(answer))).await?
+    }
+
+    /// Exports all shards, and checks the result. `None` when the export failed.
+    pub async fn check_export(&self) -> Option<Result<(), Violation>> {
+        self.ask(|answer| NodeRequest::Shards(ShardRequest::Export(answer))).await?
+    }
+}
