@@ -40,8 +40,20 @@ fn filled(dir: &Path) -> Store {
     store
 }
 
-fn sender(store: &Store, seed: u64) -> Arc<SnapshotSender> {
-    Arc::new(SnapshotSender::new(store.clone(), vec![8, 1], 3, Runtime::seeded(seed)))
+fn sender(store: &Store, seed: u64) -> Arc<Peer> {
+    Arc::new(Peer { sender: SnapshotSender::new(vec![8, 1], 3, Runtime::seeded(seed)), store: store.clone() })
+}
+
+/// A sender with its store.
+struct Peer {
+    sender: SnapshotSender,
+    store: Store,
+}
+
+impl Peer {
+    fn answer(&self, body: &[u8]) -> Vec<u8> {
+        self.sender.answer(self.store.snapshot(), body)
+    }
 }
 
 /// The fault injected into a request.
@@ -73,10 +85,7 @@ impl Way {
     }
 
     /// A client that injects a fault into the n-th request.
-    fn with_fates(
-        sender: Arc<SnapshotSender>,
-        mut message_fault: impl FnMut(u64) -> MessageFault + Send + 'static,
-    ) -> Way {
+    fn with_fates(sender: Arc<Peer>, mut message_fault: impl FnMut(u64) -> MessageFault + Send + 'static) -> Way {
         let mut nth = 0;
         Way::new(move |body| {
             nth += 1;
@@ -129,7 +138,7 @@ async fn a_snapshot_is_isolated_from_later_writes() {
     assert_eq!(fetched.meta.position, Position { index: 20, term: 2, version: Version(200) });
     assert_eq!((fetched.meta.configuration, fetched.term), (vec![8, 1], 3));
     assert_eq!(way.incoming(), before);
-    assert_eq!(serving.oldest_pinned_index(), Some(20), "the log is kept for a recent transfer");
+    assert_eq!(serving.sender.oldest_pinned_index(), Some(20), "the log is kept for a recent transfer");
     // A new snapshot replaces one that was not installed.
     assert_eq!(way.fetch().await.unwrap().meta.position.index, 21);
     assert_eq!(way.incoming(), chunks(&store));
@@ -213,7 +222,7 @@ async fn a_lagging_sender_is_retried_a_bounded_number_of_times() {
     let way = Way::with_fates(serving.clone(), |_| MessageFault::Delivered);
     let given_up = way.fetcher.fetch(later, &AtomicU64::new(later.from)).await.unwrap_err();
     assert!(given_up.contains("Behind"), "{given_up}");
-    assert_eq!(serving.oldest_pinned_index(), None);
+    assert_eq!(serving.sender.oldest_pinned_index(), None);
 }
 
 #[test]

@@ -7,4 +7,5 @@ mod fixture;
 mod forwarding;
 mod lost_majority;
 mod membership;
+mod shards;
 mod state_transfer;

@@ -133,14 +133,14 @@ async fn a_replay_omits_filtered_writes_and_skipped_duplicates() {
     put(&node, "a", "duplicate", Some("once")).await;
     put(&node, "other", "secret", Some("other")).await;
     let kept = put(&node, "b", "kept", None).await;
-    let read_after = |after| node.read_log(&node.store().unwrap().snapshot(), HOLDER, after, keep).unwrap();
-    let page = read_after(start).unwrap();
+    let read_after = async |after| node.read_log(&node.store().unwrap().snapshot(), HOLDER, after, keep).await.unwrap();
+    let page = read_after(start).await.unwrap();
     assert_eq!(Vec::from_iter(page.commits.iter().map(LoggedCommit::version)), [kept]);
-    assert!(read_after(page.end).unwrap().commits.is_empty());
+    assert!(read_after(page.end).await.unwrap().commits.is_empty());
     for foreign in
         [Position { index: u64::MAX, ..start }, Position { term: 9, ..start }, Position { version: kept, ..start }]
     {
-        assert_eq!(read_after(foreign).unwrap_err(), crate::LogGap::Diverged);
+        assert_eq!(read_after(foreign).await.unwrap_err(), crate::LogGap::Diverged);
     }
     node.close().await.unwrap();
 

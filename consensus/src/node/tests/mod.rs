@@ -70,7 +70,7 @@ impl Cluster {
         let network = self.network.clone();
         let client = SnapshotClient::new(move |peer, body, _| {
             let deliver = || match network.lifecycle(id, peer).map(|lifecycle| lifecycle.running()) {
-                Some(Ok(running)) => Ok(running.snapshot_sender.answer(&body)),
+                Some(Ok(running)) => Ok(running.snapshot_sender.answer(running.store.snapshot(), &body)),
                 _ => Err(RequestError::NotSent("cut off".to_owned())),
             };
             let answer = message_fault(&network, &deliver);

@@ -3,6 +3,7 @@
 mod chunks;
 mod homes;
 mod moves;
+mod past;
 
 use super::row::restrict_row;
 use super::*;

@@ -128,7 +128,7 @@ impl Cluster {
         for at in [snapshot.version(), Version(snapshot.version().0.saturating_sub(self.below(2 * HISTORY)))] {
             let reader = snapshot.read_shards(shards, at).unwrap();
             let is_kept = |space, key: &[u8]| match space {
-                Space::KeyValue => snapshot.version() == reference.version() && at >= reference.watermark(),
+                Space::KeyValue => at == reference.version(),
                 _ => at >= reference.oldest_readable(space, key),
             };
             for (space, key) in self.log.keys.iter().filter(|(space, key)| is_read(*space, key) && is_kept(*space, key))

@@ -1,0 +1,161 @@
+//! More nodes than replicas: what the guards around the last copy of a shard do, and commits in two phases.
+
+use crate::fixture::{Cluster, read, soon, until, write};
+use vivarium_consensus::shards::Replicas;
+use vivarium_consensus::{CommitOptions, Consistency, Error, LogHolder, Moves, Node, recover};
+use vivarium_storage::engine::{Scan, Shard, ShardSet};
+use vivarium_storage::{Key, KeyRange, Space};
+
+/// Small, so that the log is purged early.
+const SEGMENT_BYTES: u64 = 64 << 10;
+const KEYS: usize = 100;
+
+async fn spread(nodes: u64, replicas: Replicas) -> Cluster {
+    let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
+    for _ in 1..nodes {
+        cluster.grow().await;
+    }
+    put_pairs(&cluster.nodes[&1], "first").await;
+    cluster.nodes[&1].set_replicas(replicas, soon()).await.unwrap();
+    settle(&cluster).await;
+    cluster
+}
+
+async fn settle(cluster: &Cluster) {
+    let node = cluster.nodes.values().next().unwrap();
+    let is_settled = || async {
+        let status = node.shard_status().await;
+        status.is_ok_and(|it| it.is_settled && it.under_replicated.is_empty() && it.nodes.len() == cluster.nodes.len())
+    };
+    until("the shards are at rest", is_settled).await;
+}
+
+fn pair_key(nth: usize) -> Key {
+    format!("\0\0\0\x01pair {nth:03}").into_bytes().into()
+}
+
+async fn put_pairs(node: &Node, value: &str) {
+    loop {
+        let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+        (0..KEYS).for_each(|nth| transaction.put(Space::KeyValue, pair_key(nth), value.into()));
+        match transaction.commit(CommitOptions::default(), soon()).await {
+            Err(Error::Conflict) => {}
+            committed => return committed.map(drop).unwrap(),
+        }
+    }
+}
+
+async fn pairs(node: &Node) -> vivarium_consensus::Result<Vec<Vec<u8>>> {
+    let mut transaction = node.begin(Consistency::Strong, soon()).await?;
+    let scan = Scan { range: KeyRange::prefix(&[0, 0, 0, 1]), reverse: false, limit: usize::MAX };
+    let rows = transaction.scan_many(Space::KeyValue, &[scan]).await?.concat();
+    Ok(rows.into_iter().map(|(_, cell)| cell.value.to_vec()).collect())
+}
+
+async fn all_read(cluster: &Cluster, value: &str) {
+    for node in cluster.nodes.values() {
+        let has_all = || async { pairs(node).await.is_ok_and(|found| found == vec![value.as_bytes(); KEYS]) };
+        until("a node reads every pair", has_all).await;
+    }
+}
+
+fn held(node: &Node) -> ShardSet {
+    node.store().unwrap().snapshot().holdings().held
+}
+
+/// Blind writes of many times the log's size, each small enough for one entry.
+async fn outgrow_the_log(node: &Node) {
+    for nth in 0..120 {
+        write(node, &format!("key {nth}"), &"v".repeat(10_000)).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed() {
+    let mut cluster = spread(3, Replicas::One).await;
+    let down = cluster.follower().await;
+    let (shards, leader) = (held(&cluster.nodes[&down]), cluster.nodes[&cluster.leader(None).await].clone());
+    assert!((21..=22).contains(&shards.len()), "{shards}");
+    cluster.close(down).await;
+    let refusal = leader.remove_member(down, soon()).await.unwrap_err().to_string();
+    assert!(refusal.starts_with(&format!("no node but node {down} is known to have {shards}")), "{refusal}");
+    let refusal = recover(&cluster.options(down), true).await.unwrap_err().to_string();
+    assert!(refusal.starts_with(&format!("only other nodes have {}", ShardSet::ALL - shards)), "{refusal}");
+    assert_eq!(leader.shard_status().await.unwrap().unavailable, shards);
+    assert!(matches!(pairs(&leader).await, Err(Error::ShardsUnavailable(missing)) if missing == shards));
+    outgrow_the_log(&leader).await;
+    cluster.open(down).await;
+    all_read(&cluster, "first").await;
+    assert!(read(&leader, "key 119").await.unwrap().is_some());
+    // Now the floor moves.
+    let long = leader.status().log_bytes;
+    until("the log is purged", || async { leader.status().log_bytes < long / 2 }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_hands_over_its_shards_before_it_is_removed() {
+    let mut cluster = spread(3, Replicas::One).await;
+    let node = cluster.nodes[&1].clone();
+    node.set_moves(Moves::Paused, soon()).await.unwrap();
+    let refusal = node.remove_member(3, soon()).await.unwrap_err().to_string();
+    assert_eq!(refusal, "node 3 must hand over its shards, and moves are paused: resume them");
+    node.set_moves(Moves::Running, soon()).await.unwrap();
+    node.remove_member(3, soon()).await.unwrap();
+    cluster.nodes.remove(&3);
+    settle(&cluster).await;
+    assert_eq!([1, 2].map(|id| held(&cluster.nodes[&id]).len()), [32, 32]);
+    all_read(&cluster, "first").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_fell_behind_the_log_gets_its_shards_back() {
+    let mut cluster = spread(4, Replicas::Three).await;
+    let down = cluster.follower().await;
+    let (shards, leader) = (held(&cluster.nodes[&down]), cluster.nodes[&cluster.leader(None).await].clone());
+    cluster.close(down).await;
+    all_read(&cluster, "first").await;
+    put_pairs(&leader, "second").await;
+    outgrow_the_log(&leader).await;
+    until("the log is purged", || async { leader.status().log_bytes < 10 * SEGMENT_BYTES }).await;
+    cluster.open(down).await;
+    all_read(&cluster, "second").await;
+    settle(&cluster).await;
+    assert_eq!(held(&cluster.nodes[&down]), shards);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_values_of_a_large_transaction_reach_only_their_replicas_and_a_backup() {
+    let cluster = spread(3, Replicas::One).await;
+    let (node, holder) = (&cluster.nodes[&1], LogHolder { database: None, id: 1 });
+    let (before, value) = (node.store().unwrap().position(), "v".repeat(30_000));
+    let logs = || cluster.nodes.values().map(|node| node.status().log_bytes as usize).sum::<usize>();
+    let logs_before = logs();
+    put_pairs(node, &value).await;
+    all_read(&cluster, &value).await;
+    let (written, grown) = (KEYS * value.len(), logs() - logs_before);
+    assert!(grown > written / 2 && grown < 2 * written, "three logs grew by {grown} bytes for {written}");
+    let snapshot = node.store().unwrap().snapshot();
+    let page = node.read_log(&snapshot, holder, before, |_, _| true).await.unwrap().unwrap();
+    assert!(page.commits.last().unwrap().bytes().len() > written);
+    let shard_of = |nth| Shard::of_key(Space::KeyValue, &pair_key(nth)).unwrap();
+    assert!((0..KEYS).any(|nth| !held(node).contains(shard_of(nth))), "some values came from other nodes");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn data_is_first_spread_only_while_every_member_responds() {
+    let mut cluster = Cluster::of(3).await;
+    let down = cluster.follower().await;
+    cluster.close(down).await;
+    let node = cluster.nodes.values().next().unwrap();
+    let refusal = node.set_replicas(Replicas::One, soon()).await.unwrap_err().to_string();
+    assert!(refusal.ends_with(&format!("start or remove these: node {down}")), "{refusal}");
+    node.set_replicas(Replicas::All, soon()).await.unwrap();
+    assert_eq!(node.shard_status().await.unwrap().replicas, Replicas::All);
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_are_detected() {
+    let test = "shards::the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed";
+    vivarium_storage::runtime::mutation_testing::assert_killed("place-04", test);
+}
