@@ -22,6 +22,8 @@ for profile in cluster-calm cluster-crash cluster-disk rot machine partition mem
   "$sim" run --reports --profile "$profile" --seeds 12 --time 10s --images 20 --budget-s 30
 done
 "$sim" run --reports --profile cluster --seeds 12 --from $((16#$commit)) --time 10s --images 20 --budget-s 30
+"$sim" marks --reports --profile shards --seeds 24 --time 10s --images 20
+"$sim" determinism --profile shards --seeds 2 --time 10s --images 0
 "$sim" marks --reports --profile found --seeds 60
 for workload in append bank register set index pagination unique relation counter schema import; do
   "$sim" run --reports --profile mix --seeds 8 --time 10s --workload "$workload" --images 20 --budget-s 12

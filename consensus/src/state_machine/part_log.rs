@@ -150,3 +150,45 @@ impl PartIndex {
         number
     }
 }
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests {
+    use super::*;
+    use crate::state_machine::PartValue;
+    use vivarium_storage::WalOptions;
+    use vivarium_storage::runtime::Runtime;
+
+    fn part(id: u128, shard: u8) -> Part {
+        let values = vec![PartValue { nth: shard.into(), shard, value: [shard][..].into() }];
+        Part { prepared: Prepared { id, expires: Version(10 * id as u64) }, shards: ShardSet(1 << shard), values }
+    }
+
+    #[tokio::test]
+    async fn parts_add_up_survive_a_restart_and_stay_until_they_expire() {
+        let dir = tempfile::TempDir::new().unwrap();
+        let options = WalOptions { segment_bytes: 1 << 16, ..WalOptions::default() };
+        let open = || Wal::open(&dir.path().join("log"), options.clone(), &Runtime::seeded(1)).unwrap();
+        let log = PartLog::open(open()).unwrap();
+        for part in [part(1, 0), part(2, 3), part(2, 5), part(2, 3)] {
+            log.store(&part).await.unwrap();
+        }
+        log.purge(Version(19));
+        log.wal.close();
+        let log = PartLog::open(open()).unwrap();
+        assert_eq!(log.shards(part(1, 0).prepared), ShardSet::EMPTY);
+        let mut both = part(2, 3);
+        both.merge(&part(2, 5));
+        assert_eq!(log.find(both.prepared, ShardSet::ALL).unwrap(), both);
+        assert_eq!(log.find(both.prepared, ShardSet(1 << 5 | 1)).unwrap(), part(2, 5));
+        log.purge(Version(20));
+        assert_eq!(log.shards(both.prepared), ShardSet::EMPTY);
+    }
+
+    #[test]
+    #[cfg(debug_assertions)]
+    fn planted_bugs_are_detected() {
+        let test = "state_machine::part_log::tests::parts_add_up_survive_a_restart_and_stay_until_they_expire";
+        vivarium_storage::runtime::mutation_testing::assert_killed("prepare-03", test);
+    }
+}

@@ -1,14 +1,18 @@
 //! Reads of all shards at one version: of the local store if it holds them all, otherwise merged from replicas.
 
+use super::read_budget::ReadBudget;
 use crate::running_node::RunningNode;
 use crate::shard_rpc::{Found, LocalShards, Read, Row, Values};
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard};
-use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
+use vivarium_storage::runtime::{BoxFuture, mutant, now};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version};
 
+/// A batch that takes longer has waited for a replica that is down or behind.
+const BATCH_WORK_MAX: Duration = Duration::from_millis(20);
 /// Link tombstones have the database 0.
 const TOMBSTONES_END: [u8; 4] = [0, 0, 0, 1];
 
@@ -27,7 +31,8 @@ pub(super) struct RoutedReader<'a> {
     pub shards: &'a LocalShards,
     pub snapshot: &'a Snapshot,
     pub at: Version,
-    pub deadline: Option<Instant>,
+    /// The budget of the transaction that reads, if one does.
+    pub budget: Option<&'a ReadBudget>,
 }
 
 impl ClusterSnapshot {
@@ -84,7 +89,7 @@ impl ClusterSnapshot {
 
     fn routed(&self) -> Option<RoutedReader<'_>> {
         let (shards, snapshot) = (&*self.shards, &*self.snapshot);
-        let reader = RoutedReader { shards, snapshot, at: snapshot.version(), deadline: None };
+        let reader = RoutedReader { shards, snapshot, at: snapshot.version(), budget: None };
         (!snapshot.holdings().is_complete()).then_some(reader)
     }
 }
@@ -213,7 +218,9 @@ impl<'a> RoutedReader<'a> {
     }
 
     async fn read(self, read: Read) -> Result<Vec<Found>> {
-        let found = self.shards.read((self.snapshot, self.at), (read.shards(), read), self.deadline).await?;
+        let (began, deadline) = (now(), self.budget.and_then(ReadBudget::deadline));
+        let found = self.shards.read((self.snapshot, self.at), (read.shards(), read), deadline).await?;
+        self.budget.inspect(|budget| budget.add_stall((now() - began).saturating_sub(BATCH_WORK_MAX)));
         Ok(found.into_iter().map(|(_, found)| found).collect())
     }
 }

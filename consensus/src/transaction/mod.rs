@@ -80,6 +80,11 @@ impl Transaction {
         self.batches
     }
 
+    /// How long its reads have waited for replicas that were down or behind. That time cost no work.
+    pub fn stalled(&self) -> std::time::Duration {
+        self.budget.stalled()
+    }
+
     /// The version that it reads.
     pub fn version(&self) -> Version {
         self.version
@@ -219,7 +224,7 @@ impl Transaction {
     /// The reader of a space, if the store lacks some of its shards.
     fn routed(&self, space: Space) -> Option<RoutedReader<'_>> {
         let (shards, snapshot) = (&*self.node.shards, &*self.snapshot);
-        let reader = || RoutedReader { shards, snapshot, at: self.version, deadline: self.budget.deadline() };
+        let reader = || RoutedReader { shards, snapshot, at: self.version, budget: Some(&self.budget) };
         (!snapshot.holdings().is_complete() && space != Space::Meta).then(reader)
     }
 

@@ -30,24 +30,25 @@ pub struct ReadLimit {
 }
 
 /// What a transaction has read so far.
-#[derive(Clone)]
 pub(crate) struct ReadBudget {
     rows: u64,
     /// Replaces `rows` once the transaction has been forked.
     shared_rows: OnceLock<Arc<AtomicU64>>,
     limit: Option<ReadLimit>,
     slice_start: Instant,
+    stalled_micros: AtomicU64,
 }
 
 impl ReadBudget {
     pub fn new() -> ReadBudget {
-        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start: runtime::now() }
+        let (slice_start, stalled_micros) = (runtime::now(), AtomicU64::new(0));
+        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start, stalled_micros }
     }
 
     /// The budget of a fork: the reads of both count against the limit.
     pub fn share(&self) -> ReadBudget {
         self.shared_rows.get_or_init(|| Arc::new(AtomicU64::new(self.rows)));
-        self.clone()
+        ReadBudget { shared_rows: self.shared_rows.clone(), stalled_micros: AtomicU64::new(0), ..*self }
     }
 
     pub fn limit(&mut self, limit: ReadLimit) {
@@ -57,6 +58,15 @@ impl ReadBudget {
     /// The deadline for all reads, if there is one.
     pub fn deadline(&self) -> Option<Instant> {
         self.limit.map(|limit| limit.deadline)
+    }
+
+    /// How long the reads have waited for replicas that were down or behind.
+    pub fn stalled(&self) -> Duration {
+        Duration::from_micros(self.stalled_micros.load(Ordering::Relaxed))
+    }
+
+    pub fn add_stall(&self, time: Duration) {
+        self.stalled_micros.fetch_add(time.as_micros() as u64, Ordering::Relaxed);
     }
 
     /// Charges rows against the limit, and yields if the time slice is used up.

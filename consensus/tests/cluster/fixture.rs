@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tempfile::TempDir;
 use vivarium_consensus::{
-    ClusterOptions, CommitOptions, Consistency, MemberState, Node, NodeOptions, Result, Role, Token, initialise, join,
+    ClusterOptions, CommitOptions, Consistency, MemberState, Node, NodeOptions, Result, Role, Token, TwoPhaseOptions,
+    initialise, join,
 };
 use vivarium_storage::runtime::{self, Instant, Runtime};
 use vivarium_storage::{Key, Space, StoreOptions, Version, WalOptions};
@@ -35,6 +36,8 @@ pub struct Cluster {
     segment_bytes: u64,
     /// How fast nodes that are opened from now on send checkpoints.
     pub checkpoint_bytes_per_second_max: u64,
+    /// The settings of the nodes that are opened from now on.
+    pub two_phase: TwoPhaseOptions,
 }
 
 impl Cluster {
@@ -51,6 +54,7 @@ impl Cluster {
             folders: BTreeMap::new(),
             segment_bytes,
             checkpoint_bytes_per_second_max: ClusterOptions::new("").checkpoint_bytes_per_second_max,
+            two_phase: TwoPhaseOptions::default(),
         };
         cluster.open(1).await;
         let first = cluster.nodes[&1].clone();
@@ -84,6 +88,7 @@ impl Cluster {
             runtime: Runtime::seeded(number),
             cluster: Some(ClusterOptions {
                 checkpoint_bytes_per_second_max: self.checkpoint_bytes_per_second_max,
+                two_phase: self.two_phase,
                 ..ClusterOptions::new(self.addresses[&number].clone())
             }),
         }

@@ -9,6 +9,7 @@ use vivarium_storage::{Key, KeyRange, Space};
 /// Small, so that the log is purged early.
 const SEGMENT_BYTES: u64 = 64 << 10;
 const KEYS: usize = 100;
+const HOLDER: LogHolder = LogHolder { database: None, id: 1 };
 
 async fn spread(nodes: u64, replicas: Replicas) -> Cluster {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
@@ -83,13 +84,64 @@ async fn the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed() {
     assert!(refusal.starts_with(&format!("only other nodes have {}", ShardSet::ALL - shards)), "{refusal}");
     assert_eq!(leader.shard_status().await.unwrap().unavailable, shards);
     assert!(matches!(pairs(&leader).await, Err(Error::ShardsUnavailable(missing)) if missing == shards));
-    outgrow_the_log(&leader).await;
     cluster.open(down).await;
     all_read(&cluster, "first").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_log_keeps_what_the_only_replica_of_a_shard_has_missed() {
+    let mut cluster = spread(3, Replicas::One).await;
+    let (down, leader) = (cluster.follower().await, cluster.nodes[&cluster.leader(None).await].clone());
+    outgrow_the_log(&leader).await;
+    until("the log is purged", || async { leader.status().log_bytes < 10 * SEGMENT_BYTES }).await;
+    cluster.close(down).await;
+    let value = "v".repeat(1_000);
+    put_pairs(&leader, &value).await;
+    let joiner = cluster.admit().await;
+    cluster.open(joiner).await;
+    outgrow_the_log(&leader).await;
+    assert!(leader.status().log_bytes > 16 * SEGMENT_BYTES, "the floor holds the log");
+    assert_eq!(cluster.nodes[&joiner].status().applied_index, 0, "no log begins after what a shard has applied");
+    cluster.open(down).await;
+    until("the log is purged again", || async { leader.status().log_bytes < 16 * SEGMENT_BYTES }).await;
+    cluster.until_votes(joiner).await;
+    all_read(&cluster, &value).await;
     assert!(read(&leader, "key 119").await.unwrap().is_some());
-    // Now the floor moves.
-    let long = leader.status().log_bytes;
-    until("the log is purged", || async { leader.status().log_bytes < long / 2 }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_transaction_is_one_entry_while_a_shard_cannot_vote() {
+    let mut cluster = spread(3, Replicas::One).await;
+    let (down, leader) = (cluster.follower().await, cluster.nodes[&cluster.leader(None).await].clone());
+    cluster.close(down).await;
+    let (before, value) = (leader.store().unwrap().position(), "v".repeat(1_000));
+    put_pairs(&leader, &value).await;
+    let snapshot = leader.store().unwrap().snapshot();
+    leader.read_log(&snapshot, HOLDER, before, |_, _| true).await.expect("the leader's log has all values").unwrap();
+    cluster.open(down).await;
+    all_read(&cluster, &value).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_decision_needs_an_unchanged_map_and_unexpired_parts() {
+    let mut cluster = spread(2, Replicas::One).await;
+    let (node, value) = (cluster.nodes[&1].clone(), "v".repeat(10_000));
+    let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+    (0..KEYS).for_each(|nth| transaction.put(Space::KeyValue, pair_key(nth), value.clone().into()));
+    node.set_moves(Moves::Paused, soon()).await.unwrap();
+    assert!(matches!(transaction.commit(CommitOptions::default(), soon()).await, Err(Error::Conflict)));
+
+    cluster.two_phase.lifetime_micros = 0;
+    cluster.close(2).await;
+    let hasty = cluster.open(2).await;
+    until("it can read", || async { pairs(&hasty).await.is_ok() }).await;
+    let before = node.store().unwrap().position();
+    put_pairs(&hasty, &value).await;
+    all_read(&cluster, &value).await;
+    drop(hasty);
+    cluster.close(2).await;
+    let snapshot = node.store().unwrap().snapshot();
+    node.read_log(&snapshot, HOLDER, before, |_, _| true).await.expect("it was committed as one entry").unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -126,7 +178,7 @@ async fn a_replica_that_fell_behind_the_log_gets_its_shards_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_values_of_a_large_transaction_reach_only_their_replicas_and_a_backup() {
     let cluster = spread(3, Replicas::One).await;
-    let (node, holder) = (&cluster.nodes[&1], LogHolder { database: None, id: 1 });
+    let node = &cluster.nodes[&1];
     let (before, value) = (node.store().unwrap().position(), "v".repeat(30_000));
     let logs = || cluster.nodes.values().map(|node| node.status().log_bytes as usize).sum::<usize>();
     let logs_before = logs();
@@ -135,7 +187,7 @@ async fn the_values_of_a_large_transaction_reach_only_their_replicas_and_a_backu
     let (written, grown) = (KEYS * value.len(), logs() - logs_before);
     assert!(grown > written / 2 && grown < 2 * written, "three logs grew by {grown} bytes for {written}");
     let snapshot = node.store().unwrap().snapshot();
-    let page = node.read_log(&snapshot, holder, before, |_, _| true).await.unwrap().unwrap();
+    let page = node.read_log(&snapshot, HOLDER, before, |_, _| true).await.unwrap().unwrap();
     assert!(page.commits.last().unwrap().bytes().len() > written);
     let shard_of = |nth| Shard::of_key(Space::KeyValue, &pair_key(nth)).unwrap();
     assert!((0..KEYS).any(|nth| !held(node).contains(shard_of(nth))), "some values came from other nodes");
@@ -156,6 +208,14 @@ async fn data_is_first_spread_only_while_every_member_responds() {
 #[test]
 #[cfg(debug_assertions)]
 fn planted_bugs_are_detected() {
-    let test = "shards::the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed";
-    vivarium_storage::runtime::mutation_testing::assert_killed("place-04", test);
+    for (bug, test) in [
+        ("place-04", "the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed"),
+        ("floor-01", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
+        ("floor-02", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
+        ("prepare-01", "a_large_transaction_is_one_entry_while_a_shard_cannot_vote"),
+        ("prepare-02", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
+        ("prepare-04", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
+    ] {
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("shards::{test}"));
+    }
 }

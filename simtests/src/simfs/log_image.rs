@@ -10,6 +10,7 @@ const BATCH_MAGIC: &[u8] = b"VLBT";
 const BATCH_HEADER: usize = 40;
 /// Bytes of a record before its payload.
 const RECORD_HEADER: usize = 29;
+const PARTS_GROUP: u32 = 2;
 /// Bytes of a hard state: format, term, vote, commit.
 const HARD_STATE_BYTES: usize = 25;
 
@@ -33,6 +34,8 @@ pub enum Record {
     Purge(u64, u64),
     /// The log begins after this entry, of this term.
     Checkpoint(u64, u64),
+    /// A record of the group of parts, which is no concern of Raft.
+    Part,
 }
 
 /// A node's term and its vote in that term.
@@ -114,6 +117,7 @@ impl Record {
     fn read(record: &[u8]) -> Option<Record> {
         let (term, index, payload) = (u64_at(record, 13), u64_at(record, 21), &record[RECORD_HEADER..]);
         match record[12] {
+            1 | 4 if u32_at(record, 8) == PARTS_GROUP => Some(Record::Part),
             1 => Some(Record::Entry { index, term, hash: xxh3_64(payload) }),
             2 if payload.len() == HARD_STATE_BYTES => {
                 Some(Record::HardState(HardState { term: u64_at(payload, 1), vote: u64_at(payload, 9) }))
@@ -183,6 +187,7 @@ impl Log {
                 }
                 self.entries.insert(index, (term, hash));
             }
+            Record::Part => {}
             Record::HardState(hard_state) => self.hard_state = hard_state,
             Record::Truncate(index) => drop(self.entries.split_off(&index)),
             Record::Purge(index, term) | Record::Checkpoint(index, term) => {

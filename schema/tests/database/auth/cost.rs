@@ -17,7 +17,7 @@ async fn cost(database: &Database, session: impl Fn() -> Session) -> Duration {
     for _ in 0..ROUNDS {
         let began = Instant::now();
         for _ in 0..CALLS {
-            black_box(database.authenticate(&session(), &catalog, &mut transaction).unwrap());
+            black_box(database.authenticate(&session(), &catalog, &mut transaction).await.unwrap());
         }
         best = best.min(began.elapsed() / CALLS);
     }

@@ -157,7 +157,7 @@ pub async fn begin(database: &Database) -> (Transaction, Catalog) {
 pub async fn pending_write(database: &Database, session: &Session) -> Transaction {
     assert!(accepts(database, session).await);
     let (mut transaction, catalog) = begin(database).await;
-    database.authenticate(session, &catalog, &mut transaction).unwrap();
+    database.authenticate(session, &catalog, &mut transaction).await.unwrap();
     transaction.put(Space::KeyValue, [1].into(), Vec::new());
     transaction
 }

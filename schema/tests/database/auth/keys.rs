@@ -73,7 +73,7 @@ fn a_revocation_stops_its_key_and_no_other() {
             host.databases.clean_up().await.unwrap();
             assert!(!commits(crossing).await && commits(unrelated).await);
             // A reader of an older snapshot must not revive the key for newer ones.
-            host.main.authenticate(&revoked, &catalog, &mut older).unwrap();
+            host.main.authenticate(&revoked, &catalog, &mut older).await.unwrap();
             assert_eq!(host.main.identify_local(&revoked).await.unwrap_err().reason.unwrap(), "key a was revoked");
             assert!(host.accepts(&kept).await);
         }
