@@ -68,6 +68,11 @@ impl AddressBook {
         self.shard_map.load_full()
     }
 
+    /// True if purging the log must wait for the replicas of shards. A cluster's last node may be served without peers.
+    pub fn has_floor(&self) -> bool {
+        self.shard_map().is_some_and(|map| self.network.is_some() || map.members.len() > 1)
+    }
+
     /// True if the shard map has a shard on this node alone.
     pub fn holds_last_copy(&self) -> bool {
         let Some((network, map)) = self.network.as_ref().zip(self.shard_map()) else { return false };

@@ -1,6 +1,6 @@
 //! Lists and removes members on behalf of an operator.
 
-use super::changes::mark_removed;
+use super::changes::{REMOVED, mark_removed};
 use crate::rpc::Request;
 use crate::running_node::RunningNode;
 use crate::shards::ShardMap;
@@ -116,12 +116,18 @@ pub(crate) async fn remove(node: &Arc<RunningNode>, id: u64, deadline: Instant) 
         }
         match node.progress.check() {
             // A node that learns that it was removed stops.
-            Err(Error::Stopped(_)) if id == node.identity.node => return Ok(()),
+            Err(Error::Stopped(_)) if id == node.identity.node && is_removed(node, id) => return Ok(()),
             running => running?,
         }
         runtime::sleep(POLL_INTERVAL).await;
     }
     Ok(())
+}
+
+/// True if this node has learned of its own removal, from its log or from a peer.
+fn is_removed(node: &RunningNode, id: u64) -> bool {
+    node.address_book.member_table().is_removed(id)
+        || node.progress.stop_reason().is_some_and(|reason| reason == REMOVED)
 }
 
 /// Asks the planner to move a member's shards away and then to remove it. False if it has none or cannot be reached.

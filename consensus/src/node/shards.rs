@@ -4,7 +4,8 @@ use super::Node;
 use super::lifecycle::NodeLifecycle;
 use crate::rebalance::{self, Mover, Pace, Planner, ShardStatus, advance_floor};
 use crate::running_node::RunningNode;
-use crate::shards::Replicas;
+use crate::shard_rpc::ShardReport;
+use crate::shards::{Replicas, ShardMap};
 use crate::transaction::{ClusterSnapshot, update_shard_map};
 use crate::{Error, Result};
 use futures_util::future::join3;
@@ -44,7 +45,7 @@ impl Node {
     /// # Errors
     /// `Refused` if the number of replicas was never set; those of transactions.
     pub async fn set_moves(&self, moves: Moves, deadline: Instant) -> Result<()> {
-        let set = |map: &mut crate::shards::ShardMap| {
+        let set = |map: &mut ShardMap| {
             map.is_paused = moves == Moves::Paused;
             Ok(())
         };
@@ -57,6 +58,14 @@ impl Node {
     /// `Reopened`, `Stopped`, storage errors.
     pub async fn shard_status(&self) -> Result<ShardStatus> {
         rebalance::status(&*self.running()?).await
+    }
+
+    /// The shards of this node alone.
+    ///
+    /// # Errors
+    /// `Reopened`, `Stopped`, storage errors.
+    pub fn shard_report(&self) -> Result<ShardReport> {
+        self.running()?.shards.report()
     }
 
     /// The rows of all shards as of the local store's version.

@@ -191,8 +191,8 @@ impl Applier {
         let durable = if mutant("disk-06") { self.config.store.position() } else { self.config.store.persist()? };
         self.bytes_since_checkpoint = 0;
         self.config.progress.checkpointed(durable);
-        // With a shard map, the floor decides. Parts without one are left over from before a forced recovery.
-        if self.config.address_book.shard_map().is_none() {
+        // Without a floor, parts are left over from a larger cluster.
+        if !self.config.address_book.has_floor() {
             self.config.shards.parts.purge(durable.version);
         }
         self.config.driver_handle.notify(DriverMessage::Purge(durable.index));

@@ -4,7 +4,7 @@
 
 use super::{COMMIT_TIME_MAX, Pace};
 use crate::running_node::RunningNode;
-use crate::shard_rpc::{ShardRequest, ShardResponse};
+use crate::shard_rpc::{ShardRequest, ShardResponse, Survey};
 use crate::shards::{Assignment, ShardMap};
 use crate::transaction::{Consistency, Transaction, update_shard_map};
 use crate::{Error, Result};
@@ -127,7 +127,7 @@ async fn release(node: &Arc<RunningNode>) -> Result<Pace> {
     drop(transaction);
     let Assignment { holds, copies, target } = map.assignment(id);
     let surplus = node.store.snapshot().holdings().held - holds - copies - target;
-    let is_enough = |survey: &crate::shard_rpc::Survey| (surplus - survey.served_by_majority(&map, index)).is_empty();
+    let is_enough = |survey: &Survey| (surplus - survey.served_by_majority(&map, index)).is_empty();
     let shards = surplus & node.shards.survey(index, Some(id), is_enough).await?.served_by_majority(&map, index);
     if shards.is_empty() {
         return Ok(Pace::Idle);

@@ -7,7 +7,7 @@ use crate::raft::Role;
 use crate::rpc::Request;
 use crate::running_node::RunningNode;
 use crate::shard_rpc::Survey;
-use crate::shards::{Assignment, NodeView, ShardMap, Step, next_step};
+use crate::shards::{Assignment, NodeView, Placement, ShardMap, Step, next_step};
 use crate::state_machine::MemberTable;
 use crate::transaction::{CommitOptions, Consistency, Transaction};
 use std::collections::BTreeMap;
@@ -87,7 +87,7 @@ fn has_work(map: &ShardMap, member_table: &MemberTable) -> bool {
 }
 
 pub(super) fn views(map: &ShardMap, is_reachable: impl Fn(u64) -> bool) -> Vec<NodeView> {
-    let view = |(id, member): (&u64, &crate::shards::Placement)| NodeView {
+    let view = |(id, member): (&u64, &Placement)| NodeView {
         id: *id,
         zone: member.zone.clone(),
         is_leaving: member.is_leaving,

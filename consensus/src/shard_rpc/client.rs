@@ -7,10 +7,12 @@ use crate::transport::Transport;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use vivarium_storage::engine::ShardSet;
 use vivarium_storage::runtime::{BoxFuture, Instant, now};
 
 /// How long reads prefer other replicas to one that did not respond.
 const SUSPICION_TIME: Duration = Duration::from_secs(2);
+const WARN_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Maps (peer, request, deadline) to the response; `None` if the peer failed or could not be reached.
 pub(crate) type Call = Box<dyn Fn(u64, Vec<u8>, Instant) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
@@ -24,11 +26,12 @@ pub(crate) struct ShardClient {
     call: Call,
     /// When each peer last failed.
     failed: Mutex<BTreeMap<u64, Instant>>,
+    warned_at: Mutex<Option<Instant>>,
 }
 
 impl ShardClient {
     pub fn new(node: u64, address_book: Arc<AddressBook>, progress: Arc<Progress>, call: Call) -> ShardClient {
-        ShardClient { node, address_book, progress, call, failed: Mutex::default() }
+        ShardClient { node, address_book, progress, call, failed: Mutex::default(), warned_at: Mutex::default() }
     }
 
     /// The peer's response; `None` if there is none by `deadline`, or this node stops or reopens first.
@@ -51,6 +54,15 @@ impl ShardClient {
     /// True if `peer` has recently failed to respond.
     pub fn suspects(&self, peer: u64) -> bool {
         self.failed().get(&peer).is_some_and(|at| now() < *at + SUSPICION_TIME)
+    }
+
+    /// Logs that a read has given up, unless that was logged recently.
+    pub(super) fn warn_unavailable(&self, shards: ShardSet) {
+        let mut warned_at = self.warned_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if warned_at.is_none_or(|at| now() >= at + WARN_INTERVAL) {
+            *warned_at = Some(now());
+            tracing::warn!(%shards, "reads fail: no replica of these shards answers; see `vivarium cluster shards`");
+        }
     }
 
     fn failed(&self) -> MutexGuard<'_, BTreeMap<u64, Instant>> {

@@ -134,6 +134,7 @@ impl Routing<'_> {
             Some(oldest) => return Err(Error::VersionGone { version: self.at, oldest }),
             None if now() + RETRY_PAUSE >= self.deadline() => {
                 sometimes("no replica of a shard answers");
+                self.local.client.warn_unavailable(shards);
                 return Err(Error::ShardsUnavailable(shards));
             }
             None => {}

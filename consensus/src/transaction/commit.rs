@@ -8,6 +8,7 @@ use crate::state_machine::{EncodedCommit, IdempotencyKey, Outcome, Write, idempo
 use crate::{Error, Result};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use vivarium_storage::Space;
 use vivarium_storage::key::KEY_BYTES_MAX;
 use vivarium_storage::runtime::{Instant, mutant, sleep, sometimes, spawn};
 
@@ -112,7 +113,7 @@ impl Transaction {
     /// Refuses data while the log is full. Metadata passes, so that members can still come and go.
     fn check_not_stalled(&self) -> Result<()> {
         let stalled = self.node.shards.stalled();
-        let is_metadata = || self.writes.iter().all(|(space, ..)| space == vivarium_storage::Space::Meta);
+        let is_metadata = || self.writes.iter().all(|(space, ..)| space == Space::Meta);
         if stalled.is_empty() || is_metadata() { Ok(()) } else { Err(Error::ShardsUnavailable(stalled)) }
     }
 

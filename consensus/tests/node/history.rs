@@ -53,7 +53,7 @@ async fn only_retained_collections_are_read_below_the_watermark() {
     let (first, second) = (update(&node).await, update(&node).await);
     let watermark = move_watermark(&node).await;
     let mut past = begin(&node).await.at(first).unwrap();
-    assert_eq!(past.peek(Space::Document, &record(RETAINED)).unwrap().unwrap().version, first);
+    assert_eq!(past.peek_in(Space::Document, &record(RETAINED)).await.unwrap().unwrap().version, first);
     let refused = past.get_many(Space::Document, &[record(PLAIN)]).await;
     assert!(matches!(refused, Err(Error::NotRetained { id: 2, oldest, .. }) if oldest == watermark));
     assert!(past.get_many(Space::Document, &[record(RETAINED), record(PLAIN)]).await.is_err());
