@@ -137,11 +137,7 @@ impl RunningNode {
         runtime::spawn("store repair", store_repair::watch(Arc::downgrade(&store_repair), store.damaged())).detach();
         let watches = Arc::new(WatchTable::new(progress.version()));
         let log_holds = Arc::new(LogHolds::default());
-        let call = shard_call(access.address_book.transport().cloned());
-        let client = ShardClient::new(identity.node, access.address_book.clone(), progress.clone(), call);
-        let zone = options.cluster.as_ref().map(|cluster| cluster.zone.clone()).unwrap_or_default();
-        let shards =
-            Arc::new(LocalShards::new(client, store.clone(), PartLog::open(wal.clone())?, log_holds.clone(), zone));
+        let shards = local_shards((&store, &wal), &progress, &log_holds, (identity.node, options, access))?;
         let applier = Applier::new(ApplierConfig {
             shards: shards.clone(),
             watches: watches.clone(),
@@ -330,6 +326,27 @@ impl RunningNode {
             "a checkpoint is to be installed, but after {seconds} s something still reads the store that it replaces; a restart completes it"
         )))
     }
+}
+
+/// The node's shards. A failed write of a part stops the node, as that of an entry does.
+fn local_shards(
+    (store, wal): (&Store, &Wal),
+    progress: &Arc<Progress>,
+    log_holds: &Arc<LogHolds>,
+    (node, options, access): (u64, &NodeOptions, &ClusterAccess),
+) -> Result<Arc<LocalShards>> {
+    let call = shard_call(access.address_book.transport().cloned());
+    let client = ShardClient::new(node, access.address_book.clone(), progress.clone(), call);
+    let progress = progress.clone();
+    let parts = PartLog::open(wal.clone())?.reporting(move |error| {
+        // A node that closes or reopens has closed its log.
+        if progress.check().is_ok() {
+            progress.stop(error.to_string());
+            progress.wake_driver();
+        }
+    });
+    let zone = options.cluster.as_ref().map(|cluster| cluster.zone.clone()).unwrap_or_default();
+    Ok(Arc::new(LocalShards::new(client, store.clone(), parts, log_holds.clone(), zone)))
 }
 
 /// A task that keeps the folder locked while it runs, however it ends.

@@ -22,6 +22,7 @@ pub(crate) struct PartLog {
     /// The last record that is durable.
     durable: Arc<AtomicU64>,
     stored_bytes: AtomicU64,
+    on_failure: Arc<dyn Fn(&vivarium_storage::Error) + Send + Sync>,
 }
 
 #[derive(Default)]
@@ -43,12 +44,18 @@ impl PartLog {
         let recovered = wal.recovered(PARTS);
         let (purged, last) = (recovered.first.0, recovered.last.0);
         let index = Mutex::new(PartIndex { purged, ..PartIndex::default() });
-        let log = PartLog { wal, index, durable: Arc::new(AtomicU64::new(last)), stored_bytes: AtomicU64::new(0) };
+        let (durable, stored_bytes) = (Arc::new(AtomicU64::new(last)), AtomicU64::new(0));
+        let log = PartLog { wal, index, durable, stored_bytes, on_failure: Arc::new(|_| {}) };
         for number in purged + 1..=last {
             let part = log.read(number)?.expect("the log has the records that it has recovered");
             log.index().push(&part);
         }
         Ok(log)
+    }
+
+    /// Calls `on_failure` when a write fails, also if its caller no longer waits for it.
+    pub fn reporting(self, on_failure: impl Fn(&vivarium_storage::Error) + Send + Sync + 'static) -> PartLog {
+        PartLog { on_failure: Arc::new(on_failure), ..self }
     }
 
     /// Stores a part durably.
@@ -68,7 +75,7 @@ impl PartLog {
                 // The receiver may be dropped.
                 let _ = done.send(written);
             };
-            self.wal.append(PARTS, vec![Record::Entry { term: 0, index: number, payload }], Box::new(on_written));
+            self.append(Record::Entry { term: 0, index: number, payload }, on_written);
         }
         Ok(written.await.map_err(|_| Error::Stopped("the log has ended".to_owned()))??)
     }
@@ -117,9 +124,14 @@ impl PartLog {
         }
         if index.purged > before {
             sometimes("parts are purged");
-            // A failure stops the log, and the driver reports it with the next entry.
-            self.wal.append(PARTS, vec![Record::PurgePrefix { index: index.purged, term: 0 }], Box::new(drop));
+            self.append(Record::PurgePrefix { index: index.purged, term: 0 }, drop);
         }
+    }
+
+    fn append(&self, record: Record, done: impl FnOnce(vivarium_storage::Result<()>) + Send + 'static) {
+        let on_failure = self.on_failure.clone();
+        let done = move |written: vivarium_storage::Result<()>| done(written.inspect_err(&*on_failure));
+        self.wal.append(PARTS, vec![record], Box::new(done));
     }
 
     fn records(&self, Prepared { id, .. }: Prepared) -> Vec<(u64, ShardSet)> {

@@ -95,8 +95,7 @@ async fn the_log_keeps_what_the_only_replica_of_a_shard_has_missed() {
     outgrow_the_log(&leader).await;
     until("the log is purged", || async { leader.status().log_bytes < 10 * SEGMENT_BYTES }).await;
     cluster.close(down).await;
-    let value = "v".repeat(1_000);
-    put_pairs(&leader, &value).await;
+    put_pairs(&leader, "second").await;
     let joiner = cluster.admit().await;
     cluster.open(joiner).await;
     outgrow_the_log(&leader).await;
@@ -105,7 +104,7 @@ async fn the_log_keeps_what_the_only_replica_of_a_shard_has_missed() {
     cluster.open(down).await;
     until("the log is purged again", || async { leader.status().log_bytes < 16 * SEGMENT_BYTES }).await;
     cluster.until_votes(joiner).await;
-    all_read(&cluster, &value).await;
+    all_read(&cluster, "second").await;
     assert!(read(&leader, "key 119").await.unwrap().is_some());
 }
 
