@@ -16,7 +16,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from itertools import count
+from itertools import count, product
 from pathlib import Path
 
 from growth import Node, start_cluster
@@ -82,7 +82,7 @@ def perf(*arguments: str) -> Iterator[None]:
 
 
 class Cluster:
-    def __init__(self, binary: str, size: int, cleanup: ExitStack) -> None:
+    def __init__(self, binary: str, size: int, replicas: str, cleanup: ExitStack) -> None:
         self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         self.nodes = start_cluster(binary, self.folder, 0, cleanup, size, SCHEMA)
         servers = [Server(node.process.pid, int(node.address.rpartition(":")[2]), cleanup) for node in self.nodes]
@@ -92,6 +92,9 @@ class Cluster:
         for _ in range(WARM_UP_POSTS // WARM_UP_BATCH):
             posts = [post() for _ in range(WARM_UP_BATCH)]
             servers[0].call(graphql("mutation($data: [PostCreate!]!) { createPosts(data: $data) { __typename } }", data=posts))
+        if replicas != "all":
+            url = f"http://{self.nodes[0].address}"
+            subprocess.run([binary, "cluster", "shards", "--url", url, "--replicas", replicas, "--wait"], check=True, stdout=subprocess.DEVNULL)
 
     def leader(self) -> Node:
         return self.nodes[int(self.nodes[0].cluster("leader")["leader"]) - 1]
@@ -157,18 +160,20 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binaries", type=Path, nargs="+")
     parser.add_argument("--nodes", type=int, nargs="+", default=[3, 6], choices=range(2, 8))
+    parser.add_argument("--replicas", nargs="+", default=["all"], choices=["all", "3", "5"], help="measured in turns, as binaries are")
     parser.add_argument("--seconds", type=float, default=10, help="the length of a round, and of the profile")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--profile", action="store_true", help="needs a binary with symbols")
     arguments = parser.parse_args()
     for size in arguments.nodes:
         with ExitStack() as cleanup:
-            clusters = [Cluster(str(binary.resolve()), size, cleanup) for binary in arguments.binaries]
+            variants = list(product(arguments.binaries, arguments.replicas))
+            clusters = [Cluster(str(binary.resolve()), size, replicas, cleanup) for binary, replicas in variants]
             for _ in range(arguments.rounds):
                 for cluster in clusters:
                     cluster.measure(arguments.seconds)
-            for binary, cluster in zip(arguments.binaries, clusters):
-                print(f"{binary}, {size} nodes, per commit:")
+            for (binary, replicas), cluster in zip(variants, clusters):
+                print(f"{binary}, {size} nodes, {replicas} replicas, per commit:")
                 cluster.print_medians()
                 if arguments.profile:
                     cluster.print_profile(arguments.seconds)
