@@ -22,6 +22,7 @@ mod redact;
 mod resources;
 mod schema_file;
 mod serve;
+mod shard_metrics;
 mod shutdown;
 mod startup_keys;
 mod state;

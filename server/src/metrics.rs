@@ -3,6 +3,7 @@
 
 use crate::live_metrics::LiveGauges;
 use crate::query_stats::QueryStats;
+use crate::shard_metrics::ShardGauges;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -35,6 +36,7 @@ pub struct Metrics {
     pub live: LiveGauges,
     node: NodeGauges,
     raft: RaftGauges,
+    shards: ShardGauges,
 }
 
 /// Counts of the data plane.
@@ -134,7 +136,10 @@ impl Default for Metrics {
         node.register(registry.sub_registry_with_prefix("node"));
         let raft = RaftGauges::default();
         raft.register(registry.sub_registry_with_prefix("raft"));
-        Metrics { registry, requests, connections, disk_free_bytes, operations: Arc::default(), live, node, raft }
+        let shards = ShardGauges::default();
+        shards.register(&mut registry);
+        let operations = Arc::default();
+        Metrics { registry, requests, connections, disk_free_bytes, operations, live, node, raft, shards }
     }
 }
 
@@ -143,6 +148,7 @@ impl Metrics {
     pub fn encode(&self, node: &Node) -> String {
         self.node.sample(node);
         self.raft.sample(node);
+        self.shards.sample(node);
         let mut text = String::new();
         encode(&mut text, &self.registry).expect("a string takes everything");
         text
@@ -240,7 +246,7 @@ impl NodeGauges {
             ("log_bytes", "Bytes of log on disk", &self.log_bytes),
             ("store_bytes", "Bytes of store on disk", &self.store_bytes),
             ("journal_bytes", "Bytes of the store's journals, which a start replays", &self.journal_bytes),
-            ("documents", "Documents kept, approximately", &self.documents),
+            ("documents", "Documents in this node's store, approximately", &self.documents),
             ("cache_hits", "Reads answered from memory since the start", &self.cache_hits),
             ("cache_misses", "Reads that went to tables since the start", &self.cache_misses),
             ("stopped", "1 when the node stopped by itself", &self.stopped),

@@ -36,6 +36,7 @@ impl StartError {
         match error {
             database::Error::Consensus(
                 below @ (NodeError::Unavailable { .. }
+                | NodeError::ShardsUnavailable(_)
                 | NodeError::Reopened
                 | NodeError::DeadlineExceeded
                 | NodeError::Conflict

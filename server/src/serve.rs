@@ -311,7 +311,8 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, Failure
     }
     let node = Node::open(options).await.map_err(|error| folder_failure(&settings.data, &error))?;
     let status = node.status();
-    if settings.cluster.is_none() && status.voters != [status.node] {
+    let lacks_shards = node.store().is_ok_and(|store| !store.snapshot().holdings().is_complete());
+    if settings.cluster.is_none() && (status.voters != [status.node] || lacks_shards) {
         // A close error must not mask the usage error.
         let _ = node.close().await;
         let message = format!(

@@ -197,3 +197,34 @@ fn a_sole_voter_serves_no_clients_until_a_second_one_has_joined() {
     await_voters(&first, &[1, 2]);
     first.data(CREATE, json!({}));
 }
+
+#[test]
+fn an_eighth_node_serves_without_a_vote_until_a_voter_is_removed() {
+    let site = Site::new(8);
+    let list: Vec<usize> = (0..8).collect();
+    let servers: Vec<Server> = list.iter().map(|place| site.serve(*place, &list)).collect();
+    servers.iter().for_each(await_ready);
+    let learner = until("seven vote", || {
+        let status = succeed(&["cluster", "status", "--json", "--url", &servers[0].url]);
+        let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+        let mut others = status["members"].as_array()?.iter().filter(|member| member["part"] != "VOTER");
+        let learner = others.next().filter(|member| member["part"] == "LEARNER" && others.next().is_none())?;
+        servers.iter().find(|server| learner["node"] == node_id(server).to_string())
+    });
+    let cluster = |line: &str| {
+        let output = vivarium().arg("cluster").args(line.split(' ')).args(["--url", &learner.url]).output().unwrap();
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{line}: {message}");
+        message
+    };
+    assert!(cluster("status").contains("At most 7 nodes vote"));
+    assert!(cluster("add").contains("serves without a vote"));
+    fail(4, &["cluster", "transfer-leader", &node_id(learner).to_string(), "--url", &learner.url]);
+    learner.data(CREATE, json!({}));
+    cluster("shards --replicas 3 --wait");
+    assert!(learner.get("/metrics", None).text().contains("vivarium_shards_held 24\n"));
+    assert_has_record(learner);
+    cluster("remove 1");
+    await_voters(learner, &[2, 3, 4, 5, 6, 7, 8]);
+    assert_has_record(learner);
+}

@@ -9,12 +9,17 @@ use super::{database_of, refused, session_of, unexpected_of_node};
 use crate::state::AppState;
 use async_graphql::{Context, Enum, SimpleObject, Union};
 use std::time::Duration;
+use vivarium_consensus::shards::ShardMap;
 use vivarium_consensus::{self as consensus, Error as NodeError, Node};
 use vivarium_schema::auth::Scope;
-use vivarium_storage::runtime::{Instant, now};
+use vivarium_storage::runtime::{Instant, now, sleep};
 
 /// Timeout of a membership change: enough for several elections and for a learner to catch up.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);
+/// How often a drain is polled for completion.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The stop reason of a removed node. It is part of the protocol between nodes, so it does not change.
+const REMOVED: &str = "this node was removed from its cluster";
 
 /// The cluster, as the node that was asked knows it.
 #[derive(SimpleObject)]
@@ -61,7 +66,7 @@ pub struct Member {
 pub enum Part {
     /// It was given a number, and has not been taken in yet.
     Expected,
-    /// It follows the log and does not vote yet.
+    /// It follows the log and does not vote: it catches up, or the cluster has enough voters.
     Learner,
     /// It votes.
     Voter,
@@ -166,19 +171,20 @@ pub struct TransferredLeadership {
 
 /// Removes a node permanently.
 pub(super) async fn remove_member(context: &Context<'_>, number: u64) -> async_graphql::Result<RemoveMemberResult> {
-    let state = context.data::<AppState>()?;
-    let node = state.node();
+    let node = context.data::<AppState>()?.node();
     let is_member =
         node.members().map_err(|error| unexpected_of_node(&error))?.iter().any(|member| member.node == number);
     // The row comes first: a node that has removed itself cannot commit any more.
-    if is_member && state.databases().is_closed().map_err(refused)? {
-        let detail = format!("requested for node {number}");
-        database_of(context)?
-            .record_audit(session_of(context)?, Scope::Cluster, "member.remove", &detail)
-            .await
-            .map_err(refused)?;
+    if is_member {
+        audit(context, "member.remove", &format!("requested for node {number}")).await?;
     }
-    match node.remove_member(number, deadline()).await {
+    let removed = match node.remove_member(number, deadline()).await {
+        Err(NodeError::DeadlineExceeded | NodeError::Reopened) if is_draining(node, number) => {
+            await_removal(node, number).await
+        }
+        removed => removed,
+    };
+    match removed {
         Ok(()) => {
             let voters = node.status().voters.into_iter().map(BigInt).collect();
             Ok(RemoveMemberResult::Removed(RemovedMember { node: number.into(), voters }))
@@ -186,6 +192,35 @@ pub(super) async fn remove_member(context: &Context<'_>, number: u64) -> async_g
         Err(NodeError::Refused(reason)) => Ok(RemoveMemberResult::Refused(RefusedChange::new(&reason))),
         Err(error) => Err(unexpected_of_node(&error)),
     }
+}
+
+fn is_draining(node: &Node, number: u64) -> bool {
+    let map = node.store().ok().and_then(|store| ShardMap::read(&store.snapshot()).ok()?);
+    map.is_some_and(|map| map.members.get(&number).is_some_and(|member| member.is_leaving))
+}
+
+/// Waits until the leader has removed a drained node. Like a schema change, that takes as long as the data needs.
+async fn await_removal(node: &Node, number: u64) -> consensus::Result<()> {
+    loop {
+        let status = node.status();
+        if let Some(reason) = status.stopped {
+            let has_left = status.node == number && reason.contains(REMOVED);
+            return if has_left { Ok(()) } else { Err(NodeError::Stopped(reason)) };
+        }
+        // A node that reopens knows no members for a moment.
+        if node.members().is_ok_and(|members| members.iter().all(|member| member.node != number)) {
+            return Ok(());
+        }
+        sleep(DRAIN_POLL_INTERVAL).await;
+    }
+}
+
+/// Records a request in the cluster's audit log. A cluster without keys records nothing.
+pub(super) async fn audit(context: &Context<'_>, action: &str, detail: &str) -> async_graphql::Result<()> {
+    if !context.data::<AppState>()?.databases().is_closed().map_err(refused)? {
+        return Ok(());
+    }
+    database_of(context)?.record_audit(session_of(context)?, Scope::Cluster, action, detail).await.map_err(refused)
 }
 
 /// Transfers leadership to another voter.
@@ -204,6 +239,6 @@ pub(super) async fn transfer_leadership(
     }
 }
 
-fn deadline() -> Instant {
+pub(super) fn deadline() -> Instant {
     now() + CHANGE_TIME_MAX
 }

@@ -15,6 +15,7 @@ mod member_audit;
 mod mutation;
 mod privileges;
 mod query;
+mod shards;
 mod status;
 mod users;
 
@@ -47,6 +48,7 @@ pub struct Query(
     audit::AuditQuery,
     databases::DatabaseQuery,
     expiry::ExpiryQuery,
+    shards::ShardQuery,
 );
 
 /// Changes the database and its cluster.
@@ -57,6 +59,7 @@ pub struct Mutation(
     users::UserMutation,
     databases::DatabaseMutation,
     expiry::ExpiryMutation,
+    shards::ShardMutation,
 );
 
 /// The executable control plane.
@@ -121,6 +124,10 @@ fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
         Node::Unavailable { .. } => (
             Code::Unavailable,
             "No leader can be reached now. Look with `vivarium cluster status`, and try again.".into(),
+        ),
+        Node::ShardsUnavailable(shards) => (
+            Code::Unavailable,
+            format!("Too few replicas of {shards} can be reached. Look with `vivarium cluster shards`, and try again."),
         ),
         Node::Reopened => (Code::Unavailable, "This node is just being brought up to date. Try again.".into()),
         Node::Stopped(reason) => (Code::Unavailable, format!("This node has stopped: {reason}.")),

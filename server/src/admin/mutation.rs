@@ -48,7 +48,8 @@ impl CoreMutation {
         }
     }
 
-    /// Lets a node leave the cluster for good. Its number is never given again.
+    /// Lets a node leave the cluster for good. Its number is never given again. A node with shards hands them over first:
+    /// the answer waits for that, and the removal goes on if the client does not.
     async fn remove_member(
         &self,
         context: &Context<'_>,

@@ -17,7 +17,7 @@ pub struct PrivilegeCheck;
 fn required(root: &str, field: &str) -> Option<Privilege> {
     Some(match (root, field) {
         ("Query", "__schema" | "__type" | "caller") => Privilege::Operator,
-        ("Query", "status" | "cluster") => Privilege::Monitor,
+        ("Query", "status" | "cluster" | "shards") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
@@ -25,6 +25,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         | ("Mutation", "blockUser" | "unblockUser" | "signOutUser" | "signOutSubject") => Privilege::Admin,
         ("Query", "databases")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
+        | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves")
         | ("Mutation", "removeMember" | "transferLeadership") => Privilege::ClusterAdmin,
         _ => return None,
     })

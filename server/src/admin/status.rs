@@ -36,7 +36,7 @@ pub struct Status {
     log_bytes: BigInt,
     /// Bytes of store on disk.
     store_bytes: BigInt,
-    /// Documents kept, approximately.
+    /// Documents in this node's store, approximately.
     documents: BigInt,
     /// Why the node stopped, if it did.
     stopped: Option<String>,

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a slow or vanished client blocks no commit, and pins the store's old files for a bounded time.
 
-use super::{BackupStream, snapshot};
+use super::{BackupStream, Source, snapshot};
 use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::stream::poll_fn;
@@ -51,7 +51,7 @@ pub enum BackupRefusal {
         "{BACKUPS_MAX} backups of this node are being made already. Try again when one has ended, or ask another node."
     )]
     Busy,
-    /// The node cannot serve a linearizable read now.
+    /// The node cannot serve a linearizable read now, or reaches no replica of a shard.
     #[error("This node cannot be copied now: {0}. Ask another node, or this one again later.")]
     Unavailable(#[from] vivarium_consensus::Error),
     /// A continuous backup asks the wrong server, or with a key of another scope.
@@ -78,6 +78,7 @@ pub async fn send(
     let turn = turns.try_acquire().map_err(|_| BackupRefusal::Busy)?;
     let snapshot = snapshot(node).await.map_err(BackupRefusal::Unavailable)?;
     let version = snapshot.version();
+    let source = Source::open(node, snapshot, only).await?;
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);
     let whole = Arc::new(AtomicBool::new(false));
     let ended = whole.clone();
@@ -92,7 +93,7 @@ pub async fn send(
     runtime::thread("backup", move || {
         lower_priority();
         let _turn = turn;
-        let backup = BackupStream::begin(&backup_sender.node, snapshot, only).map_err(|error| error.to_string());
+        let backup = BackupStream::begin(&backup_sender.node, source).map_err(|error| error.to_string());
         match backup.and_then(|backup| backup_sender.send(backup)) {
             Ok(bytes) => {
                 ended.store(true, Ordering::Release);
@@ -201,7 +202,7 @@ mod tests {
         let before = node.store().unwrap().snapshots_held();
         let (sender, _pieces) = mpsc::channel(PIECES_MAX);
         let (ended, end) = tokio::sync::oneshot::channel();
-        let snapshot = snapshot(&node).await.unwrap();
+        let source = Source::open(&node, snapshot(&node).await.unwrap(), None).await.unwrap();
         let backup_sender = BackupSender {
             sender,
             node: node.clone(),
@@ -210,7 +211,7 @@ mod tests {
             runtime: Handle::current(),
         };
         runtime::thread("backup", move || {
-            let backup = BackupStream::begin(&backup_sender.node, snapshot, None).unwrap();
+            let backup = BackupStream::begin(&backup_sender.node, source).unwrap();
             ended.send(backup_sender.send(backup).unwrap_err()).unwrap();
         });
         let reason = end.await.unwrap();

@@ -1,4 +1,6 @@
 //! Encodes a backup on demand, so that memory does not grow with the data.
+//!
+//! Invariant: a backup has all shards. Those that the local store lacks come from their replicas, as of the same version.
 
 use super::Header;
 use super::file::Encoder;
@@ -6,7 +8,8 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node};
+use tokio::runtime::Handle;
+use vivarium_consensus::{ClusterExport, Consistency, Node};
 use vivarium_schema::database::backup_filter;
 use vivarium_storage::engine::Export;
 use vivarium_storage::{DatabaseId, Snapshot, runtime};
@@ -14,11 +17,22 @@ use vivarium_storage::{DatabaseId, Snapshot, runtime};
 /// Timeout of the initial linearizable read: longer than an election.
 const BEGIN_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// An iterator over the encoded bytes of one snapshot's backup.
+/// An iterator over the encoded bytes of one snapshot's backup. It blocks, so no async task may advance it.
 pub struct BackupStream {
-    export: Export,
+    source: Source,
     encoder: Encoder,
     head: Option<Vec<u8>>,
+}
+
+/// The rows of a backup.
+pub struct Source {
+    chunks: Chunks,
+    only: Option<DatabaseId>,
+}
+
+enum Chunks {
+    Local(Box<Export>),
+    Gathered(Box<ClusterExport>, Handle),
 }
 
 /// A snapshot that contains every commit acknowledged so far by any node.
@@ -31,12 +45,44 @@ pub async fn snapshot(node: &Node) -> vivarium_consensus::Result<Arc<Snapshot>> 
     Ok(node.store()?.snapshot())
 }
 
+impl Source {
+    /// The database `only`, or else all, as of a snapshot that was just taken. Sessions are left out.
+    ///
+    /// # Errors
+    /// `ShardsUnavailable`, `Reopened`, `Stopped`.
+    pub async fn open(
+        node: &Node,
+        snapshot: Arc<Snapshot>,
+        only: Option<DatabaseId>,
+    ) -> vivarium_consensus::Result<Source> {
+        let is_complete = snapshot.holdings().is_complete();
+        let export = snapshot.export_newest().retain(backup_filter(only));
+        let chunks = match is_complete {
+            true => Chunks::Local(Box::new(export)),
+            false => Chunks::Gathered(Box::new(node.export_all_shards(export).await?), Handle::current()),
+        };
+        Ok(Source { chunks, only })
+    }
+
+    /// The next chunk, and whether it is the last.
+    fn next(&mut self) -> io::Result<Option<(Vec<u8>, bool)>> {
+        Ok(match &mut self.chunks {
+            Chunks::Local(export) => {
+                export.next().transpose().map_err(io::Error::other)?.map(|chunk| (chunk, export.is_over()))
+            }
+            Chunks::Gathered(export, runtime) => {
+                runtime.block_on(export.next()).map_err(io::Error::other)?.map(|chunk| (chunk, export.is_over()))
+            }
+        })
+    }
+}
+
 impl BackupStream {
-    /// Starts a backup of `snapshot`: of the database `only`, or else of all. Sessions are left out.
+    /// Starts a backup.
     ///
     /// # Errors
     /// When the compressor cannot allocate.
-    pub fn begin(node: &Node, snapshot: Arc<Snapshot>, only: Option<DatabaseId>) -> io::Result<BackupStream> {
+    pub fn begin(node: &Node, source: Source) -> io::Result<BackupStream> {
         let made = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
         let made = jiff::Timestamp::from_microsecond(made).unwrap_or(jiff::Timestamp::MAX);
         let said = [
@@ -45,9 +91,9 @@ impl BackupStream {
             ("release", env!("CARGO_PKG_VERSION").to_owned()),
         ];
         let mut said: BTreeMap<String, String> = said.map(|(name, value)| (name.to_owned(), value)).into();
-        said.extend(only.map(|database| ("database".to_owned(), database.0.to_string())));
+        said.extend(source.only.map(|database| ("database".to_owned(), database.0.to_string())));
         let (head, encoder) = Encoder::begin(&Header(said))?;
-        Ok(BackupStream { export: snapshot.export_newest().retain(backup_filter(only)), encoder, head: Some(head) })
+        Ok(BackupStream { source, encoder, head: Some(head) })
     }
     /// Adapts the stream to `Read`.
     pub fn reader(self) -> impl Read {
@@ -61,8 +107,8 @@ impl Iterator for BackupStream {
         if let Some(head) = self.head.take() {
             return Some(Ok(head));
         }
-        let chunk = self.export.next()?.map_err(io::Error::other);
-        Some(chunk.and_then(|chunk| self.encoder.part(&chunk, self.export.is_over())))
+        let chunk = self.source.next().transpose()?;
+        Some(chunk.and_then(|(chunk, is_last)| self.encoder.part(&chunk, is_last)))
     }
 }
 

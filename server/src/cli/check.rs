@@ -13,7 +13,7 @@ use std::time::Duration;
 use vivarium_consensus::{Error, Node, NodeOptions, inspect};
 use vivarium_schema::database::{self, Databases, MAIN, VerifyReport};
 use vivarium_schema::plan::Limits;
-use vivarium_storage::engine::Verification;
+use vivarium_storage::engine::{Shard, Verification};
 use vivarium_storage::{DataFolder, Error as Storage, Store};
 
 /// The retry interval while the copy repairs itself.
@@ -39,6 +39,10 @@ struct Report {
     documents: u64,
     /// Index entries and links compared with their documents.
     entries: u64,
+    /// How many shards the folder holds, if not all. Documents and indexes are then not compared: an index entry may
+    /// lie on another node than its document.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shards: Option<usize>,
     /// One sentence each.
     problems: Vec<String>,
     /// What to do about them.
@@ -71,9 +75,16 @@ impl Check {
             output::json(&report)?;
         } else {
             let Report { rows, documents, entries, .. } = &report;
-            output::print_info(&format!(
-                "{rows} rows read; {documents} documents compared with {entries} index entries and links."
-            ));
+            output::print_info(&match report.shards {
+                None => {
+                    format!("{rows} rows read; {documents} documents compared with {entries} index entries and links.")
+                }
+                Some(shards) => format!(
+                    "{rows} rows read. The folder holds {shards} of {} shards, so documents were not compared with their \
+                     indexes. The query `{{ verify {{ problems }} }}` at /admin/graphql of a running node does that.",
+                    Shard::COUNT
+                ),
+            });
             output::data(&report.problems.iter().map(|problem| format!("{problem}\n")).collect::<String>())?;
         }
         if report.problems.is_empty() {
@@ -141,8 +152,13 @@ impl Check {
             }
             Err(error) => return Err(failed(&error)),
         };
-        let tables = node.store().map_err(|error| failed(&error))?.snapshot().verify();
+        let snapshot = node.store().map_err(|error| failed(&error))?.snapshot();
+        let (tables, holdings) = (snapshot.verify(), snapshot.holdings().clone());
+        drop(snapshot);
         let compared = loop {
+            if !holdings.is_complete() {
+                break Ok(VerifyReport::default());
+            }
             match verify_databases(&node).await {
                 // Reading corrupt data may trigger a repair, as in a server.
                 Err(database::Error::Consensus(Error::Reopened)) => tokio::time::sleep(RETRY_INTERVAL).await,
@@ -150,6 +166,7 @@ impl Check {
             }
         };
         let mut report = report(damage, &tables, compared).map_err(|error| database_failure(&self.data, &error))?;
+        report.shards = (!holdings.is_complete()).then(|| holdings.held.len());
         if !report.problems.is_empty() {
             let is_repaired = node.store().is_ok_and(|store| store.snapshot().verify().is_intact());
             report.advice = if is_repaired {
@@ -217,5 +234,5 @@ fn report(
     };
     problems.extend(compared.problems);
     let rows = store.tables.iter().map(|table| table.rows).sum();
-    Ok(Report { rows, documents: compared.documents, entries: compared.entries, problems, advice: String::new() })
+    Ok(Report { rows, documents: compared.documents, entries: compared.entries, problems, ..Report::default() })
 }

@@ -15,6 +15,7 @@ mod export_csv;
 mod import;
 mod key;
 mod manual;
+mod progress;
 mod quantity;
 mod query;
 mod restore;

@@ -1,10 +1,11 @@
-//! Cluster settings: peer addresses, the join token, TLS files and the rate limit of state transfers.
+//! Cluster settings: peer addresses, the zone, the join token, TLS files and the rate limit of state transfers.
 
 use crate::terminal::{Exit, Failure};
 use crate::text_file;
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use vivarium_consensus::shards::ZONE_BYTES_MAX;
 use vivarium_consensus::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NODES_MAX, PeerTls, Token};
 
 /// The files for TLS between nodes: all three, or none.
@@ -160,6 +161,35 @@ pub(super) fn with_seeds(
         )),
         cluster => Ok(cluster.map(|cluster| ClusterOptions { others, ..cluster })),
     }
+}
+
+/// Adds the zone. The empty name is that of nodes without one.
+pub(super) fn with_zone(
+    cluster: Option<ClusterOptions>,
+    zone: Option<String>,
+) -> Result<Option<ClusterOptions>, Failure> {
+    let zone = zone.unwrap_or_default();
+    check_zone(&zone)?;
+    match cluster {
+        None if !zone.is_empty() => Err(Failure::new(
+            Exit::Usage,
+            "--zone places a node of a cluster: say with --cluster-listen where this one listens for the others.",
+        )),
+        cluster => Ok(cluster.map(|cluster| ClusterOptions { zone, ..cluster })),
+    }
+}
+
+/// # Errors
+/// When the name is too long, or two names that look alike could differ.
+pub fn check_zone(zone: &str) -> Result<(), Failure> {
+    if zone.len() <= ZONE_BYTES_MAX && zone.chars().all(|letter| letter.is_ascii_graphic()) {
+        return Ok(());
+    }
+    let message = format!(
+        "{zone:?} is not the name of a zone. Use at most {ZONE_BYTES_MAX} ASCII letters, digits and punctuation marks, \
+         as in eu-west-1a."
+    );
+    Err(Failure::new(Exit::Usage, message))
 }
 
 /// Adds the rate limit of state transfers.

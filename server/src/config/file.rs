@@ -30,6 +30,7 @@ pub(super) struct ConfigFile {
 pub(super) struct ClusterFile {
     pub listen: Option<String>,
     pub advertise: Option<String>,
+    pub zone: Option<String>,
     pub join: Vec<String>,
     pub token_file: Option<PathBuf>,
     pub checkpoint_bytes_per_second_max: Option<u64>,

@@ -24,13 +24,16 @@ pub struct Flags {
     /// Where other nodes reach this one, as HOST:PORT [default: where it listens for them]
     #[arg(long, env = "VIVARIUM_ADVERTISE", value_name = "ADDRESS")]
     pub advertise: Option<String>,
+    /// This node's failure domain, such as a rack or a data centre; the replicas of a shard are placed in different ones
+    #[arg(long, env = "VIVARIUM_ZONE", value_name = "NAME")]
+    pub zone: Option<String>,
     /// The peer addresses of all nodes. With the join token, a new folder joins them, or founds the cluster if all are new
     #[arg(long, env = "VIVARIUM_JOIN", value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub join: Vec<String>,
     /// The join token, for --join
     #[command(flatten)]
     pub token: TokenFlags,
-    /// Bytes a second, at most, of whole stores that this node sends to nodes that are far behind [default: 67108864]
+    /// Bytes a second, at most, of the stores and shards that this node sends to others [default: 67108864]
     #[arg(long, env = "VIVARIUM_CHECKPOINT_BYTES_PER_SECOND_MAX", value_name = "BYTES")]
     pub checkpoint_bytes_per_second_max: Option<u64>,
     /// How this node's connections with other nodes are kept private

@@ -12,13 +12,13 @@ mod flags;
 mod tests;
 
 pub use auth::{AuthSettings, RateLimitSettings};
-pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, cluster};
+pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_zone, cluster};
 pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::Flags;
 
 use crate::redact;
 use crate::terminal::{Exit, Failure};
-use cluster::{join_token, with_rate_limit, with_seeds};
+use cluster::{join_token, with_rate_limit, with_seeds, with_zone};
 use file::ConfigFile;
 use serde::Deserialize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -230,6 +230,7 @@ impl Settings {
             flags.advertise.or(file.cluster.advertise),
             &flags.peer_tls.or(file.cluster.tls),
         )?;
+        let cluster = with_zone(cluster, flags.zone.or(file.cluster.zone))?;
         let rate = flags.checkpoint_bytes_per_second_max.or(file.cluster.checkpoint_bytes_per_second_max);
         let seeds = if flags.join.is_empty() { file.cluster.join } else { flags.join };
         let cluster = with_seeds(cluster, seeds)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?;

@@ -84,6 +84,19 @@ fn the_state_transfer_rate_has_a_minimum() {
 }
 
 #[test]
+fn a_zone_is_a_short_word_and_needs_a_cluster() {
+    let file = "[cluster]\nlisten = \"db-1:4100\"\nzone = \"rack-1\"";
+    let flag = |zone: &str| Flags { zone: Some(zone.into()), ..Flags::default() };
+    let zone = |flags| with_file(file, flags).map(|settings| settings.node().cluster.unwrap().zone);
+    assert_eq!(zone(Flags::default()).unwrap(), "rack-1");
+    assert_eq!(zone(flag(&"z".repeat(64))).unwrap(), "z".repeat(64));
+    for wrong in ["z".repeat(65).as_str(), "rack-1 ", "a\nb", "z\u{fc}rich"] {
+        assert_eq!(zone(flag(wrong)).unwrap_err().exit, Exit::Usage, "{wrong}");
+    }
+    assert!(with_file("", flag("a")).unwrap_err().message.contains("--cluster-listen"));
+}
+
+#[test]
 fn a_leading_tilde_is_expanded() {
     let home = std::env::home_dir().unwrap();
     let settings = with_file("data = \"~/db\"\nschema = \"~/a~b.graphql\"", Flags::default()).unwrap();
@@ -141,9 +154,9 @@ fn a_join_token_needs_a_list_and_a_fixed_port() {
     let settings = resolve("listen = \"a:1\"\njoin = [\"a:1\", \"b:1\"]").unwrap();
     assert_eq!(settings.join_token.unwrap().to_string(), token.to_string());
     assert_eq!(settings.cluster.unwrap().others, ["a:1", "b:1"]);
-    let eight = format!("listen = \"a:1\"\njoin = {:?}", ["a:1"; 8]);
+    let seventeen = format!("listen = \"a:1\"\njoin = {:?}", ["a:1"; 17]);
     for (rest, advice) in
-        [("listen = \"a:1\"", "--join"), ("listen = \"a:0\"\njoin = [\"b:1\"]", "Port 0"), (&eight, "at most 7")]
+        [("listen = \"a:1\"", "--join"), ("listen = \"a:0\"\njoin = [\"b:1\"]", "Port 0"), (&seventeen, "at most 16")]
     {
         let failure = resolve(rest).unwrap_err();
         assert!(failure.exit == Exit::Usage && failure.message.contains(advice), "{failure}");

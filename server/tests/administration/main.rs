@@ -11,4 +11,5 @@ mod databases;
 mod instance;
 mod keys;
 mod privileges;
+mod shards;
 mod users;

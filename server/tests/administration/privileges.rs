@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// The keys that may use a selection. The arguments are chosen so that no call affects another.
 const FIELDS: [(&[&str], &[&str]); 4] = [
     (&["root", "tenant", "monitor"], &["caller { name }"]),
-    (&["root", "monitor"], &["status { node }", "cluster { id }"]),
+    (&["root", "monitor"], &["status { node }", "cluster { id }", "shards { settled }"]),
     (
         &["root", "tenant"],
         &[
@@ -53,6 +53,9 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "dropDatabase(name: 'x') { name }",
             "undropDatabase(name: 'x') { name }",
             "purgeDatabase(name: 'x') { name }",
+            "setReplicas(replicas: 3) { __typename }",
+            "pauseShardMoves { __typename }",
+            "resumeShardMoves { __typename }",
             "removeMember(node: 9) { __typename }",
             "transferLeadership(to: 9) { __typename }",
         ],

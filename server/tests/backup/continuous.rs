@@ -17,13 +17,13 @@ const STATE: &str = r#"{ docs { nodes { id size } } kv(bucket: "b", key: "k") { 
   docHistory(by: { name: "a" }) { kind doc { size } commit { version } } }"#;
 
 /// A running `backup --follow --out copy`, which is killed when dropped.
-struct Follower {
+pub struct Follower {
     child: Child,
     stderr: PathBuf,
 }
 
 impl Follower {
-    fn start(dir: &TestDir, url: &str, options: &str) -> Follower {
+    pub fn start(dir: &TestDir, url: &str, options: &str) -> Follower {
         let stderr = dir.path("follower.txt");
         let mut command = vivarium();
         command.args(["backup", "--follow", "--out", "copy", "--url", url]).args(options.split_whitespace());
@@ -31,7 +31,7 @@ impl Follower {
         Follower { child, stderr }
     }
 
-    fn await_message(&mut self, text: &str) {
+    pub fn await_message(&mut self, text: &str) {
         until(text, || {
             let has_ended = self.child.try_wait().unwrap().is_some();
             let messages = fs::read_to_string(&self.stderr).unwrap();
@@ -49,7 +49,7 @@ impl Drop for Follower {
 }
 
 /// Waits until the backup covers a time. Returns the report of `backup verify`.
-fn await_coverage(dir: &TestDir, time: Timestamp, options: &[&str]) -> Value {
+pub fn await_coverage(dir: &TestDir, time: Timestamp, options: &[&str]) -> Value {
     until("the backup covers the time", || {
         let output = vivarium()
             .args(["backup", "verify", "copy", "--json"])
@@ -64,7 +64,7 @@ fn await_coverage(dir: &TestDir, time: Timestamp, options: &[&str]) -> Value {
 }
 
 /// Writes a key-value pair, and returns the commit's time.
-fn put(server: &Server, value: &str) -> Timestamp {
+pub fn put(server: &Server, value: &str) -> Timestamp {
     let reply =
         server.request("PUT", "/kv/b/k", &[("content-type", "application/json")], json!(value).to_string().as_bytes());
     let version = reply.header("etag").unwrap_or_else(|| panic!("{}", reply.text()));
@@ -72,7 +72,7 @@ fn put(server: &Server, value: &str) -> Timestamp {
 }
 
 /// Restores, checks and serves a backup.
-fn restore(dir: &TestDir, arguments: &str) -> Instance {
+pub fn restore(dir: &TestDir, arguments: &str) -> Instance {
     let target = TestDir::new();
     cli(dir, &format!("restore {arguments} --data {}", target.text("data"))).succeed();
     cli(&target, "check --data data").succeed();

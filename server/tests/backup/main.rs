@@ -10,6 +10,7 @@ mod instance;
 
 mod continuous;
 mod revocation;
+mod shards;
 
 use harness::cluster::{Cluster, Load, free_address, until};
 use harness::disk::SmallDisk;

@@ -46,6 +46,10 @@ pub struct Deployment {
     pub disks: Vec<SmallDisk>,
     pub test_dir: TestDir,
     pub nodes: usize,
+    /// Nodes that join later, which clients then call too.
+    pub spares: usize,
+    /// The zones that the nodes take in turn; without any they have none.
+    pub zones: &'static [&'static str],
     pub schema: &'static str,
     /// More arguments of `serve`.
     pub arguments: Vec<String>,
@@ -67,6 +71,8 @@ impl Deployment {
             disks: Vec::new(),
             test_dir: TestDir::new(),
             nodes,
+            spares: 0,
+            zones: &[],
             schema,
             arguments: Vec::new(),
             network: None,
@@ -113,6 +119,7 @@ struct Node {
     certificate: Vec<String>,
     server: Option<Server>,
     paused: bool,
+    removed: bool,
 }
 
 impl Cluster {
@@ -161,6 +168,7 @@ impl Cluster {
             certificate,
             server: None,
             paused: false,
+            removed: false,
         });
     }
 
@@ -229,6 +237,9 @@ impl Cluster {
         let (data, listen) = (self.data(number), self.listen(number));
         command.args(["serve", "--data", &data, "--cluster-listen", &listen]);
         command.args(self.certificate(number)).args(&self.deployment.arguments);
+        if let Some(zone) = self.deployment.zones.iter().cycle().nth(number - 1) {
+            command.args(["--zone", zone]);
+        }
         if let Some(slow_disks) = &self.deployment.slow_disks {
             slow_disks.preload(&mut command, number);
         }
@@ -236,6 +247,53 @@ impl Cluster {
         let server = Server::launch(command, namespace)?;
         self.nodes.write().unwrap()[number - 1].server = Some(server);
         Ok(())
+    }
+
+    /// The nodes that [`Cluster::remove`] has not removed.
+    pub fn members(&self) -> Vec<usize> {
+        (1..).zip(self.nodes.read().unwrap().iter()).filter(|(_, node)| !node.removed).map(|(n, _)| n).collect()
+    }
+
+    /// Removes a node through another, or itself, and waits for its process to end if it runs.
+    pub fn remove(&self, number: usize, through: usize) {
+        succeed(&["cluster", "remove", &number.to_string(), "--url", &self.url(through)]);
+        self.nodes.write().unwrap()[number - 1].removed = true;
+        if self.endpoint(number).is_some() {
+            until("the removed node ends", || self.has_ended(number).then_some(()));
+            let (status, words) = self.take(number).end();
+            assert!(status.code() == Some(7) && words.contains("was removed"), "{status}: {words}");
+        }
+    }
+
+    /// The URL of a node that runs.
+    pub fn url(&self, number: usize) -> String {
+        self.with(number, |server| server.url.clone())
+    }
+
+    /// Sets the number of replicas, and waits until the shards have settled.
+    pub fn spread(&self, replicas: usize) {
+        let url = self.url(self.members()[0]);
+        succeed(&["cluster", "shards", "--replicas", &replicas.to_string(), "--force", "--url", &url]);
+        self.settle(replicas);
+    }
+
+    /// Waits until every shard has exactly so many reachable replicas, and nothing moves. The state then.
+    pub fn settle(&self, replicas: usize) -> Value {
+        let members = self.members();
+        until("the shards settle", || {
+            let shards = self.shards(members[0]);
+            let nodes = shards["nodes"].as_array()?;
+            let held: usize = nodes.iter().map(|node| node["holds"].as_array().unwrap().len()).sum();
+            let is_whole = nodes.len() == members.len() && shards["underReplicated"] == json!([]);
+            (shards["settled"] == true && is_whole && held == 64 * replicas).then_some(shards)
+        })
+    }
+
+    /// The shards as a node finds them; null if it cannot say.
+    pub fn shards(&self, number: usize) -> Value {
+        let query = "{ shards { settled underReplicated nodes { node zone leaving holds copying copiedBytes } } }";
+        let reply = post(&self.endpoint(number).unwrap(), "/admin/graphql", &[], &json!({ "query": query }), TIMEOUT);
+        reply.unwrap().json()["data"]["shards"].take()
     }
 
     /// True when a node's process has ended by itself.

@@ -12,5 +12,6 @@ mod fixture;
 #[path = "../harness/mod.rs"]
 mod harness;
 mod kv;
+mod shards;
 mod streams;
 mod websocket;

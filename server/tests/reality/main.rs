@@ -10,6 +10,7 @@ mod lost_data;
 mod nemesis;
 mod recorder;
 mod run;
+mod shards;
 mod upgrade;
 
 use harness::certificates::Authority;
@@ -95,15 +96,16 @@ fn run_and_check(deployment: Deployment, load: Load, seed: u64, scenario: impl F
     run.recover();
     run.audit();
     run.check();
-    cluster.stop_and_check(&[1, 2, 3]);
+    let members = cluster.members();
+    cluster.stop_and_check(&members);
 }
 
 fn power_cycle(cluster: &Cluster, recorder: &Recorder) {
-    let servers: Vec<_> = (1..=NODES).map(|node| cluster.take(node)).collect();
-    for (node, server) in (1..).zip(servers) {
+    let servers: Vec<_> = cluster.members().into_iter().map(|node| (node, cluster.take(node))).collect();
+    for (node, server) in servers {
         recorder.kill(node, server);
     }
-    for node in 1..=NODES {
+    for node in cluster.members() {
         cluster.serve(node);
     }
 }

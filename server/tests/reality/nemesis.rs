@@ -109,7 +109,7 @@ pub fn inject(cluster: &Cluster, recorder: &Recorder, faults: &[Fault], rng: &mu
 
 /// The first machine whose node takes itself for the leader.
 fn leader(cluster: &Cluster) -> Option<usize> {
-    (1..=cluster.deployment.nodes).find_map(|node| {
+    cluster.members().into_iter().find_map(|node| {
         let body = json!({ "query": "{ cluster { node leader } }" });
         let reply = post(&cluster.endpoint(node)?, "/admin/graphql", &[], &body, VIEW_TIME_MAX).ok()?;
         // A process that is killed may leave half a response.
@@ -129,8 +129,8 @@ impl Injector<'_> {
     fn inject(&self, fault: Fault, rng: &mut Rng) {
         // Often longer than an election takes.
         let duration = Duration::from_millis(rng.between(300, 1800));
-        let any = rng.between(1, self.cluster.deployment.nodes as u64) as usize;
-        let all: Vec<usize> = (1..=self.cluster.deployment.nodes).collect();
+        let all = self.cluster.members();
+        let any = all[rng.between(1, all.len() as u64) as usize - 1];
         let others: Vec<usize> = all.iter().copied().filter(|node| *node != self.leader).collect();
         let other = *rng.pick(&others);
         match fault {

@@ -100,9 +100,10 @@ impl Run<'_> {
     /// Clients work while `act` does what it does; then all their calls end.
     pub fn during(&self, act: impl FnOnce()) {
         let clients = self.load.draw(self.seed);
+        let places = (self.cluster.deployment.nodes + self.cluster.deployment.spares) as u64;
         std::thread::scope(|scope| {
             for (number, prefix, steps) in clients {
-                let client_policy = ClientPolicy::new(number, self.cluster.deployment.nodes as u64, self.seed);
+                let client_policy = ClientPolicy::new(number, places, self.seed);
                 let (cluster, recorder, disk) = (self.cluster, self.recorder, self.disk);
                 let client = Client { cluster, recorder, number, prefix, client_policy, disk };
                 scope.spawn(move || client.run(&steps, self.load.span));
@@ -121,7 +122,7 @@ impl Run<'_> {
 
     /// All nodes agree on a leader, and each of them writes and reads.
     pub fn recover(&self) {
-        let all: Vec<usize> = (1..=self.cluster.deployment.nodes).collect();
+        let all = self.cluster.members();
         let since = Instant::now();
         for node in &all {
             self.cluster.ready(*node);
@@ -133,7 +134,7 @@ impl Run<'_> {
     /// Each node writes and reads. `round` tells these probes from others.
     pub fn probe(&self, round: usize) {
         let workload = self.load.workloads[0];
-        for node in 1..=self.cluster.deployment.nodes {
+        for node in self.cluster.members() {
             for number in 0..PROBES {
                 let number = ((round * self.cluster.deployment.nodes + node) * PROBES + number) as u64;
                 self.call_until_done(node, Some(format!("probe-{number}")), workload.probe(number));
@@ -155,7 +156,7 @@ impl Run<'_> {
 
     /// Every acknowledged write is there, through every node, and each index says what the documents say.
     pub fn audit(&self) {
-        for node in 1..=self.cluster.deployment.nodes {
+        for node in self.cluster.members() {
             let audited = self.audit_node(node);
             audited.unwrap_or_else(|violation| panic!("node {node}: {violation}"));
         }

@@ -1,7 +1,7 @@
 //! The last release and this one in one cluster. `VIVARIUM_LAST_RELEASE` names the older binary, which `make upgrade` builds.
 
 use super::harness::cluster::{self, Cluster, Deployment, until};
-use super::harness::{BINARY, NOTES, Server, run, succeed};
+use super::harness::{BINARY, NOTES, Server, fail, run, succeed};
 use super::recorder::Recorder;
 use super::run::{Load, TASKS};
 use super::{NODES, deployment, run_and_check};
@@ -12,10 +12,6 @@ const CALLS_PER_LEADER: u64 = 20;
 
 fn last_release() -> String {
     std::env::var("VIVARIUM_LAST_RELEASE").expect("VIVARIUM_LAST_RELEASE names the binary of the last release")
-}
-
-fn url(cluster: &Cluster, node: usize) -> String {
-    cluster.with(node, |server| server.url.clone())
 }
 
 fn restart_with(cluster: &Cluster, node: usize, binary: &str) {
@@ -30,7 +26,7 @@ fn restart_with(cluster: &Cluster, node: usize, binary: &str) {
 fn rotate_leader(cluster: &Cluster, recorder: &Recorder) {
     for node in 1..=NODES {
         until("the node leads", || {
-            run(&["cluster", "transfer-leader", &node.to_string(), "--url", &url(cluster, node)]);
+            run(&["cluster", "transfer-leader", &node.to_string(), "--url", &cluster.url(node)]);
             (cluster.leader(&[1, 2, 3]) == node).then_some(())
         });
         let done = recorder.done();
@@ -66,7 +62,7 @@ fn a_conversion_waits_for_the_last_node_of_the_older_release() {
     cluster.with(1, |server| server.data(create, json!({})));
     let apply = |sdl: &str| {
         let file = cluster.deployment.test_dir.write("next.graphql", sdl);
-        run(&["schema", "apply", &file, "--force", "--url", &url(&cluster, 1)])
+        run(&["schema", "apply", &file, "--force", "--url", &cluster.url(1)])
     };
     let read = r#"{ notes(where: { text: { eq: "" } }) { nodes { pair } } }"#;
     let pair = || cluster.with(3, |server| server.data(read, json!({}))["notes"]["nodes"][0]["pair"].take());
@@ -102,12 +98,7 @@ fn an_older_node_sees_none_of_many_links_that_a_newer_one_deleted() {
     let lines: Vec<_> = (0..LINKS)
         .map(|number| json!({ "number": number, "text": "", "tags": [{ "slug": "all" }] }).to_string())
         .collect();
-    succeed(&[
-        "import",
-        &cluster.deployment.test_dir.write("Note.jsonl", &lines.join("\n")),
-        "--url",
-        &url(&cluster, 2),
-    ]);
+    succeed(&["import", &cluster.deployment.test_dir.write("Note.jsonl", &lines.join("\n")), "--url", &cluster.url(2)]);
     let tags =
         || data(3, "{ note(by: { number: 2000 }) { tags { totalCount } } }")["note"]["tags"]["totalCount"].take();
     assert_eq!(tags(), 1);
@@ -126,7 +117,7 @@ fn an_index_that_a_newer_node_builds_has_the_concurrent_writes_of_older_ones() {
     let writers = cluster::Load::new(&cluster);
     writers.during(6, || {
         writers.resumes(600);
-        succeed(&["schema", "apply", &file, "--url", &url(&cluster, 2)]);
+        succeed(&["schema", "apply", &file, "--url", &cluster.url(2)]);
         writers.resumes(20);
     });
     let count = r#"{ notes(where: { text: { eq: "text" } }) { totalCount } }"#;
@@ -176,4 +167,37 @@ fn a_new_folder_waits_for_older_members_and_replaces_its_node_through_an_upgrade
     new.await_log("is a member of an older release");
     restart_with(&cluster, 2, BINARY);
     until("it votes in place of node 1", || cluster.voters(3).iter().eq(["2", "3", "4"]).then_some(()));
+}
+
+#[test]
+#[ignore = "needs the last release: make upgrade"]
+fn shards_wait_for_the_last_node_of_the_older_release_which_then_cannot_return() {
+    let old = last_release();
+    let cluster = Cluster::bootstrap(Deployment { binary: old.clone(), ..Deployment::new(4, NOTES) });
+    let writers = cluster::Load::new(&cluster);
+    writers.during(2, || {
+        for node in 1..=3 {
+            restart_with(&cluster, node, BINARY);
+        }
+        let url = cluster.url(1);
+        let spread = ["cluster", "shards", "--replicas", "3", "--url", &url];
+        until("only the older node is named", || {
+            fail(4, &spread).contains("upgrade or remove these first: node 4.").then_some(())
+        });
+        let report = String::from_utf8(run(&["cluster", "shards", "--url", &url]).stderr).unwrap();
+        assert!(report.contains("Node 4 does not answer, or runs a release without shards"), "{report}");
+        writers.resumes(20);
+        restart_with(&cluster, 4, BINARY);
+        until("the replicas are accepted", || run(&spread).status.success().then_some(()));
+        cluster.settle(3);
+    });
+    assert!(cluster.take(4).stop().0.success());
+    cluster.install(4, &old);
+    let (status, message) = cluster.try_serve(4).expect_err("the older release would serve a part as the whole");
+    assert_eq!(status.code(), Some(5), "{message}");
+    cluster.install(4, BINARY);
+    cluster.serve(4);
+    cluster.ready(4);
+    writers.assert_kept(&[1, 4]);
+    cluster.stop_and_check(&[1, 2, 3, 4]);
 }

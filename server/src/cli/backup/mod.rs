@@ -6,7 +6,7 @@ pub(super) mod recovery_point;
 
 use super::quantity::{self, Limit};
 use super::server_args::ServerArgs;
-use crate::backup::{BackupStream, BackupWriter, Contents, DecodeError, Decoder, Identities, Recipients};
+use crate::backup::{BackupStream, BackupWriter, Contents, DecodeError, Decoder, Identities, Recipients, Source};
 use crate::config::{Flags, Settings};
 use crate::decompress::decompress;
 use crate::serve::folder_failure;
@@ -21,6 +21,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use vivarium_consensus::{Error, Node, recover};
 use vivarium_schema::database::Databases;
+use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{DataFolder, DatabaseId, Error as Storage};
 
 /// Back up a running server, or a stopped server's data folder, to one file.
@@ -163,8 +164,10 @@ fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -
             ),
             error => folder_failure(folder, error),
         })?;
-        let only = database.map(|name| find_database(&node, &settings, name)).transpose();
-        let kept = only.and_then(|only| back_up_node(&node, folder, only, writer));
+        let kept = match database.map(|name| find_database(&node, &settings, name)).transpose() {
+            Ok(only) => back_up_node(&node, folder, only, writer).await,
+            Err(failure) => Err(failure),
+        };
         let closed = node.close().await;
         let made = kept?;
         closed.map_err(|error| folder_failure(folder, &error))?;
@@ -179,14 +182,24 @@ fn find_database(node: &Node, settings: &Settings, name: &str) -> Result<Databas
     found.map(|info| info.id).ok_or_else(|| Failure::new(Exit::Usage, format!("The folder has no database {name}.")))
 }
 
-fn back_up_node(
+async fn back_up_node(
     node: &Node,
     folder: &Path,
     only: Option<DatabaseId>,
     writer: BackupWriter,
 ) -> Result<(Contents, String), Failure> {
     let snapshot = node.store().map_err(|error| folder_failure(folder, &error))?.snapshot();
-    let copy = BackupStream::begin(node, snapshot, only);
+    let missing = ShardSet::ALL - snapshot.holdings().held;
+    if !missing.is_empty() {
+        let message = format!(
+            "{} has only a part of its cluster's data: it lacks {missing}. No backup was made. Leave --data out, and \
+             name any running node with --url.",
+            folder.display()
+        );
+        return Err(Failure::new(Exit::Refused, message));
+    }
+    let source = Source::open(node, snapshot, only).await.map_err(|error| folder_failure(folder, &error))?;
+    let copy = BackupStream::begin(node, source);
     let copy = copy.map_err(|error| Failure::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
     save(copy.reader(), writer, |fault, failure_note| {
         let message = format!(

@@ -3,13 +3,13 @@
 use super::failure;
 use super::node_commands::{HOST_PORT, NodeCommands};
 use crate::cli::server_args::ServerArgs;
-use crate::config::PeerTlsFiles;
+use crate::config::{PeerTlsFiles, check_zone};
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::path::{Path, PathBuf};
-use vivarium_consensus::NODES_MAX;
+use vivarium_consensus::{NODES_MAX, VOTERS_MAX};
 
 /// Print the join token and the commands that add a node to a server's cluster.
 #[derive(Args)]
@@ -23,6 +23,9 @@ pub struct Add {
     /// The address that peers connect to, as HOST:PORT [default: the listening address]
     #[arg(long, value_name = "ADDRESS")]
     advertise: Option<String>,
+    /// The new node's failure domain, such as a rack or a data centre
+    #[arg(long, value_name = "NAME")]
+    zone: Option<String>,
     #[command(flatten)]
     tls: PeerTlsFiles,
     /// The data folder of any node of the cluster, which has the token; a server may have it open
@@ -74,6 +77,7 @@ impl Add {
     /// # Errors
     /// When the server is unreachable or has no cluster address, the cluster is full, or the folder has no token.
     pub fn run(self) -> Result<(), Failure> {
+        self.zone.as_deref().map_or(Ok(()), check_zone)?;
         let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
@@ -93,6 +97,7 @@ impl Add {
             data: &folder,
             cluster_listen: self.address.as_deref().unwrap_or(HOST_PORT),
             advertise: self.advertise.as_deref(),
+            zone: self.zone.as_deref(),
             tls: &tls,
         };
         if self.json {
@@ -180,9 +185,14 @@ fn instructions(cluster: &Cluster, commands: &NodeCommands<'_>, member: &str, ha
     } else {
         ""
     };
+    let part = if cluster.present() < VOTERS_MAX {
+        "votes when it has caught up".to_owned()
+    } else {
+        format!("then serves without a vote, because at most {VOTERS_MAX} nodes vote")
+    };
     format!(
         "Cluster {} has {} nodes of at most {NODES_MAX}. {token}{placeholder} and run there:\n\n    {}\n    {}\n\n{files}The node \
-         learns from the others first, and votes when it has caught up: look with `vivarium cluster status`.\n",
+         learns from the others first, and {part}: look with `vivarium cluster status`.\n",
         cluster.id,
         cluster.present(),
         commands.join(member),
@@ -225,10 +235,15 @@ mod tests {
     #[test]
     fn instructions_name_missing_arguments() {
         let tls = PeerTlsFiles::default();
-        let commands =
-            NodeCommands { data: Path::new("./node-6"), cluster_listen: HOST_PORT, advertise: None, tls: &tls };
+        let commands = NodeCommands {
+            data: Path::new("./node-6"),
+            cluster_listen: HOST_PORT,
+            advertise: None,
+            zone: None,
+            tls: &tls,
+        };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", false), @r"
-        Cluster c has 3 nodes of at most 7. Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file `token` on the machine of the new node, put for HOST:PORT the address on which the others reach the new node, and run there:
+        Cluster c has 3 nodes of at most 16. Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file `token` on the machine of the new node, put for HOST:PORT the address on which the others reach the new node, and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen HOST:PORT --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen HOST:PORT
@@ -237,7 +252,7 @@ mod tests {
         ");
         let commands = NodeCommands { cluster_listen: "six:1", ..commands };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", true), @r"
-        Cluster c has 3 nodes of at most 7. The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put it into a file `token` on the machine of the new node and run there:
+        Cluster c has 3 nodes of at most 16. The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put it into a file `token` on the machine of the new node and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen six:1 --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen six:1

@@ -42,10 +42,16 @@ impl Init {
             data: &self.data,
             cluster_listen: listen,
             advertise: self.advertise.as_deref(),
+            zone: None,
             tls: &self.tls,
         };
-        let other =
-            NodeCommands { data: Path::new("./node-2"), cluster_listen: HOST_PORT, advertise: None, tls: &self.tls };
+        let other = NodeCommands {
+            data: Path::new("./node-2"),
+            cluster_listen: HOST_PORT,
+            advertise: None,
+            zone: None,
+            tls: &self.tls,
+        };
         output::print_info(&format!(
             "The folder {dir} is the first node of a cluster. The line below is its join token. Whoever has it can join \
              and read everything: keep it as you keep a password. Start this node:\n\n    {serve}\n\nand then make each \

@@ -7,7 +7,7 @@ use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::join;
+use vivarium_consensus::{VOTERS_MAX, join};
 use vivarium_storage::DataFolder;
 use vivarium_storage::runtime::{Runtime, now};
 
@@ -61,10 +61,12 @@ impl Join {
             data: &self.data,
             cluster_listen: &self.cluster_listen,
             advertise: self.advertise.as_deref(),
+            zone: None,
             tls: &self.tls,
         };
         output::print_info(&format!(
-            "The folder {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt catches up first, and votes when it has.\n",
+            "The folder {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt catches up first, and votes when it has, unless \
+             {VOTERS_MAX} nodes vote already.\n",
             dir = self.data.display(),
             serve = commands.serve()
         ));

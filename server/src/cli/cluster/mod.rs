@@ -7,6 +7,7 @@ mod join;
 mod node_commands;
 mod recover;
 mod remove;
+mod shards;
 mod status;
 mod token;
 mod transfer;
@@ -28,6 +29,8 @@ pub enum Cluster {
     Add(add::Add),
     /// Show the nodes of a server's cluster
     Status(status::Status),
+    /// Show where the shards are, or set their number of replicas
+    Shards(shards::Shards),
     /// Remove a node from the cluster permanently
     Remove(remove::Remove),
     /// Transfer leadership to another node
@@ -49,6 +52,7 @@ impl Cluster {
             Cluster::Join(join) => join.run(),
             Cluster::Add(add) => add.run(),
             Cluster::Status(status) => status.run(),
+            Cluster::Shards(shards) => shards.run(),
             Cluster::Remove(remove) => remove.run(),
             Cluster::TransferLeader(transfer) => transfer.run(),
             Cluster::Token(token) => token.run(),
@@ -69,6 +73,10 @@ pub fn failure(dir: &Path, error: &Error) -> Failure {
             Exit::Unreachable,
             "The cluster did not answer in time: it may have no leader now. Look with `vivarium cluster status`, and run \
              the same command again: it is the same attempt.",
+        ),
+        Error::ShardsUnavailable(shards) => Failure::new(
+            Exit::Unreachable,
+            format!("Too few replicas of {shards} can be reached. Look with `vivarium cluster shards`, and try again."),
         ),
         error => folder_failure(dir, error),
     }

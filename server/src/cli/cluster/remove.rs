@@ -1,12 +1,16 @@
 //! `vivarium cluster remove`.
 
+use super::shards::{Layout, Pace};
+use crate::cli::progress;
 use crate::cli::server_args::ServerArgs;
+use crate::client::Client;
 use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
+use std::time::Instant;
 
-/// Remove a node from the cluster permanently.
+/// Remove a node from the cluster permanently. A node with shards hands them over first.
 #[derive(Args)]
 pub struct Remove {
     /// The node's number, as `vivarium cluster status` shows it
@@ -32,14 +36,32 @@ struct Outcome {
 const REMOVE: &str = "mutation ($node: BigInt!) { removeMember(node: $node) {
   ... on RemovedMember { voters } ... on RefusedChange { reason } } }";
 
+const ADVICE: &str = "A removal that has begun goes on: `vivarium cluster shards` on another node shows it.";
+
 impl Remove {
-    /// Waits until the node is removed.
+    /// Waits until the node is removed, and shows its drain meanwhile.
     ///
     /// # Errors
     /// When the server is unreachable or refuses the removal.
     pub fn run(self) -> Result<(), Failure> {
         let node = self.node;
-        let response: RemoveResponse = self.server.client()?.admin(REMOVE, &json!({ "node": node.to_string() }))?;
+        let client = self.server.client()?;
+        let ask = move |client: &Client| client.change(REMOVE, &json!({ "node": node.to_string() }), ADVICE);
+        let (mut pace, mut is_announced) = (Pace::default(), false);
+        let describe = || {
+            let layout = Layout::fetch(&client)?;
+            if !layout.is_leaving(node) {
+                return Ok(format!("Node {node} is being removed"));
+            }
+            if !std::mem::replace(&mut is_announced, true) {
+                output::print_info(&format!(
+                    "Node {node} hands over its shards, and is removed after that. Keep it running. Ctrl-C ends only the waiting."
+                ));
+            }
+            Ok(pace.describe(&layout, Instant::now()))
+        };
+        let gone = || Failure::new(Exit::Unreachable, format!("{} no longer answers. {ADVICE}", client.url()));
+        let response: RemoveResponse = progress::follow(&client, ask, describe, gone)?;
         let Outcome { reason, voters } = response.remove_member;
         if let Some(reason) = reason {
             return Err(Failure::new(Exit::Refused, reason));

@@ -5,6 +5,7 @@ use crate::terminal::{self, Failure, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use vivarium_consensus::VOTERS_MAX;
 
 /// Show the nodes of a server's cluster.
 #[derive(Args)]
@@ -99,7 +100,14 @@ fn summary(cluster: &Cluster) -> String {
         let old = member.replaces.as_ref()?;
         Some(format!(" Node {} took the place of node {old}, whose log was damaged.", member.node))
     });
-    format!("Cluster {id}. {leader}{}", replaced.collect::<String>())
+    let count = |part: &str| cluster.members.iter().filter(|member| member.part == part).count();
+    let learners = match count("VOTER") >= VOTERS_MAX && count("LEARNER") > 0 {
+        true => format!(
+            " At most {VOTERS_MAX} nodes vote; the learners serve like them, and take the place of a removed voter."
+        ),
+        false => String::new(),
+    };
+    format!("Cluster {id}. {leader}{learners}{}", replaced.collect::<String>())
 }
 
 #[cfg(test)]

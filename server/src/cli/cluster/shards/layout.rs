@@ -1,0 +1,145 @@
+//! Where the shards are, as the control plane reports it: a table, and what an operator should do about it.
+
+use crate::client::Client;
+use crate::terminal::{self, Failure, or_dash, sentence};
+use indicatif::HumanBytes;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use vivarium_storage::engine::{Shard, ShardSet};
+
+const SHARDS: &str = "{ shards { replicas paused settled underReplicated unavailable
+  nodes { node zone leaving reachable holds target copying deleting storeBytes copiedBytes appliedIndex } } }";
+
+/// The control plane's `Shards`.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Layout {
+    pub(super) replicas: Option<usize>,
+    pub(super) paused: bool,
+    pub(super) settled: bool,
+    pub(super) under_replicated: Vec<u8>,
+    pub(super) unavailable: Vec<u8>,
+    pub(super) nodes: Vec<ShardNode>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ShardNode {
+    pub node: String,
+    pub zone: Option<String>,
+    pub leaving: bool,
+    pub reachable: bool,
+    pub holds: Vec<u8>,
+    pub target: Vec<u8>,
+    pub copying: Vec<u8>,
+    pub deleting: Vec<u8>,
+    pub store_bytes: Option<String>,
+    pub copied_bytes: Option<String>,
+    pub applied_index: Option<String>,
+}
+
+impl Layout {
+    /// Asks a server.
+    ///
+    /// # Errors
+    /// When it is unreachable, or of a release without shards.
+    pub fn fetch(client: &Client) -> Result<Layout, Failure> {
+        client.admin_field(SHARDS, &json!({}))
+    }
+
+    /// Whether this node hands over its shards.
+    pub fn is_leaving(&self, node: u64) -> bool {
+        self.nodes.iter().any(|each| each.leaving && each.node == node.to_string())
+    }
+
+    /// The replicas that nodes have yet to copy.
+    pub(super) fn copies_left(&self) -> usize {
+        self.nodes.iter().map(|node| ((set(&node.target) - set(&node.holds)) | set(&node.copying)).len()).sum()
+    }
+
+    pub(super) fn table(&self) -> String {
+        let row = |node: &ShardNode| {
+            [
+                node.node.clone(),
+                or_dash(node.zone.as_ref()),
+                node.holds.len().to_string(),
+                node.target.len().to_string(),
+                or_dash(bytes(node.store_bytes.as_deref())),
+                node.state(),
+            ]
+        };
+        terminal::table(["node", "zone", "shards", "target", "store", "state"], self.nodes.iter().map(row))
+    }
+
+    /// The state of the whole, then a line for each thing that needs attention.
+    pub(super) fn summary(&self) -> String {
+        let (count, staying) = (Shard::COUNT, self.nodes.iter().filter(|node| !node.leaving).count());
+        let replicas = match self.replicas {
+            None => format!("Every node is to hold all {count} shards."),
+            Some(1) => format!("Each of the {count} shards is to have 1 replica, so no node may fail."),
+            Some(replicas) if replicas > staying => {
+                format!("Each of the {count} shards is to have {replicas} replicas, once there are as many nodes.")
+            }
+            Some(replicas) => format!("Each of the {count} shards is to have {replicas} replicas."),
+        };
+        let moves = match (self.paused, self.settled, self.copies_left()) {
+            (true, ..) => "Moves are paused: `vivarium cluster shards --resume` lets them go on.".to_owned(),
+            (false, true, _) => "Nothing is left to move.".to_owned(),
+            (false, false, 0) => "Shards are moving: `vivarium cluster shards --wait` follows that.".to_owned(),
+            (false, false, left) => {
+                format!("Replicas left to copy: {left}. `vivarium cluster shards --wait` follows that.")
+            }
+        };
+        [format!("{replicas} {moves}")].into_iter().chain(self.warnings()).collect::<Vec<_>>().join("\n")
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let unavailable = set(&self.unavailable);
+        let few = set(&self.under_replicated) - unavailable;
+        let mut lines = Vec::new();
+        if !unavailable.is_empty() {
+            lines.push(format!("No reachable node has {unavailable}: requests that need this data fail."));
+        }
+        if !few.is_empty() {
+            lines.push(format!("Too few replicas can be reached of {few}."));
+        }
+        for ShardNode { node, holds, .. } in self.nodes.iter().filter(|node| !node.reachable) {
+            let upgrade = if self.replicas.is_none() { ", or runs a release without shards" } else { "" };
+            let remedy = if (set(holds) & unavailable).is_empty() {
+                format!("If it is lost for good, run `vivarium cluster remove {node}`")
+            } else {
+                "It cannot be removed before its shards are back; if all their replicas are lost, restore a backup"
+                    .to_owned()
+            };
+            lines.push(sentence(&format!("node {node} does not answer{upgrade}. Start it. {remedy}")));
+        }
+        lines
+    }
+}
+
+impl ShardNode {
+    /// What has arrived of the copy under way.
+    pub fn copied(&self) -> Option<HumanBytes> {
+        bytes(self.copied_bytes.as_deref()).filter(|_| !self.copying.is_empty())
+    }
+
+    fn state(&self) -> String {
+        let arrived = self.copied().map(|bytes| format!(" ({bytes} so far)")).unwrap_or_default();
+        let states = [
+            (!self.reachable).then(|| "unreachable".to_owned()),
+            self.leaving.then(|| "leaving".to_owned()),
+            (!self.copying.is_empty()).then(|| format!("copying {}{arrived}", self.copying.len())),
+            (!self.deleting.is_empty()).then(|| format!("deleting {}", self.deleting.len())),
+        ];
+        let states: Vec<String> = states.into_iter().flatten().collect();
+        if states.is_empty() { "ok".to_owned() } else { states.join(", ") }
+    }
+}
+
+fn set(numbers: &[u8]) -> ShardSet {
+    numbers.iter().copied().filter_map(Shard::new).collect()
+}
+
+fn bytes(number: Option<&str>) -> Option<HumanBytes> {
+    number?.parse().ok().map(HumanBytes)
+}

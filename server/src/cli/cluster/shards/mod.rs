@@ -1,0 +1,107 @@
+//! `vivarium cluster shards`.
+
+mod layout;
+mod pace;
+#[cfg(test)]
+mod tests;
+
+pub(super) use layout::Layout;
+pub(super) use pace::Pace;
+
+use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
+use crate::cli::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
+use clap::Args;
+use serde::Deserialize;
+use serde_json::json;
+use std::time::Instant;
+use vivarium_consensus::shards::Replicas;
+
+/// Show where the shards are, or set their number of replicas.
+#[derive(Args)]
+pub struct Shards {
+    /// Keep each shard on 1, 3, 5 or `all` nodes; the shards then move in the background
+    #[arg(long, value_name = "NUMBER")]
+    replicas: Option<Replicas>,
+    /// Confirm --replicas 1, with which the loss of any disk loses data
+    #[arg(long, requires = "replicas")]
+    force: bool,
+    /// Complete the copies under way, and begin no further move
+    #[arg(long, conflicts_with_all = ["replicas", "resume", "wait"])]
+    pause: bool,
+    /// Let shards move again
+    #[arg(long)]
+    resume: bool,
+    /// Wait until nothing is left to move
+    #[arg(long)]
+    wait: bool,
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Deserialize)]
+struct Outcome {
+    reason: Option<String>,
+}
+
+impl Shards {
+    /// Makes the changes, waits if asked to, and prints a row for each node.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses a change.
+    pub fn run(self) -> Result<(), Failure> {
+        if self.replicas == Some(Replicas::One) && !self.force {
+            let message = "Nothing was changed. With 1 replica, requests fail while any node is down, and the data of a \
+                           lost disk is gone. To do it anyway: --force";
+            return Err(Failure::new(Exit::Refused, message));
+        }
+        let client = self.server.client()?;
+        match self.replicas {
+            Some(Replicas::All) => change(&client, "setReplicas(replicas: null)")?,
+            Some(count) => change(&client, &format!("setReplicas(replicas: {count})"))?,
+            None => {}
+        }
+        if self.pause || self.resume {
+            change(&client, if self.pause { "pauseShardMoves" } else { "resumeShardMoves" })?;
+        }
+        let layout = if self.wait { wait(&client)? } else { Layout::fetch(&client)? };
+        if self.json {
+            return output::json(&layout);
+        }
+        output::data(&layout.table())?;
+        output::print_info(&layout.summary());
+        Ok(())
+    }
+}
+
+fn change(client: &Client, field: &str) -> Result<(), Failure> {
+    let mutation = format!("mutation {{ {field} {{ __typename ... on RefusedChange {{ reason }} }} }}");
+    let Outcome { reason } = client.admin_field(&mutation, &json!({}))?;
+    reason.map_or(Ok(()), |reason| Err(Failure::new(Exit::Refused, reason)))
+}
+
+/// Shows progress until the shards have settled. Outlasts a restart of the server.
+#[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
+fn wait(client: &Client) -> Result<Layout, Failure> {
+    let (mut shown, mut pace) = (ProgressDisplay::new(), Pace::default());
+    let (mut layout, mut heard) = (Layout::fetch(client)?, Instant::now());
+    while !layout.settled {
+        if layout.paused && layout.nodes.iter().all(|node| node.copying.is_empty() && node.deleting.is_empty()) {
+            let message =
+                "Moves are paused, so the shards do not settle. Run `vivarium cluster shards --resume --wait`.";
+            return Err(Failure::new(Exit::Refused, message));
+        }
+        shown.show(pace.describe(&layout, Instant::now()));
+        std::thread::sleep(POLL_INTERVAL);
+        match Layout::fetch(client) {
+            Ok(fetched) => (layout, heard) = (fetched, Instant::now()),
+            Err(_) if heard.elapsed() < IDLE_TIMEOUT => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+    Ok(layout)
+}

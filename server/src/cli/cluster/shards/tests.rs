@@ -1,0 +1,63 @@
+//! What `cluster shards` prints.
+
+use super::layout::ShardNode;
+use super::{Layout, Pace};
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+fn node(number: u8, holds: Range<u8>, target: Range<u8>) -> ShardNode {
+    ShardNode {
+        node: number.to_string(),
+        reachable: true,
+        holds: holds.collect(),
+        target: target.collect(),
+        store_bytes: Some("3145728".into()),
+        copied_bytes: Some("2048".into()),
+        ..ShardNode::default()
+    }
+}
+
+fn layout(nodes: Vec<ShardNode>) -> Layout {
+    let (under_replicated, unavailable) = (Vec::new(), Vec::new());
+    Layout { replicas: Some(3), paused: false, settled: false, under_replicated, unavailable, nodes }
+}
+
+#[test]
+fn each_node_has_a_row_and_each_fault_its_remedy() {
+    let down = |node: ShardNode| ShardNode { reachable: false, store_bytes: None, copied_bytes: None, ..node };
+    let nodes = vec![
+        ShardNode { zone: Some("a".into()), copying: (16..24).collect(), ..node(1, 0..16, 0..48) },
+        ShardNode { leaving: true, deleting: vec![7], ..node(2, 16..60, 0..0) },
+        down(node(3, 0..8, 0..8)),
+        down(node(4, 60..64, 60..64)),
+    ];
+    let layout =
+        Layout { under_replicated: (0..8).chain(60..64).collect(), unavailable: (60..64).collect(), ..layout(nodes) };
+    insta::assert_snapshot!(layout.table() + &layout.summary(), @r"
+    node  zone  shards  target  store     state
+    1     a     16      48      3.00 MiB  copying 8 (2.00 KiB so far)
+    2     -     44      0       3.00 MiB  leaving, deleting 1
+    3     -     8       8       -         unreachable
+    4     -     4       4       -         unreachable
+    Each of the 64 shards is to have 3 replicas. Replicas left to copy: 32. `vivarium cluster shards --wait` follows that.
+    No reachable node has shards 60-63: requests that need this data fail.
+    Too few replicas can be reached of shards 0-7.
+    Node 3 does not answer. Start it. If it is lost for good, run `vivarium cluster remove 3`.
+    Node 4 does not answer. Start it. It cannot be removed before its shards are back; if all their replicas are lost, restore a backup.
+    ");
+}
+
+#[test]
+fn the_time_left_is_stated_only_while_the_observed_pace_supports_it() {
+    let (mut pace, start) = (Pace::default(), Instant::now());
+    let mut at = |seconds, held| {
+        let line = pace.describe(&layout(vec![node(1, 0..held, 0..48)]), start + Duration::from_secs(seconds));
+        line.split_once("; ").map(|(_, time)| time.to_owned())
+    };
+    assert_eq!([at(0, 0), at(5, 8), at(10, 8)], [None, None, None], "the first copy began at an unknown time");
+    assert_eq!(at(15, 16).as_deref(), Some("about 40 seconds left"));
+    assert_eq!(at(25, 16).as_deref(), Some("about 30 seconds left"));
+    assert_eq!(at(60, 16), None, "it is overdue");
+    assert_eq!([at(61, 0), at(90, 8)], [None, None], "the plan has changed");
+    assert_eq!(at(91, 16), None, "two copies ran side by side");
+}

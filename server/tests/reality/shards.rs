@@ -1,0 +1,110 @@
+//! More nodes than replicas: shards move while clients work, and nodes join, leave and die.
+
+use super::harness::cluster::{self, Cluster, Deployment, until};
+use super::harness::disk::SmallDisk;
+use super::harness::{NOTES, succeed};
+use super::nemesis::{self, Fault};
+use super::recorder::Recorder;
+use super::run::{Load, MIXED, TASKS};
+use super::{DISK_SIZE, deployment, run_and_check};
+use serde_json::json;
+use vivarium_simtests::rng::Rng;
+
+const REPLICAS: usize = 3;
+/// Calls that clients complete in each layout of the shards.
+const CALLS_PER_LAYOUT: u64 = 20;
+
+fn six_nodes(load: Load) -> Deployment {
+    Deployment { nodes: 6, spares: 1, ..deployment(load) }
+}
+
+fn settle(cluster: &Cluster, recorder: &Recorder) {
+    cluster.settle(REPLICAS);
+    recorder.note(&format!("the shards have settled on {:?}", cluster.members()));
+    let done = recorder.done();
+    until("clients complete calls", || (recorder.done() >= done + CALLS_PER_LAYOUT).then_some(()));
+}
+
+/// Each change is followed at once by a fault, which so meets the moves that the change causes.
+fn grow_and_shrink(cluster: &Cluster, recorder: &Recorder, seed: u64) {
+    let mut rng = Rng::stream(seed, "nemesis/shards");
+    succeed(&["cluster", "shards", "--replicas", &REPLICAS.to_string(), "--url", &cluster.url(1)]);
+    nemesis::inject(cluster, recorder, &[Fault::KillLeader], &mut rng);
+    settle(cluster, recorder);
+
+    let new = cluster.join(1);
+    cluster.serve(new);
+    cluster.ready(new);
+    recorder.kill(new, cluster.take(new));
+    cluster.serve(new);
+    nemesis::inject(cluster, recorder, &[Fault::KillTwo], &mut rng);
+    settle(cluster, recorder);
+
+    let leader = cluster.leader(&cluster.members());
+    let others: Vec<usize> = cluster.members().into_iter().filter(|node| *node != leader).collect();
+    recorder.note(&format!("node {leader}, which leads, is drained"));
+    cluster.remove(leader, others[0]);
+    settle(cluster, recorder);
+
+    recorder.note(&format!("node {} dies, and is removed", others[1]));
+    recorder.kill(others[1], cluster.take(others[1]));
+    cluster.leader(&[&others[..1], &others[2..]].concat());
+    cluster.remove(others[1], others[0]);
+    nemesis::inject(cluster, recorder, &[Fault::PauseLeader], &mut rng);
+    settle(cluster, recorder);
+}
+
+#[test]
+fn six_nodes_that_join_leave_and_die_are_strictly_serializable() {
+    let load = Load { name: "shards-tasks", ..TASKS.stretched(5) };
+    run_and_check(six_nodes(load), load, 9, |cluster, recorder| grow_and_shrink(cluster, recorder, 9));
+}
+
+#[test]
+fn six_nodes_in_three_zones_that_join_leave_and_die_do_what_the_model_says() {
+    let load = Load { name: "shards-mixed", ..MIXED.stretched(5) };
+    let deployment = Deployment { zones: &["a", "b", "c"], ..six_nodes(load) };
+    run_and_check(deployment, load, 10, |cluster, recorder| grow_and_shrink(cluster, recorder, 10));
+}
+
+#[test]
+#[ignore = "needs root: make test-privileged"]
+fn privileged_a_disk_that_fills_during_a_copy_stops_only_its_node_and_the_copy_resumes() {
+    // The lowest rate, so that a copy lasts for seconds.
+    let arguments = vec!["--checkpoint-bytes-per-second-max".into(), (1 << 20).to_string()];
+    let mut deployment = Deployment { arguments, ..Deployment::new(2, NOTES) };
+    deployment.disks = vec![SmallDisk::mount(&deployment.test_dir.path("node-2"), DISK_SIZE)];
+    let cluster = Cluster::bootstrap(deployment);
+    cluster.serve(cluster.join(1));
+    until("all vote", || (cluster.voters(1).len() == 3).then_some(()));
+    cluster.spread(1);
+    let create =
+        "mutation ($name: String!, $text: JSON!) { putKv(bucket: \"b\", key: $name, value: $text) { __typename } }";
+    let text = "x".repeat(60_000);
+    for key in 0..150 {
+        cluster.with(1, |server| server.data(create, json!({ "name": key.to_string(), "text": text })));
+    }
+
+    succeed(&["cluster", "shards", "--replicas", "3", "--url", &cluster.url(1)]);
+    until("node 2 has a part of a copy", || {
+        let node = cluster.shards(1)["nodes"][1].take();
+        (node["copying"] != json!([]) && node["copiedBytes"].as_str()? != "0").then_some(())
+    });
+    cluster.deployment.disks[0].fill();
+    until("the node ends", || cluster.has_ended(2).then_some(()));
+    let (status, message) = cluster.take(2).end();
+    assert_eq!(status.code(), Some(7), "{message}");
+    assert!(message.contains("No space left") && !message.contains("panicked"), "{message}");
+    cluster.leader(&[1, 3]);
+    assert_eq!(cluster.shards(1)["settled"], false);
+
+    cluster.deployment.disks[0].empty();
+    cluster.serve(2);
+    let writers = cluster::Load::new(&cluster);
+    writers.during(1, || drop(cluster.settle(REPLICAS)));
+    writers.assert_kept(&[1, 2, 3]);
+    for key in 0..150 {
+        assert_eq!(cluster.with(2, |server| server.get(&format!("/kv/b/{key}"), None)).json(), json!(text), "{key}");
+    }
+    cluster.stop_and_check(&[1, 2, 3]);
+}
