@@ -15,6 +15,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Semaphore, mpsc};
 use vivarium_consensus::{LogGap, Node};
+use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{DatabaseId, runtime};
 
 /// Concurrent backups: each pins its snapshot's files on disk.
@@ -51,9 +52,14 @@ pub enum BackupRefusal {
         "{BACKUPS_MAX} backups of this node are being made already. Try again when one has ended, or ask another node."
     )]
     Busy,
-    /// The node cannot serve a linearizable read now, or reaches no replica of a shard.
+    /// The node cannot serve a linearizable read now.
     #[error("This node cannot be copied now: {0}. Ask another node, or this one again later.")]
-    Unavailable(#[from] vivarium_consensus::Error),
+    Unavailable(vivarium_consensus::Error),
+    /// The backup would lack these shards.
+    #[error(
+        "A backup needs all shards, and no replica of {0} answers. Start one: `vivarium cluster shards` names the nodes."
+    )]
+    ShardsUnavailable(ShardSet),
     /// A continuous backup asks the wrong server, or with a key of another scope.
     #[error(
         "The backup was begun for another cluster or database. Use the same server, --database and kind of key, or a new folder."
@@ -62,6 +68,15 @@ pub enum BackupRefusal {
     /// The log does not continue a continuous backup.
     #[error("The backup cannot be continued: {0}.")]
     Gap(#[from] LogGap),
+}
+
+impl From<vivarium_consensus::Error> for BackupRefusal {
+    fn from(error: vivarium_consensus::Error) -> BackupRefusal {
+        match error {
+            vivarium_consensus::Error::ShardsUnavailable(shards) => BackupRefusal::ShardsUnavailable(shards),
+            error => BackupRefusal::Unavailable(error),
+        }
+    }
 }
 
 /// Streams a backup of every commit acknowledged so far. An error truncates the stream, which the decoder detects.
@@ -76,7 +91,7 @@ pub async fn send(
 ) -> Result<impl Stream<Item = io::Result<Bytes>> + Send + 'static, BackupRefusal> {
     let turns = if only.is_some() { &SINGLE_DATABASE_TURNS } else { &TURNS };
     let turn = turns.try_acquire().map_err(|_| BackupRefusal::Busy)?;
-    let snapshot = snapshot(node).await.map_err(BackupRefusal::Unavailable)?;
+    let snapshot = snapshot(node).await?;
     let version = snapshot.version();
     let source = Source::open(node, snapshot, only).await?;
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);

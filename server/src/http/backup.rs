@@ -92,7 +92,9 @@ fn refusal(error: &BackupRefusal) -> Refusal {
     let postpone = |status, code| refuse(status, code).with_header(header::RETRY_AFTER, retry_after(RETRY));
     match error {
         BackupRefusal::Busy => postpone(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited),
-        BackupRefusal::Unavailable(_) => postpone(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable),
+        BackupRefusal::Unavailable(_) | BackupRefusal::ShardsUnavailable(_) => {
+            postpone(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable)
+        }
         BackupRefusal::OtherSource => refuse(StatusCode::CONFLICT, Code::BadUserInput),
         BackupRefusal::Gap(_) => refuse(StatusCode::GONE, Code::InvalidCursor),
     }

@@ -25,7 +25,7 @@ fn settle(cluster: &Cluster, recorder: &Recorder) {
     until("clients complete calls", || (recorder.done() >= done + CALLS_PER_LAYOUT).then_some(()));
 }
 
-/// Each change is followed at once by a fault, which so meets the moves that the change causes.
+/// The faults follow a change at once, without waiting for the moves that it causes.
 fn grow_and_shrink(cluster: &Cluster, recorder: &Recorder, seed: u64) {
     let mut rng = Rng::stream(seed, "nemesis/shards");
     succeed(&["cluster", "shards", "--replicas", &REPLICAS.to_string(), "--url", &cluster.url(1)]);

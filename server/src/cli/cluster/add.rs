@@ -191,7 +191,7 @@ fn instructions(cluster: &Cluster, commands: &NodeCommands<'_>, member: &str, ha
         format!("then serves without a vote, because at most {VOTERS_MAX} nodes vote")
     };
     format!(
-        "Cluster {} has {} nodes of at most {NODES_MAX}. {token}{placeholder} and run there:\n\n    {}\n    {}\n\n{files}The node \
+        "Cluster {} has {} of at most {NODES_MAX} nodes. {token}{placeholder} and run there:\n\n    {}\n    {}\n\n{files}The node \
          learns from the others first, and {part}: look with `vivarium cluster status`.\n",
         cluster.id,
         cluster.present(),
@@ -243,7 +243,7 @@ mod tests {
             tls: &tls,
         };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", false), @r"
-        Cluster c has 3 nodes of at most 16. Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file `token` on the machine of the new node, put for HOST:PORT the address on which the others reach the new node, and run there:
+        Cluster c has 3 of at most 16 nodes. Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file `token` on the machine of the new node, put for HOST:PORT the address on which the others reach the new node, and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen HOST:PORT --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen HOST:PORT
@@ -252,7 +252,7 @@ mod tests {
         ");
         let commands = NodeCommands { cluster_listen: "six:1", ..commands };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", true), @r"
-        Cluster c has 3 nodes of at most 16. The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put it into a file `token` on the machine of the new node and run there:
+        Cluster c has 3 of at most 16 nodes. The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put it into a file `token` on the machine of the new node and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen six:1 --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen six:1

@@ -93,15 +93,32 @@ impl Layout {
         [format!("{replicas} {moves}")].into_iter().chain(self.warnings()).collect::<Vec<_>>().join("\n")
     }
 
+    /// The shards that keep the log from being purged. Replicas that a shard is about to lose do not count.
+    fn without_majority(&self) -> ShardSet {
+        let lacks_majority = |shard: &Shard| {
+            let count = |has: &dyn Fn(&ShardNode) -> bool| self.nodes.iter().filter(|node| has(node)).count();
+            let holds = |node: &ShardNode| node.holds.contains(&shard.number());
+            let replicas = count(&holds).min(count(&|node| node.target.contains(&shard.number())));
+            count(&|node| node.reachable && holds(node)) <= replicas / 2
+        };
+        ShardSet::ALL.iter().filter(|_| self.replicas.is_some()).filter(lacks_majority).collect()
+    }
+
     fn warnings(&self) -> Vec<String> {
         let unavailable = set(&self.unavailable);
-        let few = set(&self.under_replicated) - unavailable;
+        let outvoted = (set(&self.under_replicated) & self.without_majority()) - unavailable;
+        let few = set(&self.under_replicated) - outvoted - unavailable;
         let mut lines = Vec::new();
         if !unavailable.is_empty() {
             lines.push(format!("No reachable node has {unavailable}: requests that need this data fail."));
         }
+        if !outvoted.is_empty() {
+            lines.push(format!(
+                "No majority of the replicas of {outvoted} answers: the log grows on every node, until writes are refused."
+            ));
+        }
         if !few.is_empty() {
-            lines.push(format!("Too few replicas can be reached of {few}."));
+            lines.push(format!("Fewer replicas than wanted serve {few}."));
         }
         for ShardNode { node, holds, .. } in self.nodes.iter().filter(|node| !node.reachable) {
             let upgrade = if self.replicas.is_none() { ", or runs a release without shards" } else { "" };

@@ -32,7 +32,7 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
         down(node(4, 60..64, 60..64)),
     ];
     let layout =
-        Layout { under_replicated: (0..8).chain(60..64).collect(), unavailable: (60..64).collect(), ..layout(nodes) };
+        Layout { under_replicated: (0..16).chain(60..64).collect(), unavailable: (60..64).collect(), ..layout(nodes) };
     insta::assert_snapshot!(layout.table() + &layout.summary(), @r"
     node  zone  shards  target  store     state
     1     a     16      48      3.00 MiB  copying 8 (2.00 KiB so far)
@@ -41,7 +41,8 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
     4     -     4       4       -         unreachable
     Each of the 64 shards is to have 3 replicas. Replicas left to copy: 32. `vivarium cluster shards --wait` follows that.
     No reachable node has shards 60-63: requests that need this data fail.
-    Too few replicas can be reached of shards 0-7.
+    No majority of the replicas of shards 0-7 answers: the log grows on every node, until writes are refused.
+    Fewer replicas than wanted serve shards 8-15.
     Node 3 does not answer. Start it. If it is lost for good, run `vivarium cluster remove 3`.
     Node 4 does not answer. Start it. It cannot be removed before its shards are back; if all their replicas are lost, restore a backup.
     ");
