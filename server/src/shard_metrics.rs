@@ -11,6 +11,7 @@ pub struct ShardGauges {
     held: Gauge,
     target: Gauge,
     copying: Gauge,
+    copied_bytes: Gauge,
     deleting: Gauge,
     replicas: Gauge,
     paused: Gauge,
@@ -24,6 +25,11 @@ impl ShardGauges {
             ("held", "Shards that are complete in this node's store, of 64", &self.held),
             ("target", "Shards that this node holds once all moves are done", &self.target),
             ("copying", "Shards that this node copies from another", &self.copying),
+            (
+                "copied_bytes",
+                "Bytes of the current or last copy that have arrived, before compression",
+                &self.copied_bytes,
+            ),
             ("deleting", "Shards whose rows this node deletes", &self.deleting),
             ("replicas", "The wanted number of replicas of each shard; 0 for all nodes", &self.replicas),
             ("paused", "1 when moves are paused", &self.paused),
@@ -35,14 +41,15 @@ impl ShardGauges {
 
     /// Copies the node's state. While it reopens, the last values stay.
     pub fn sample(&self, node: &Node) {
-        let Ok(snapshot) = node.store().map(|store| store.snapshot()) else { return };
-        let Ok(map) = ShardMap::read(&snapshot) else { return };
-        let (id, holdings) = (node.status().node, snapshot.holdings());
+        let (Ok(store), Ok(report)) = (node.store(), node.shard_report()) else { return };
+        let Ok(map) = ShardMap::read(&store.snapshot()) else { return };
+        let id = node.status().node;
         let map = map.unwrap_or_else(|| ShardMap::fully_replicated([id]));
-        self.held.set(holdings.held.len() as i64);
+        self.held.set(report.held.len() as i64);
         self.target.set(map.assignment(id).target.len() as i64);
-        self.copying.set(holdings.copying.len() as i64);
-        self.deleting.set(holdings.released.len() as i64);
+        self.copying.set(report.copying.len() as i64);
+        self.copied_bytes.set(report.copied_bytes.try_into().unwrap_or(i64::MAX));
+        self.deleting.set(report.released.len() as i64);
         self.replicas.set(map.replicas as i64);
         self.paused.set(map.is_paused.into());
     }

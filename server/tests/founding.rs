@@ -209,7 +209,8 @@ fn an_eighth_node_serves_without_a_vote_until_a_voter_is_removed() {
         let status: serde_json::Value = serde_json::from_str(&status).unwrap();
         let mut others = status["members"].as_array()?.iter().filter(|member| member["part"] != "VOTER");
         let learner = others.next().filter(|member| member["part"] == "LEARNER" && others.next().is_none())?;
-        servers.iter().find(|server| learner["node"] == node_id(server).to_string())
+        let learner: u64 = learner["node"].as_str()?.parse().unwrap();
+        servers.iter().find(|server| node_id(server) == learner)
     });
     let cluster = |line: &str| {
         let output = vivarium().arg("cluster").args(line.split(' ')).args(["--url", &learner.url]).output().unwrap();
