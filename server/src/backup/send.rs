@@ -2,7 +2,7 @@
 //!
 //! Invariant: a slow or vanished client blocks no commit, and pins the store's old files for a bounded time.
 
-use super::{BackupStream, snapshot};
+use super::{BackupStream, Source, snapshot};
 use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::stream::poll_fn;
@@ -15,6 +15,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Semaphore, mpsc};
 use vivarium_consensus::{LogGap, Node};
+use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{DatabaseId, runtime};
 
 /// Concurrent backups: each pins its snapshot's files on disk.
@@ -53,7 +54,12 @@ pub enum BackupRefusal {
     Busy,
     /// The node cannot serve a linearizable read now.
     #[error("This node cannot be copied now: {0}. Ask another node, or this one again later.")]
-    Unavailable(#[from] vivarium_consensus::Error),
+    Unavailable(vivarium_consensus::Error),
+    /// The backup would lack these shards.
+    #[error(
+        "A backup needs all shards, and no replica of {0} answers. Start one: `vivarium cluster shards` names the nodes."
+    )]
+    ShardsUnavailable(ShardSet),
     /// A continuous backup asks the wrong server, or with a key of another scope.
     #[error(
         "The backup was begun for another cluster or database. Use the same server, --database and kind of key, or a new folder."
@@ -62,6 +68,15 @@ pub enum BackupRefusal {
     /// The log does not continue a continuous backup.
     #[error("The backup cannot be continued: {0}.")]
     Gap(#[from] LogGap),
+}
+
+impl From<vivarium_consensus::Error> for BackupRefusal {
+    fn from(error: vivarium_consensus::Error) -> BackupRefusal {
+        match error {
+            vivarium_consensus::Error::ShardsUnavailable(shards) => BackupRefusal::ShardsUnavailable(shards),
+            error => BackupRefusal::Unavailable(error),
+        }
+    }
 }
 
 /// Streams a backup of every commit acknowledged so far. An error truncates the stream, which the decoder detects.
@@ -76,8 +91,9 @@ pub async fn send(
 ) -> Result<impl Stream<Item = io::Result<Bytes>> + Send + 'static, BackupRefusal> {
     let turns = if only.is_some() { &SINGLE_DATABASE_TURNS } else { &TURNS };
     let turn = turns.try_acquire().map_err(|_| BackupRefusal::Busy)?;
-    let snapshot = snapshot(node).await.map_err(BackupRefusal::Unavailable)?;
+    let snapshot = snapshot(node).await?;
     let version = snapshot.version();
+    let source = Source::open(node, snapshot, only).await?;
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);
     let whole = Arc::new(AtomicBool::new(false));
     let ended = whole.clone();
@@ -92,7 +108,7 @@ pub async fn send(
     runtime::thread("backup", move || {
         lower_priority();
         let _turn = turn;
-        let backup = BackupStream::begin(&backup_sender.node, snapshot, only).map_err(|error| error.to_string());
+        let backup = BackupStream::begin(&backup_sender.node, source).map_err(|error| error.to_string());
         match backup.and_then(|backup| backup_sender.send(backup)) {
             Ok(bytes) => {
                 ended.store(true, Ordering::Release);
@@ -201,7 +217,7 @@ mod tests {
         let before = node.store().unwrap().snapshots_held();
         let (sender, _pieces) = mpsc::channel(PIECES_MAX);
         let (ended, end) = tokio::sync::oneshot::channel();
-        let snapshot = snapshot(&node).await.unwrap();
+        let source = Source::open(&node, snapshot(&node).await.unwrap(), None).await.unwrap();
         let backup_sender = BackupSender {
             sender,
             node: node.clone(),
@@ -210,7 +226,7 @@ mod tests {
             runtime: Handle::current(),
         };
         runtime::thread("backup", move || {
-            let backup = BackupStream::begin(&backup_sender.node, snapshot, None).unwrap();
+            let backup = BackupStream::begin(&backup_sender.node, source).unwrap();
             ended.send(backup_sender.send(backup).unwrap_err()).unwrap();
         });
         let reason = end.await.unwrap();
