@@ -10,6 +10,7 @@ import './styles/base.css';
 import './styles/components.css';
 import './styles/access.css';
 import './styles/live.css';
+import './styles/cluster.css';
 
 restoreConnection();
 followSystem();

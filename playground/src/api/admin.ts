@@ -3,9 +3,10 @@
 import { AdminFault, type GraphQLFault, StrangeAnswer } from './errors';
 import { received, request } from './request';
 
-export async function admin<T>(query: string, variables?: Record<string, unknown>): Promise<T> {
+export async function admin<T>(query: string, variables?: Record<string, unknown>, signal?: AbortSignal): Promise<T> {
   const response = await request('/admin/graphql', {
     method: 'POST',
+    signal,
     headers: { 'content-type': 'application/json', accept: 'application/json' },
     body: JSON.stringify({ query, variables }),
   });

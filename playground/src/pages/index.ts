@@ -7,7 +7,8 @@ export interface Page {
   name: string;
   /** A path of 20 by 20. */
   icon: string;
-  needsAdmin?: boolean;
+  /** The role that opens it. An admin of the cluster is also a monitor; an admin of one database is not. */
+  needs?: 'admin' | 'monitor';
   load(): Promise<{ default: ComponentType }>;
 }
 
@@ -16,7 +17,7 @@ export const PAGES: Page[] = [
   {
     id: 'schema',
     name: 'Schema',
-    needsAdmin: true,
+    needs: 'admin',
     icon: 'M4 4h5v4H4zM12 12h5v4h-5zM6.5 8v6H12',
     load: () => import('./schema/Schema'),
   },
@@ -25,15 +26,22 @@ export const PAGES: Page[] = [
   {
     id: 'indexes',
     name: 'Indexes',
-    needsAdmin: true,
+    needs: 'admin',
     icon: 'M4 5h12M4 9h8M4 13h10M4 17h5',
     load: () => import('./indexes/Indexes'),
   },
   {
     id: 'access',
     name: 'Access',
-    needsAdmin: true,
+    needs: 'admin',
     icon: 'M4.5 9h11v8h-11zM7 9V6a3 3 0 016 0v3M10 12v2',
     load: () => import('./access/Access'),
+  },
+  {
+    id: 'cluster',
+    name: 'Cluster',
+    needs: 'monitor',
+    icon: 'M8 3h4v4H8zM3 13h4v4H3zM13 13h4v4h-4zM9 7l-3.5 6M11 7l3.5 6M7 15h6',
+    load: () => import('./cluster/Cluster'),
   },
 ];

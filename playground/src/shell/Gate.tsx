@@ -4,14 +4,14 @@ import type { ComponentChildren } from 'preact';
 import { credential, database, forgetCredentials } from '../api/connection';
 import type { Page } from '../pages';
 import { trouble } from '../state/server';
-import { refusal, session, viewRefusal } from '../state/session';
+import { isMonitor, refusal, session, viewRefusal } from '../state/session';
 import { openDialog } from './dialogs';
 import { callerName } from './SignIn';
 
 export function Gate({ page, children }: { page: Page; children: ComponentChildren }) {
   if (refusal.value) return <Refused status={refusal.value.status} message={refusal.value.message} />;
   if (!session.value) return <p class="pad muted">{trouble.value || 'Loading'}</p>;
-  if (page.needsAdmin && !session.value.admin) {
+  if (page.needs === 'admin' && !session.value.admin) {
     const caller = credential()
       ? `You are signed in as ${callerName()}, without the role admin.`
       : 'You are not signed in.';
@@ -24,8 +24,15 @@ export function Gate({ page, children }: { page: Page; children: ComponentChildr
       </Notice>
     );
   }
-  if (viewRefusal.value && !page.needsAdmin)
-    return <Notice title="This view is not available" text={viewRefusal.value} />;
+  if (page.needs === 'monitor' && !isMonitor.value) {
+    const caller = credential() ? `You are signed in as ${callerName()}, which is neither.` : 'You are not signed in.';
+    return (
+      <Notice title={`The ${page.name} page needs a cluster admin or monitor key`} text={caller}>
+        <SignInButton />
+      </Notice>
+    );
+  }
+  if (viewRefusal.value && !page.needs) return <Notice title="This view is not available" text={viewRefusal.value} />;
   return <>{children}</>;
 }
 
@@ -77,7 +84,7 @@ function SignInButton() {
 
 /** On the pages that work without a credential. */
 export function AnonymousBanner({ page }: { page: Page }) {
-  if (!session.value || session.value.admin || credential() || page.needsAdmin) return null;
+  if (!session.value || session.value.admin || credential() || page.needs) return null;
   return (
     <p class="note">
       <span class="grow">

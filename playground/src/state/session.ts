@@ -15,6 +15,8 @@ export const viewRoles = signal<string[]>([]);
 export const viewRefusal = signal('');
 
 export const isAdmin = computed(() => session.value?.admin === true);
+/** May read the state of the cluster. */
+export const isMonitor = computed(() => privileges.value?.monitor ?? session.value?.roles.includes('monitor') === true);
 /** No rules apply. Import and export bypass rules, so a view does not offer them. */
 export const isUnrestricted = computed(() => isAdmin.value && !viewAs);
 

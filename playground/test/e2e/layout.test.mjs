@@ -108,6 +108,7 @@ describe('layout', () => {
     ['#/data/Customer', 'table[aria-label="Customer"] td'],
     ['#/live', '.cm-content[aria-label="Subscription"]'],
     ['#/indexes', 'table[aria-label="Indexes"] td'],
+    ['#/cluster', 'table.nodes td'],
   ]) {
     test(`nothing of ${hash} is cut off or covered`, async () => {
       const watched = await open(chrome, server, { hash });

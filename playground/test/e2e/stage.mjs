@@ -20,19 +20,24 @@ export const SHOP = readFileSync(new URL('../../../examples/shop/schema.graphql'
 /** A server of one node. `stop` and `start` restart it on the same port and data. */
 export class Server {
   #process;
+  #ended;
   /** `demo` in place of `serve` brings the shop with its records. */
   constructor(schema, command = 'serve') {
     this.command = command;
     this.folder = mkdtempSync(join(tmpdir(), 'vivarium-e2e-'));
     this.port = 0;
+    /** Further options of the command. */
+    this.options = [];
     if (schema) writeFileSync(join(this.folder, 'schema.graphql'), schema);
     this.schema = schema && join(this.folder, 'schema.graphql');
   }
 
   async start() {
     const args = [this.command, '--data', join(this.folder, 'data'), '--listen', `127.0.0.1:${this.port}`];
+    args.push(...this.options);
     if (this.schema) args.push('--schema', this.schema);
     this.#process = spawn(BINARY, args, { stdio: ['ignore', 'pipe', 'ignore'] });
+    this.#ended = new Promise(resolve => this.#process.once('exit', resolve));
     for await (const line of createInterface({ input: this.#process.stdout })) {
       const found = /http:\/\/127\.0\.0\.1:(\d+)/.exec(line);
       if (found) {
@@ -45,10 +50,10 @@ export class Server {
     return this;
   }
 
-  async stop() {
-    const ended = new Promise(resolve => this.#process.once('exit', resolve));
-    this.#process.kill('SIGTERM');
-    await ended;
+  /** A server that has ended already, as a removed node does, stays so. */
+  async stop(signal = 'SIGTERM') {
+    this.#process?.kill(signal);
+    await this.#ended;
   }
 
   data(query, variables) {

@@ -1,0 +1,71 @@
+//! The control plane's operations on members and shards. A refused change fails with the server's reason.
+
+import { admin } from './admin';
+
+export interface Member {
+  node: string;
+  /** Null for a node that never met another. */
+  address: string | null;
+  part: 'EXPECTED' | 'LEARNER' | 'VOTER' | 'LEAVING';
+  role: 'LEADER' | 'FOLLOWER' | 'CANDIDATE' | null;
+  unreachableSince: string | null;
+}
+
+export interface ShardNode {
+  node: string;
+  zone: string | null;
+  leaving: boolean;
+  reachable: boolean;
+  /** What the shard map assigns to the node. */
+  holds: number[];
+  /** What it holds once all moves are done. */
+  target: number[];
+  copying: number[];
+  deleting: number[];
+  storeBytes: string | null;
+  /** Of the current or the last copy. */
+  copiedBytes: string | null;
+  appliedIndex: string | null;
+}
+
+export interface Shards {
+  /** Null: every node holds every shard. */
+  replicas: number | null;
+  paused: boolean;
+  settled: boolean;
+  underReplicated: number[];
+  unavailable: number[];
+  nodes: ShardNode[];
+}
+
+export interface ClusterReport {
+  cluster: { node: string; leader: string | null; term: string; members: Member[] };
+  shards: Shards;
+}
+
+/** The cluster as the node that serves the page sees it. Needs no leader. */
+export const loadCluster = (signal: AbortSignal) =>
+  admin<ClusterReport>(
+    `{ cluster { node leader term members { node address part role unreachableSince } }
+      shards { replicas paused settled underReplicated unavailable nodes { node zone leaving reachable
+        holds target copying deleting storeBytes copiedBytes appliedIndex } } }`,
+    undefined,
+    signal,
+  );
+
+async function change(parameters: string, field: string, variables?: Record<string, unknown>): Promise<void> {
+  const query = `mutation ${parameters} { result: ${field} { __typename ... on RefusedChange { reason } } }`;
+  const { reason } = (await admin<{ result: { reason?: string } }>(query, variables)).result;
+  if (reason !== undefined) throw new Error(reason);
+}
+
+export const setReplicas = (replicas: number | null) =>
+  change('($replicas: Int)', 'setReplicas(replicas: $replicas)', { replicas });
+
+export const pauseMoves = () => change('', 'pauseShardMoves');
+
+export const resumeMoves = () => change('', 'resumeShardMoves');
+
+export const removeMember = (node: string) => change('($node: BigInt!)', 'removeMember(node: $node)', { node });
+
+export const transferLeadership = (to: string) => change('($to: BigInt)', 'transferLeadership(to: $to)', { to });

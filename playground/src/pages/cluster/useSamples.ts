@@ -1,0 +1,51 @@
+//! Asks for the cluster's state again and again while the page is in sight, one request at a time.
+
+import { useEffect, useState } from 'preact/hooks';
+import { loadCluster } from '../../api/cluster';
+import { messageOf, NoAnswer } from '../../api/errors';
+import type { Sample } from './progress';
+import { topologyOf } from './topology';
+
+/** Each request makes the server ask every other node. */
+const INTERVAL_MS = 1_000;
+/** The server waits 1.5 seconds for silent nodes. A longer silence is its own. */
+const TIMEOUT_MS = 8_000;
+/** Rates are averaged over these. */
+const SAMPLES_MAX = 10;
+
+export interface Samples {
+  /** The newest last. They stay when a request fails. */
+  samples: Sample[];
+  error?: string;
+  refresh(): void;
+}
+
+export function useSamples(): Samples {
+  const [state, setState] = useState<Omit<Samples, 'refresh'>>({ samples: [] });
+  const [refreshes, setRefreshes] = useState(0);
+  const refresh = () => setRefreshes(count => count + 1);
+  useEffect(() => {
+    let isCurrent = true;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const poll = async () => {
+      try {
+        const sample = { topology: topologyOf(await loadCluster(AbortSignal.timeout(TIMEOUT_MS))), time: Date.now() };
+        if (isCurrent) setState(({ samples }) => ({ samples: [...samples, sample].slice(-SAMPLES_MAX) }));
+      } catch (failure) {
+        const error =
+          failure instanceof NoAnswer ? 'The node that serves this page does not answer.' : messageOf(failure);
+        if (isCurrent) setState(({ samples }) => ({ samples, error }));
+      }
+      if (isCurrent && !document.hidden) timer = setTimeout(poll, INTERVAL_MS);
+    };
+    const wake = () => document.hidden || refresh();
+    document.addEventListener('visibilitychange', wake);
+    void poll();
+    return () => {
+      isCurrent = false;
+      clearTimeout(timer);
+      document.removeEventListener('visibilitychange', wake);
+    };
+  }, [refreshes]);
+  return { ...state, refresh };
+}

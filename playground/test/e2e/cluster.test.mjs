@@ -1,0 +1,201 @@
+//! The Cluster page: on a single node, for each kind of caller, and through the life of a cluster of four processes.
+
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { Cluster, until } from './nodes.mjs';
+import { browser, open, Server, shot } from './stage.mjs';
+
+const NOTES = 'type Note @collection { id: ID! text: String! }';
+
+let chrome;
+before(async () => {
+  chrome = await browser();
+});
+after(() => chrome?.close());
+
+const button = (page, name) => page.getByRole('button', { name, exact: true });
+const finding = (page, text) => page.getByRole('status', { name: 'Findings' }).getByText(text).waitFor();
+const row = (page, node) => page.getByRole('row', { name: new RegExp(`^(node )?${node} `) });
+const cells = (page, node, cell) => page.getByRole('img', { name: `Node ${node}.` }).locator(`[data-cell=${cell}]`);
+
+async function signIn(server, key, options) {
+  const watched = await open(chrome, server, { hash: `#key=${key}`, ...options });
+  await watched.page.getByRole('link', { name: 'Cluster' }).click();
+  return watched;
+}
+
+describe('a single node', () => {
+  let server;
+  before(async () => {
+    server = await new Server(NOTES).start();
+  });
+  after(() => server?.remove());
+
+  test('is shown without actions, and with the way to more nodes', async () => {
+    const watched = await open(chrome, server, { hash: '#/cluster' });
+    const { page } = watched;
+    await finding(page, 'One node holds all data.');
+    await row(page, 1).getByText('leader').waitFor();
+    await page.getByText('vivarium cluster add').waitFor();
+    assert.equal(await page.getByRole('main').getByRole('button').count(), 0);
+    await shot(page, 'cluster-single');
+    await watched.clean();
+    await watched.context.close();
+  });
+
+  test('a visitor and the admin of one database are told which key they need', async () => {
+    await server.createKey('root', 'admin');
+    const key = await server.createKey('owner', 'admin');
+    const watched = await open(chrome, server, { hash: '#/cluster' });
+    const { page } = watched;
+    await page.getByRole('button', { name: 'Sign in' }).last().waitFor();
+    assert.equal(await page.getByRole('table').count(), 0);
+    await watched.context.close();
+    const owner = await signIn(server, key);
+    await owner.page.getByRole('heading', { name: 'The Cluster page needs a cluster admin or monitor key' }).waitFor();
+    await owner.page.getByText('You are signed in as owner').waitFor();
+    await owner.clean();
+    await owner.context.close();
+  });
+});
+
+describe('a cluster', () => {
+  // Slow copies can be seen under way.
+  const cluster = new Cluster(NOTES, ['--checkpoint-bytes-per-second-max', '65536']);
+  let first;
+  let watched;
+  let page;
+  let dialog;
+  const shards = async () => (await first.admin('{ shards { replicas paused settled } }')).shards;
+  /** Opens a dialog, reads a consequence, and agrees. */
+  const confirm = async (opener, consequence, action = opener) => {
+    await button(page, opener).click();
+    await dialog.getByText(consequence).waitFor();
+    await button(dialog, action).click();
+  };
+
+  before(async () => {
+    first = await cluster.add('a');
+    const notes = Array.from({ length: 200 }, (_, at) => ({ text: `${at} `.padEnd(1_000, 'x') }));
+    await first.data('mutation ($data: [NoteCreate!]!) { createNotes(data: $data) { affectedCount } }', {
+      data: notes,
+    });
+    await first.createKey('root', 'admin');
+    for (const zone of ['b', 'c']) await cluster.add(zone);
+    watched = await signIn(first, first.key);
+    page = watched.page;
+    dialog = page.getByRole('dialog');
+  });
+  after(() => cluster.remove());
+
+  test('shows its nodes, and a refusal in the dialog that asked', async () => {
+    await finding(page, 'All 3 nodes answer.');
+    assert.match(await row(page, 3).innerText(), /● up\s+c\s+\d+\s+64\s/);
+    assert.equal(await cells(page, 2, 'held').count(), 64);
+    await confirm('Pause moves', 'Copies under way are completed.');
+    await dialog
+      .getByRole('alert')
+      .getByText(/replicas/)
+      .waitFor();
+    await page.keyboard.press('Escape');
+    assert.equal((await shards()).paused, false);
+  });
+
+  test('replicas are set by keyboard, and not before the dialog is confirmed', async () => {
+    await button(page, 'Set replicas').focus();
+    await page.keyboard.press('Enter');
+    await dialog.getByText('This is the current setting.').waitFor();
+    await page.keyboard.press('ArrowLeft');
+    await page.keyboard.press('ArrowLeft');
+    await dialog.getByText('can never open this data again').waitFor();
+    await watched.accessible('the dialog');
+    await shot(page, 'cluster-replicas');
+    assert.equal((await shards()).replicas, null);
+    await page.keyboard.press('Enter');
+    await page.getByText('replicas: 3').waitFor();
+    assert.equal(await page.evaluate(() => document.activeElement.textContent), 'Set replicas');
+  });
+
+  test('a new node waits while moves are paused, and then copies its shards', async () => {
+    await confirm('Pause moves', 'New nodes get no shards');
+    await finding(page, 'Moves are paused.');
+    await cluster.add('c');
+    await page.getByRole('img', { name: 'Node 4. No shards.' }).waitFor();
+    await confirm('Resume moves', 'Waiting shards are copied');
+    await page.getByText(/Copying 32 shards .* so far/).waitFor();
+    assert.equal(await cells(page, 4, 'copying').count(), 32);
+    await page.getByRole('progressbar', { name: 'Shards in place on node 4' }).waitFor();
+    await shot(page, 'cluster-moving');
+    await finding(page, 'Each shard has its 3 replicas.');
+    assert.deepEqual([await cells(page, 3, 'held').count(), await cells(page, 4, 'held').count()], [32, 32]);
+  });
+
+  test('leadership is transferred', async () => {
+    await confirm('Make leader: node 2', 'Node 2 takes over from node 1.', 'Transfer leadership');
+    await row(page, 2).getByText('leader', { exact: true }).waitFor();
+    assert.equal((await first.admin('{ cluster { leader } }')).cluster.leader, '2');
+  });
+
+  test('a running node hands its shards over before it is removed', async () => {
+    await confirm('Remove node 4', 'It first hands its 32 shards to the others');
+    await finding(page, 'Node 4 will be removed once its shards are elsewhere.');
+    await dialog.waitFor({ state: 'detached' });
+    await row(page, 4).waitFor({ state: 'detached' });
+    await page.getByRole('img', { name: 'Node 3. Held: 0–63.' }).waitFor();
+  });
+
+  test('a monitor sees the shards of a failed node, in a narrow window too, and can change nothing', async () => {
+    const { createKey } = await first.admin(
+      'mutation { createKey(name: "pager", roles: ["monitor"], cluster: true) { token } }',
+    );
+    await cluster.servers[2].stop('SIGKILL');
+    const monitor = await signIn(first, createKey.token, { scheme: 'light', width: 360 });
+    await finding(monitor.page, 'All 64 shards lack replicas.');
+    await monitor.page.getByText('Read only').waitFor();
+    assert.equal(await monitor.page.getByRole('main').getByRole('button').count(), 0);
+    await monitor.page.getByRole('spinbutton', { name: 'Shard' }).press('ArrowUp');
+    await monitor.page.getByText('Lacks replicas. Held: nodes 1 and 2. Held, but unreachable: node 3.').waitFor();
+    const overflow = await monitor.page
+      .locator('main .scroll')
+      .evaluateAll(all => all.map(one => one.scrollWidth - one.clientWidth));
+    assert.deepEqual(overflow, [0, 0]);
+    await monitor.accessible('narrow and light');
+    await shot(monitor.page, 'cluster-narrow');
+    await monitor.clean();
+    await monitor.context.close();
+  });
+
+  test('unavailable shards stand out, and the node that has their last replica is not removed', async () => {
+    await cluster.servers[2].start();
+    await finding(page, 'All 3 nodes answer.');
+    await first.admin('mutation { setReplicas(replicas: 1) { __typename } }');
+    await until('the shards have moved', async () => (await shards()).settled);
+    await cluster.servers[2].stop('SIGKILL');
+    await finding(page, /2[12] shards .* are unavailable/);
+    const marks = await page
+      .getByRole('img', { name: /^Unavailable/ })
+      .getByText('×')
+      .count();
+    assert.equal(marks, await cells(page, 3, 'unreachable').count());
+    await watched.accessible('wide and dark');
+    await shot(page, 'cluster-unavailable');
+    await confirm('Remove node 3', 'the removal will be refused');
+    await dialog.getByRole('alert').getByText('restore a backup').waitFor();
+    await shot(page, 'cluster-refused');
+    await button(dialog, 'Cancel').click();
+    await watched.clean();
+  });
+
+  test('the page opens without a majority, and says so when its own node is gone', async () => {
+    await cluster.servers[1].stop('SIGKILL');
+    await page.reload();
+    await finding(page, 'Node 1 reaches 1 of 3 voters, and a leader needs 2.');
+    await shot(page, 'cluster-no-majority');
+    await first.stop('SIGKILL');
+    await page.getByRole('alert').getByText('The node that serves this page does not answer.').waitFor();
+    assert.equal(await page.getByText('● up').count(), 0);
+    assert.ok(await button(page, 'Set replicas').isDisabled());
+    await shot(page, 'cluster-stale');
+    await watched.clean('Failed to load resource');
+  });
+});
