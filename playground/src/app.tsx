@@ -12,7 +12,7 @@ import { AnonymousBanner, Gate } from './shell/Gate';
 import { CallerButtons, DatabaseButton, IdentityDialogs } from './shell/Identity';
 import { ViewAsBanner } from './shell/ViewAs';
 import { isKey, isWriting, SHORTCUTS, shown } from './shortcuts';
-import { collections, health, returned, trouble, watchServer } from './state/server';
+import { collections, health, isServerUnavailable, returned, trouble, watchServer } from './state/server';
 import { session } from './state/session';
 import { theme, toggleTheme } from './state/settings';
 import { openTab } from './state/tabs';
@@ -198,7 +198,8 @@ function HealthMark() {
       <span class="health" role="status" title={trouble.value}>
         <span class="dot off" />
         <span>
-          disconnected<span class="wide">, reconnecting</span>
+          {isServerUnavailable.value ? 'unavailable' : 'disconnected'}
+          <span class="wide">, {isServerUnavailable.value ? 'retrying' : 'reconnecting'}</span>
         </span>
       </span>
     );

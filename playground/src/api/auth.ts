@@ -1,6 +1,7 @@
 //! The `/auth` routes: the caller's identity, sign-in and sign-out.
 
 import { type Credential, isToken, type ViewAs } from './connection';
+import { isUnavailable } from './errors';
 import { requestOk } from './request';
 
 export interface Session {
@@ -18,14 +19,20 @@ export interface Session {
 export const loadSession = async (view?: ViewAs): Promise<Session> =>
   (await requestOk('/auth/session', { cache: 'no-store', view })).json();
 
+const POST = { method: 'POST', headers: { 'content-type': 'application/json' } };
+
 /** Fails unless the server accepts the token. */
 export async function verifyKey(token: string): Promise<Credential> {
   if (!isToken(token)) throw new Error('This is not a key. A key begins with vivk_ and has no spaces.');
-  await requestOk('/auth/session', { cache: 'no-store', headers: { authorization: `Bearer ${token}` } });
+  const headers = { authorization: `Bearer ${token}` };
+  await requestOk('/auth/session', { cache: 'no-store', headers }).catch(error => {
+    if (!isUnavailable(error)) throw error;
+    // Without a leader, the control plane still knows the keys that open the Cluster page.
+    const body = JSON.stringify({ query: '{ caller { name } }' });
+    return requestOk('/admin/graphql', { ...POST, headers: { ...POST.headers, ...headers }, body });
+  });
   return { kind: 'key', token };
 }
-
-const POST = { method: 'POST', headers: { 'content-type': 'application/json' } };
 
 export async function startSession(email: string, password: string): Promise<Credential> {
   const response = await requestOk('/auth/sign-in', {

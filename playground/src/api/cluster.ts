@@ -39,6 +39,7 @@ export interface Shards {
 }
 
 export interface ClusterReport {
+  caller: { clusterAdmin: boolean };
   cluster: { node: string; leader: string | null; term: string; members: Member[] };
   shards: Shards;
 }
@@ -46,7 +47,8 @@ export interface ClusterReport {
 /** The cluster as the node that serves the page sees it. Needs no leader. */
 export const loadCluster = (signal: AbortSignal) =>
   admin<ClusterReport>(
-    `{ cluster { node leader term members { node address part role unreachableSince } }
+    `{ caller { clusterAdmin }
+      cluster { node leader term members { node address part role unreachableSince } }
       shards { replicas paused settled underReplicated unavailable nodes { node zone leaving reachable
         holds target copying deleting storeBytes copiedBytes appliedIndex } } }`,
     undefined,

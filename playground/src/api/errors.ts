@@ -62,6 +62,13 @@ export class Refusal extends Error {
 export const isRefusal = (error: unknown): error is Refusal =>
   error instanceof Refusal && [400, 401, 403, 404].includes(error.status);
 
+/** Whether the server answered that it cannot serve now: it has no leader, for instance. */
+export const isUnavailable = (error: unknown): boolean =>
+  error instanceof Refusal ? error.status === 503 : hasCode(error, 'UNAVAILABLE');
+
+export const hasCode = (error: unknown, code: string): boolean =>
+  error instanceof AdminFault && error.faults.some(fault => fault.extensions?.code === code);
+
 /** The control plane refused a request. */
 export class AdminFault extends Error {
   constructor(readonly faults: GraphQLFault[]) {

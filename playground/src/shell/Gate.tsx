@@ -10,6 +10,8 @@ import { callerName } from './SignIn';
 
 export function Gate({ page, children }: { page: Page; children: ComponentChildren }) {
   if (refusal.value) return <Refused status={refusal.value.status} message={refusal.value.message} />;
+  // Sessions need a leader. The state of the cluster does not, and is needed most when there is none.
+  if (!session.value && trouble.value && page.needs === 'monitor') return <>{children}</>;
   if (!session.value) return <p class="pad muted">{trouble.value || 'Loading'}</p>;
   if (page.needs === 'admin' && !session.value.admin) {
     const caller = credential()

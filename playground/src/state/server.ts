@@ -5,7 +5,7 @@ import type { GraphQLSchema } from 'graphql';
 import { loadGrants } from '../api/access';
 import { health as askHealth, type Health } from '../api/admin';
 import { credential, viewAs } from '../api/connection';
-import { messageOf, whenUnanswered } from '../api/errors';
+import { isUnavailable, messageOf, whenUnanswered } from '../api/errors';
 import { whenUnauthenticated } from '../api/request';
 import { loadSdl } from '../api/sdl';
 import type { Collection } from '../collection';
@@ -16,6 +16,8 @@ import { privileges, refreshSession, refusal, viewRefusal, viewRoles } from './s
 export const health = signal<Health | undefined>(undefined);
 /** Why the last attempt to reach the server failed. */
 export const trouble = signal('');
+/** The trouble is not the connection: the server answers that it cannot serve. */
+export const isServerUnavailable = signal(false);
 export const sdl = signal('');
 export const schema = signal<GraphQLSchema | undefined>(undefined);
 export const collections = signal<Collection[]>([]);
@@ -42,6 +44,7 @@ export function watchServer(): void {
   watching = true;
   whenUnanswered(() => {
     trouble.value ||= 'A request got no answer.';
+    isServerUnavailable.value = false;
     clearTimeout(timer);
     timer = setTimeout(() => void look(), LOOK_AGAIN_MS);
   });
@@ -70,6 +73,7 @@ export async function look(): Promise<void> {
     if (!refusal.value && !viewRefusal.value && (!revision || revision !== loadedRevision)) await loadSchema(revision);
   } catch (error) {
     trouble.value = messageOf(error);
+    isServerUnavailable.value = isUnavailable(error);
   }
   looksInFlight -= 1;
   clearTimeout(timer);

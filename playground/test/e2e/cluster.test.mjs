@@ -61,7 +61,7 @@ describe('a single node', () => {
 
 describe('a cluster', () => {
   // Slow copies can be seen under way.
-  const cluster = new Cluster(NOTES, ['--checkpoint-bytes-per-second-max', '65536']);
+  const cluster = new Cluster(NOTES, ['--checkpoint-bytes-per-second-max', String(1 << 20)]);
   let first;
   let watched;
   let page;
@@ -76,10 +76,11 @@ describe('a cluster', () => {
 
   before(async () => {
     first = await cluster.add('a');
-    const notes = Array.from({ length: 200 }, (_, at) => ({ text: `${at} `.padEnd(1_000, 'x') }));
-    await first.data('mutation ($data: [NoteCreate!]!) { createNotes(data: $data) { affectedCount } }', {
-      data: notes,
-    });
+    const notes = Array.from({ length: 50 }, (_, at) => ({ text: `${at} `.padEnd(16_000, 'x') }));
+    for (let batch = 0; batch < 8; batch += 1)
+      await first.data('mutation ($data: [NoteCreate!]!) { createNotes(data: $data) { affectedCount } }', {
+        data: notes,
+      });
     await first.createKey('root', 'admin');
     for (const zone of ['b', 'c']) await cluster.add(zone);
     watched = await signIn(first, first.key);
@@ -92,6 +93,8 @@ describe('a cluster', () => {
     await finding(page, 'All 3 nodes answer.');
     assert.match(await row(page, 3).innerText(), /● up\s+c\s+\d+\s+64\s/);
     assert.equal(await cells(page, 2, 'held').count(), 64);
+    await page.getByRole('spinbutton', { name: 'Shard' }).fill('63');
+    await page.getByText('Held: nodes 1, 2 and 3.').waitFor();
     await confirm('Pause moves', 'Copies under way are completed.');
     await dialog
       .getByRole('alert')
@@ -136,24 +139,16 @@ describe('a cluster', () => {
     assert.equal((await first.admin('{ cluster { leader } }')).cluster.leader, '2');
   });
 
-  test('a running node hands its shards over before it is removed', async () => {
-    await confirm('Remove node 4', 'It first hands its 32 shards to the others');
-    await finding(page, 'Node 4 will be removed once its shards are elsewhere.');
-    await dialog.waitFor({ state: 'detached' });
-    await row(page, 4).waitFor({ state: 'detached' });
-    await page.getByRole('img', { name: 'Node 3. Held: 0–63.' }).waitFor();
-  });
-
   test('a monitor sees the shards of a failed node, in a narrow window too, and can change nothing', async () => {
     const { createKey } = await first.admin(
       'mutation { createKey(name: "pager", roles: ["monitor"], cluster: true) { token } }',
     );
     await cluster.servers[2].stop('SIGKILL');
     const monitor = await signIn(first, createKey.token, { scheme: 'light', width: 360 });
-    await finding(monitor.page, 'All 64 shards lack replicas.');
+    await finding(monitor.page, /32 shards .* lack replicas/);
     await monitor.page.getByText('Read only').waitFor();
     assert.equal(await monitor.page.getByRole('main').getByRole('button').count(), 0);
-    await monitor.page.getByRole('spinbutton', { name: 'Shard' }).press('ArrowUp');
+    await cells(monitor.page, 3, 'unreachable').first().click();
     await monitor.page.getByText('Lacks replicas. Held: nodes 1 and 2. Held, but unreachable: node 3.').waitFor();
     const overflow = await monitor.page
       .locator('main .scroll')
@@ -165,9 +160,17 @@ describe('a cluster', () => {
     await monitor.context.close();
   });
 
-  test('unavailable shards stand out, and the node that has their last replica is not removed', async () => {
+  test('a running node is removed once it has handed its shards over', async () => {
+    await confirm('Remove node 4', 'It first hands its 32 shards to the others');
+    await finding(page, 'Moves wait for node 3.');
+    await dialog.waitFor({ state: 'detached' });
+    await row(page, 4).getByText('leaving').waitFor();
     await cluster.servers[2].start();
-    await finding(page, 'All 3 nodes answer.');
+    await row(page, 4).waitFor({ state: 'detached' });
+    await page.getByRole('img', { name: 'Node 3. Held: 0–63.' }).waitFor();
+  });
+
+  test('unavailable shards stand out, and the node that has their last replica is not removed', async () => {
     await first.admin('mutation { setReplicas(replicas: 1) { __typename } }');
     await until('the shards have moved', async () => (await shards()).settled);
     await cluster.servers[2].stop('SIGKILL');
@@ -186,10 +189,15 @@ describe('a cluster', () => {
     await watched.clean();
   });
 
-  test('the page opens without a majority, and says so when its own node is gone', async () => {
+  test('an admin signs in without a majority, and the page says so when its own node is gone', async () => {
     await cluster.servers[1].stop('SIGKILL');
+    await page.evaluate(() => sessionStorage.clear());
     await page.reload();
+    await page.getByRole('banner').getByRole('button', { name: 'Sign in' }).click();
+    await dialog.getByLabel('API key or JWT').fill(first.key);
+    await button(dialog, 'Sign in').click();
     await finding(page, 'Node 1 reaches 1 of 3 voters, and a leader needs 2.');
+    await page.getByRole('banner').getByText('unavailable').waitFor();
     await shot(page, 'cluster-no-majority');
     await first.stop('SIGKILL');
     await page.getByRole('alert').getByText('The node that serves this page does not answer.').waitFor();

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { BINARY, Server } from './stage.mjs';
@@ -17,6 +19,15 @@ export async function until(what, look) {
   assert.fail(`never: ${what}`);
 }
 
+/** A node that joins must name its address beforehand. */
+async function freeAddress() {
+  const listener = createServer().listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  const { port } = listener.address();
+  await once(listener.close(), 'close');
+  return `127.0.0.1:${port}`;
+}
+
 export class Cluster {
   /** Node N is at N - 1. */
   servers = [];
@@ -28,19 +39,20 @@ export class Cluster {
     this.options = options;
   }
 
-  /** Starts one more node, and waits until the cluster has taken it in. */
+  /** Starts one more node, and waits until it votes. */
   async add(zone) {
     const [first] = this.servers;
     const server = new Server(first ? undefined : this.schema);
     const node = String(this.servers.push(server));
-    server.options = ['--cluster-listen', '127.0.0.1:0', '--zone', zone, ...this.options, ...(this.#joining ?? [])];
+    const address = await freeAddress();
+    server.options = ['--cluster-listen', address, '--zone', zone, ...this.options, ...(this.#joining ?? [])];
     server.key = first?.key;
     const init = ['cluster', 'init', '--data', join(server.folder, 'data')];
     const token = first ? undefined : execFileSync(BINARY, init, { encoding: 'utf8', stdio: 'pipe' }).trim();
     await server.start();
-    const { address } = await until(`node ${node} is a member`, async () => {
-      const { cluster } = await (first ?? server).admin('{ cluster { members { node part address } } }');
-      return cluster.members.find(one => one.node === node && one.address && one.part !== 'EXPECTED');
+    await until(`node ${node} votes`, async () => {
+      const { cluster } = await (first ?? server).admin('{ cluster { members { node part } } }');
+      return cluster.members.some(one => one.node === node && one.part === 'VOTER');
     });
     this.#joining ??= ['--join', address, '--token', token];
     await until(`node ${node} is ready`, async () => (await fetch(`${server.url}/health/ready`)).ok);

@@ -85,6 +85,11 @@ describe('findings', () => {
     expect(titles(cluster([{}, {}], { settled: false, paused: true }))).toEqual(['warn: Moves are paused.']);
   });
 
+  test('moves to a node that is down are not called under way', () => {
+    const topology = cluster([{}, {}, { ...DOWN, holds: [], target: [1] }], { settled: false });
+    expect(titles(topology)).toEqual(['warn: Node 3 does not answer.', 'warn: Moves wait for node 3.']);
+  });
+
   test('learners do not count for the majority, whoever is still called the leader', () => {
     const topology = cluster([{}, DOWN, DOWN, { part: 'LEARNER' }, { part: 'LEARNER' }]);
     expect(titles(topology)[0]).toBe('bad: Node 1 reaches 1 of 3 voters, and a leader needs 2.');

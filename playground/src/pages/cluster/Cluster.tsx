@@ -1,7 +1,6 @@
 //! The Cluster page: what is wrong, the nodes, where the shards are, and what moves.
 
 import { useState } from 'preact/hooks';
-import { privileges } from '../../state/session';
 import { useCommands } from '../../ui/commands';
 import { type Change, ChangeDialog } from './ChangeDialog';
 import { type Finding, findingsOf } from './findings';
@@ -11,12 +10,11 @@ import { ShardMap } from './ShardMap';
 import { useSamples } from './useSamples';
 
 export default function Cluster() {
-  const { samples, error, refresh } = useSamples();
+  const { samples, isAdmin, error, refresh } = useSamples();
   const [change, setChange] = useState<Change>();
   const latest = samples.at(-1);
   const topology = latest?.topology;
   const isAlone = topology?.nodes.length === 1;
-  const isAdmin = privileges.value?.clusterAdmin === true;
   const hasShardActions =
     isAdmin && topology !== undefined && (!isAlone || topology.replicas !== null || topology.paused);
   const actions = hasShardActions
@@ -36,13 +34,15 @@ export default function Cluster() {
         <span class="facts muted">
           {topology && !isAlone && `replicas: ${topology.replicas ?? 'all'} · term ${topology.term}`}
         </span>
-        {actions.map(({ name, act }, at) => (
-          // By position: the focus stays on the button when Pause becomes Resume.
-          <button key={at} type="button" class="plain" disabled={error !== undefined} onClick={act}>
-            {name}
-          </button>
-        ))}
-        {!isAdmin && <span class="muted">Read only: changes need a cluster admin key.</span>}
+        <div class="check">
+          {actions.map(({ name, act }, at) => (
+            // By position: the focus stays on the button when Pause becomes Resume.
+            <button key={at} type="button" class="plain" disabled={error !== undefined} onClick={act}>
+              {name}
+            </button>
+          ))}
+        </div>
+        {isAdmin === false && <span class="muted">Read only: changes need a cluster admin key.</span>}
       </div>
       {error && (
         <p class="note bad-note" role="alert">

@@ -47,7 +47,7 @@ export function Nodes({ topology, onChange, isStale }: Props) {
                   {node.node} {node.node === topology.self && <span class="muted">(this one)</span>}
                 </th>
                 <td>{node.role === 'leader' ? <b>leader</b> : node.role}</td>
-                <td>{isStale ? <span class="muted">unknown</span> : <State node={node} />}</td>
+                <td class="state">{isStale ? <span class="muted">unknown</span> : <State node={node} />}</td>
                 <td data-label="zone" title={node.zone ?? undefined}>
                   {node.zone || '–'}
                 </td>
@@ -61,7 +61,9 @@ export function Nodes({ topology, onChange, isStale }: Props) {
                 <td data-label="store" class="number">
                   {node.storeBytes === null ? '–' : size(Number(node.storeBytes))}
                 </td>
-                <td class="mono">{node.address ?? '–'}</td>
+                <td class="mono address" title={node.address ?? undefined}>
+                  {node.address ?? '–'}
+                </td>
                 {onChange && <Actions node={node} onChange={onChange} isStale={isStale} />}
               </tr>
             ))}

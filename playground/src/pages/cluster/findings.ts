@@ -89,6 +89,8 @@ function moving({ paused, settled, nodes }: Topology): Finding | undefined {
     leaving.length > 0
       ? `${capitalized(nameNodes(leaving))} will be removed once ${agreeing(leaving, 'its', 'their')} shards are elsewhere.`
       : 'Reads and writes go on meanwhile.';
+  const awaited = nodes.filter(node => !node.reachable && shardsIn(node, 'wanted').length > 0);
+  if (awaited.length > 0) return { level: 'warn', title: `Moves wait for ${nameNodes(awaited)}.`, advice };
   return { level: 'busy', title: 'Shards are moving.', advice };
 }
 

@@ -21,7 +21,7 @@ export interface Topology extends Omit<Shards, 'nodes'> {
   nodes: Node[];
 }
 
-export function topologyOf({ cluster, shards }: ClusterReport): Topology {
+export function topologyOf({ cluster, shards }: Omit<ClusterReport, 'caller'>): Topology {
   const newest = Math.max(...shards.nodes.map(node => Number(node.appliedIndex)));
   const nodes = shards.nodes.map((node): Node => {
     const member = cluster.members.find(one => one.node === node.node);

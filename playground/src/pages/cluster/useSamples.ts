@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { loadCluster } from '../../api/cluster';
-import { messageOf, NoAnswer } from '../../api/errors';
+import { hasCode, messageOf, NoAnswer } from '../../api/errors';
 import type { Sample } from './progress';
 import { topologyOf } from './topology';
 
@@ -16,6 +16,7 @@ const SAMPLES_MAX = 10;
 export interface Samples {
   /** The newest last. They stay when a request fails. */
   samples: Sample[];
+  isAdmin?: boolean;
   error?: string;
   refresh(): void;
 }
@@ -29,12 +30,16 @@ export function useSamples(): Samples {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const poll = async () => {
       try {
-        const sample = { topology: topologyOf(await loadCluster(AbortSignal.timeout(TIMEOUT_MS))), time: Date.now() };
-        if (isCurrent) setState(({ samples }) => ({ samples: [...samples, sample].slice(-SAMPLES_MAX) }));
+        const report = await loadCluster(AbortSignal.timeout(TIMEOUT_MS));
+        const sample = { topology: topologyOf(report), time: Date.now() };
+        const isAdmin = report.caller.clusterAdmin;
+        if (isCurrent) setState(({ samples }) => ({ samples: [...samples, sample].slice(-SAMPLES_MAX), isAdmin }));
       } catch (failure) {
         const error =
           failure instanceof NoAnswer ? 'The node that serves this page does not answer.' : messageOf(failure);
-        if (isCurrent) setState(({ samples }) => ({ samples, error }));
+        if (isCurrent) setState(last => ({ ...last, error }));
+        // A rejected credential is not sent again: the server limits the failed attempts of an address.
+        if (hasCode(failure, 'UNAUTHENTICATED')) return;
       }
       if (isCurrent && !document.hidden) timer = setTimeout(poll, INTERVAL_MS);
     };
