@@ -55,9 +55,14 @@ export const loadCluster = (signal: AbortSignal) =>
     signal,
   );
 
-async function change(parameters: string, field: string, variables?: Record<string, unknown>): Promise<void> {
+async function change(
+  parameters: string,
+  field: string,
+  variables?: Record<string, unknown>,
+  signal?: AbortSignal,
+): Promise<void> {
   const query = `mutation ${parameters} { result: ${field} { __typename ... on RefusedChange { reason } } }`;
-  const { reason } = (await admin<{ result: { reason?: string } }>(query, variables)).result;
+  const { reason } = (await admin<{ result: { reason?: string } }>(query, variables, signal)).result;
   if (reason !== undefined) throw new Error(reason);
 }
 
@@ -68,6 +73,8 @@ export const pauseMoves = () => change('', 'pauseShardMoves');
 
 export const resumeMoves = () => change('', 'resumeShardMoves');
 
-export const removeMember = (node: string) => change('($node: BigInt!)', 'removeMember(node: $node)', { node });
+/** Resolves when the node is gone. Once it hands over its shards, the removal goes on without the request. */
+export const removeMember = (node: string, signal: AbortSignal) =>
+  change('($node: BigInt!)', 'removeMember(node: $node)', { node }, signal);
 
 export const transferLeadership = (to: string) => change('($to: BigInt)', 'transferLeadership(to: $to)', { to });

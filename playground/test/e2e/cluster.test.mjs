@@ -96,10 +96,7 @@ describe('a cluster', () => {
     await page.getByRole('spinbutton', { name: 'Shard' }).fill('63');
     await page.getByText('Held: nodes 1, 2 and 3.').waitFor();
     await confirm('Pause moves', 'Copies under way are completed.');
-    await dialog
-      .getByRole('alert')
-      .getByText(/replicas/)
-      .waitFor();
+    await dialog.getByRole('alert').getByText('no shards move').waitFor();
     await page.keyboard.press('Escape');
     assert.equal((await shards()).paused, false);
   });
@@ -119,16 +116,12 @@ describe('a cluster', () => {
     assert.equal(await page.evaluate(() => document.activeElement.textContent), 'Set replicas');
   });
 
-  test('a new node waits while moves are paused, and then copies its shards', async () => {
+  test('a new node waits while moves are paused, and then gets its shards', async () => {
     await confirm('Pause moves', 'New nodes get no shards');
     await finding(page, 'Moves are paused.');
     await cluster.add('c');
     await page.getByRole('img', { name: 'Node 4. No shards.' }).waitFor();
     await confirm('Resume moves', 'Waiting shards are copied');
-    await page.getByText(/Copying 32 shards .* so far/).waitFor();
-    assert.equal(await cells(page, 4, 'copying').count(), 32);
-    await page.getByRole('progressbar', { name: 'Shards in place on node 4' }).waitFor();
-    await shot(page, 'cluster-moving');
     await finding(page, 'Each shard has its 3 replicas.');
     assert.deepEqual([await cells(page, 3, 'held').count(), await cells(page, 4, 'held').count()], [32, 32]);
   });
@@ -165,7 +158,13 @@ describe('a cluster', () => {
     await finding(page, 'Moves wait for node 3.');
     await dialog.waitFor({ state: 'detached' });
     await row(page, 4).getByText('leaving').waitFor();
+    await page.getByText('32 shards to copy once it answers.').waitFor();
+    assert.deepEqual([await cells(page, 3, 'wanted').count(), await cells(page, 4, 'outgoing').count()], [32, 32]);
+    const progress = page.getByRole('progressbar', { name: 'Shards in place on node 3' });
+    assert.equal(await progress.evaluate(bar => bar.position), 0.5);
     await cluster.servers[2].start();
+    await page.getByText(/Copying 32 shards .* so far/).waitFor();
+    await shot(page, 'cluster-moving');
     await row(page, 4).waitFor({ state: 'detached' });
     await page.getByRole('img', { name: 'Node 3. Held: 0–63.' }).waitFor();
   });

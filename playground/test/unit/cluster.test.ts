@@ -142,11 +142,13 @@ describe('consequences', () => {
 
   test('of replicas: the share of a node, what is deleted, what is survived, and what is for good', () => {
     const first = text(ofReplicas(four({}), 3));
-    expect(first).toMatch(/48 of the 64 shards.*loses 1 replica.*1 replica down.*! Once a number was set/s);
+    expect(first).toMatch(
+      /48 of the 64 shards.*loses 1 replica.*1 replica down.*! Releases without.*! Set up backups/s,
+    );
     expect(text(ofReplicas(four({ replicas: 3 }), 1))).toMatch(/16 of the 64.*! No failure is survived[^\n]*$/s);
     expect(text(ofReplicas(four({ replicas: 3 }), 5))).toMatch(/only 4 until more nodes join.*gains 1 replica/s);
     expect(text(ofReplicas(four({ replicas: 3 }), 3))).toBe('This is the current setting.');
-    expect(text(ofReplicas(four({}, { zone: 'b' }), 3))).toContain('! With 2 zones');
+    expect(text(ofReplicas(four({}, { zone: 'b' }), 3))).toMatch(/zones differ in size.*! With 2 zones/s);
     expect(text(ofReplicas(four({}, DOWN), 3))).toContain('! No answer from node 4');
   });
 

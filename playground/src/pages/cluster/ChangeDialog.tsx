@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { pauseMoves, removeMember, resumeMoves, setReplicas, transferLeadership } from '../../api/cluster';
-import { messageOf, NoAnswer } from '../../api/errors';
+import { isCancelled, messageOf, NoAnswer } from '../../api/errors';
 import { FormDialog } from '../../ui/FormDialog';
 import { toast } from '../../ui/Toast';
 import { type Consequence, ofPause, ofRemoval, ofReplicas, ofResume, ofTransfer } from './consequences';
@@ -92,9 +92,13 @@ function ReplicasDialog({ topology, onClose }: Props) {
 
 function RemoveDialog({ node, topology, onClose }: Props & { node: Node }) {
   const isDraining = node.leaving && node.reachable;
-  // A drain may take hours, and goes on without the request. The page shows it better than a waiting dialog.
+  const [request] = useState(() => new AbortController());
+  // A drain may take hours. The page shows it, and a waiting request would hold one of the browser's few connections.
   useEffect(() => {
-    if (isDraining) onClose();
+    if (!isDraining) return;
+    request.abort();
+    toast(`Node ${node.node} hands over its shards, and is then removed.`);
+    onClose();
   }, [isDraining]);
   return (
     <Confirm
@@ -102,7 +106,7 @@ function RemoveDialog({ node, topology, onClose }: Props & { node: Node }) {
       action={`Remove node ${node.node}`}
       destructive
       consequences={ofRemoval(topology, node)}
-      run={() => removeMember(node.node)}
+      run={() => removeMember(node.node, request.signal)}
       done={`Node ${node.node} is removed.`}
       onClose={onClose}
     />
@@ -135,6 +139,7 @@ function Confirm({ consequences, run, done, children, ...form }: ConfirmProps) {
       await run();
       toast(done);
     } catch (failure) {
+      if (isCancelled(failure)) return;
       const reason =
         failure instanceof NoAnswer
           ? 'No answer came, so the change may or may not have been made. Look before you try again.'

@@ -42,7 +42,7 @@ export default function Cluster() {
             </button>
           ))}
         </div>
-        {isAdmin === false && <span class="muted">Read only: changes need a cluster admin key.</span>}
+        {isAdmin === false && <span class="read-only muted">Read only: changes need a cluster admin key.</span>}
       </div>
       {error && (
         <p class="note bad-note" role="alert">

@@ -38,7 +38,8 @@ function describe({ node, copying, wanted, outgoing, deleting }: Move, { paused 
   const parts: string[] = [];
   if (copying.length > 0) {
     const speed = rate === undefined ? '' : `, ${size(rate)}/s`;
-    parts.push(`copying ${nameShards(copying)}: ${size(Number(node.copiedBytes))} so far${speed}`);
+    const state = node.reachable ? `${size(Number(node.copiedBytes))} so far${speed}` : 'the node does not answer';
+    parts.push(`copying ${nameShards(copying)}: ${state}`);
   }
   if (wanted.length > 0) {
     const condition = !node.reachable ? ' once it answers' : paused ? ' once moves are resumed' : '';

@@ -39,7 +39,8 @@ export function ofReplicas(topology: Topology, replicas: number | null): Consequ
   else if (replicas !== null) told.push(...tolerance(staying, after));
   if (topology.replicas === null) {
     told.push(
-      grave('Once a number was set, releases without shards can never open this data again, even after "all".'),
+      grave('Releases without shards can never open this data again, even after a return to "all".'),
+      grave('Set up backups first: if a majority of the voters is lost, a node that lacks shards cannot be recovered.'),
     );
   }
   const down = topology.nodes.filter(node => !node.reachable);
@@ -53,8 +54,11 @@ function tolerance(staying: readonly Node[], replicas: number): Consequence[] {
   const failures = replicas - majorityOf(replicas);
   if (failures === 0) return [grave('With 2 nodes, writes stop when either is down.')];
   const told = [plain(`A shard keeps working with ${counted(failures, 'replica')} down.`)];
-  const zones = new Set(staying.map(node => node.zone)).size;
-  if (zones === 2) told.push(grave('With 2 zones, losing one of them takes the majority of some shards.'));
+  const zones = [...new Set(staying.map(node => node.zone))];
+  const sizes = new Set(zones.map(zone => staying.filter(node => node.zone === zone).length));
+  if (sizes.size > 1 && replicas < staying.length)
+    told.push(plain('The zones differ in size, so the nodes of smaller zones may hold more.'));
+  if (zones.length === 2) told.push(grave('With 2 zones, losing one of them takes the majority of some shards.'));
   return told;
 }
 

@@ -54,13 +54,16 @@ function withoutMajority(topology: Topology): Finding | undefined {
   };
 }
 
-function unreachable({ nodes }: Topology): Finding | undefined {
+function unreachable({ nodes, leader, unavailable }: Topology): Finding | undefined {
   const down = nodes.filter(node => !node.reachable);
   if (down.length === 0) return undefined;
   return {
     level: 'warn',
     title: `${capitalized(nameNodes(down))} ${agreeing(down, 'does', 'do')} not answer.`,
-    advice: 'Nothing moves because a node is down. Start it again, or remove it if it is lost for good.',
+    advice:
+      leader === null || unavailable.length > 0
+        ? ''
+        : 'The shards of such a node stay where they are. Start it again, or remove it if it is lost for good.',
   };
 }
 
@@ -89,7 +92,7 @@ function moving({ paused, settled, nodes }: Topology): Finding | undefined {
     leaving.length > 0
       ? `${capitalized(nameNodes(leaving))} will be removed once ${agreeing(leaving, 'its', 'their')} shards are elsewhere.`
       : 'Reads and writes go on meanwhile.';
-  const awaited = nodes.filter(node => !node.reachable && shardsIn(node, 'wanted').length > 0);
+  const awaited = nodes.filter(node => !node.reachable && shardsIn(node, 'copying', 'wanted').length > 0);
   if (awaited.length > 0) return { level: 'warn', title: `Moves wait for ${nameNodes(awaited)}.`, advice };
   return { level: 'busy', title: 'Shards are moving.', advice };
 }
