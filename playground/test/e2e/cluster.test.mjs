@@ -24,39 +24,28 @@ async function signIn(server, key, options) {
   return watched;
 }
 
-describe('a single node', () => {
-  let server;
-  before(async () => {
-    server = await new Server(NOTES).start();
-  });
-  after(() => server?.remove());
+test('a single node is shown without actions, and only to callers that may see it', async context => {
+  const server = await new Server(NOTES).start();
+  context.after(() => server.remove());
+  const watched = await open(chrome, server, { hash: '#/cluster' });
+  const { page } = watched;
+  await finding(page, 'One node holds all data.');
+  await row(page, 1).getByText('leader').waitFor();
+  await page.getByText('First restart this server with').waitFor();
+  assert.equal(await page.getByRole('main').getByRole('button').count(), 0);
+  await shot(page, 'cluster-single');
+  await watched.clean();
 
-  test('is shown without actions, and with the way to more nodes', async () => {
-    const watched = await open(chrome, server, { hash: '#/cluster' });
-    const { page } = watched;
-    await finding(page, 'One node holds all data.');
-    await row(page, 1).getByText('leader').waitFor();
-    await page.getByText('vivarium cluster add').waitFor();
-    assert.equal(await page.getByRole('main').getByRole('button').count(), 0);
-    await shot(page, 'cluster-single');
-    await watched.clean();
-    await watched.context.close();
-  });
-
-  test('a visitor and the admin of one database are told which key they need', async () => {
-    await server.createKey('root', 'admin');
-    const key = await server.createKey('owner', 'admin');
-    const watched = await open(chrome, server, { hash: '#/cluster' });
-    const { page } = watched;
-    await page.getByRole('button', { name: 'Sign in' }).last().waitFor();
-    assert.equal(await page.getByRole('table').count(), 0);
-    await watched.context.close();
-    const owner = await signIn(server, key);
-    await owner.page.getByRole('heading', { name: 'The Cluster page needs a cluster admin or monitor key' }).waitFor();
-    await owner.page.getByText('You are signed in as owner').waitFor();
-    await owner.clean();
-    await owner.context.close();
-  });
+  await server.createKey('root', 'admin');
+  const databaseKey = await server.createKey('owner', 'admin');
+  await page.getByRole('main').getByRole('button', { name: 'Sign in' }).click();
+  assert.equal(await page.getByRole('table').count(), 0);
+  await page.getByLabel('API key or JWT').fill(databaseKey);
+  await page.keyboard.press('Enter');
+  await page.getByText('You are signed in as owner').waitFor();
+  await page.getByRole('heading', { name: 'The Cluster page needs a cluster admin or monitor key' }).waitFor();
+  await watched.clean('401');
+  await watched.context.close();
 });
 
 describe('a cluster', () => {
@@ -138,7 +127,7 @@ describe('a cluster', () => {
     );
     await cluster.servers[2].stop('SIGKILL');
     const monitor = await signIn(first, createKey.token, { scheme: 'light', width: 360 });
-    await finding(monitor.page, /32 shards .* lack replicas/);
+    await finding(monitor.page, /32 shards.* lack replicas/);
     await monitor.page.getByText('Read only').waitFor();
     assert.equal(await monitor.page.getByRole('main').getByRole('button').count(), 0);
     await cells(monitor.page, 3, 'unreachable').first().click();
@@ -163,7 +152,7 @@ describe('a cluster', () => {
     const progress = page.getByRole('progressbar', { name: 'Shards in place on node 3' });
     assert.equal(await progress.evaluate(bar => bar.position), 0.5);
     await cluster.servers[2].start();
-    await page.getByText(/Copying 32 shards .* so far/).waitFor();
+    await page.getByText(/Copying 32 shards.* so far/).waitFor();
     await shot(page, 'cluster-moving');
     await row(page, 4).waitFor({ state: 'detached' });
     await page.getByRole('img', { name: 'Node 3. Held: 0–63.' }).waitFor();
@@ -173,7 +162,7 @@ describe('a cluster', () => {
     await first.admin('mutation { setReplicas(replicas: 1) { __typename } }');
     await until('the shards have moved', async () => (await shards()).settled);
     await cluster.servers[2].stop('SIGKILL');
-    await finding(page, /2[12] shards .* are unavailable/);
+    await finding(page, /2[12] shards are unavailable/);
     const marks = await page
       .getByRole('img', { name: /^Unavailable/ })
       .getByText('×')

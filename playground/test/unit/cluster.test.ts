@@ -72,6 +72,7 @@ describe('nodes and shards', () => {
   test('shards are named by ranges, and stores in the unit that fits', () => {
     expect(ranges([0, 1, 2, 4, 5, 9, 61, 62, 63])).toBe('0–2, 4, 5, 9, 61–63');
     expect([[7], [1, 2], SHARDS].map(nameShards)).toEqual(['shard 7', '2 shards (1, 2)', 'all 64 shards']);
+    expect(nameShards(SHARDS.filter(shard => shard % 2))).toBe('32 shards');
     expect([1_200, 3.4e6, 5.6e9].map(size)).toEqual(['1.2 kB', '3.4 MB', '5.6 GB']);
   });
 });
@@ -163,7 +164,7 @@ describe('consequences', () => {
     expect(removal(four({ replicas: 5 }), 4)).toContain('! Each shard is left with 3 replicas instead of 5.');
     expect(removal(four({ replicas: 3, paused: true }), 4)).toContain('! Moves are paused');
     const last = cluster([{ holds: [0] }, { holds: [1] }, { ...DOWN, holds: [1, 2] }], { replicas: 1 });
-    expect(removal(last, 3)).toContain('! No node that answers has shard 2');
+    expect(removal(last, 3)).toContain('! It has the only known replica of shard 2');
   });
 
   test('of a removal: the voters that remain, the leader, and the page itself', () => {

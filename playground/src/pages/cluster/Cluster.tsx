@@ -60,11 +60,11 @@ export default function Cluster() {
           </div>
           <Nodes topology={topology} onChange={isAdmin && !isAlone ? setChange : undefined} isStale={!!error} />
           {isAlone ? (
-            <Alone />
+            <Alone hasAddress={topology.nodes[0]?.address !== null} />
           ) : (
             <>
               <ShardMap topology={topology} />
-              <Moves topology={topology} samples={samples} />
+              {!error && <Moves topology={topology} samples={samples} />}
             </>
           )}
         </div>
@@ -97,14 +97,17 @@ function FindingNote({ level, title, advice }: Finding) {
   );
 }
 
-function Alone() {
+function Alone({ hasAddress }: { hasAddress: boolean }) {
   return (
     <section class="alone" aria-labelledby="alone">
       <h2 id="alone">Add nodes</h2>
-      <p>
-        Three nodes survive the failure of one. With more, the data can be spread over them in 64 shards. This prints
-        the commands that add a node, given the address at which the others will reach it:
-      </p>
+      <p>Three nodes survive the failure of one. With more, the data can be spread over them in 64 shards.</p>
+      {!hasAddress && (
+        <p>
+          First restart this server with <code>--cluster-listen HOST:PORT</code>, where the others will reach it.
+        </p>
+      )}
+      <p>This prints the commands for a new node, given that node's address:</p>
       <pre>vivarium cluster add HOST:PORT --url {location.origin}</pre>
     </section>
   );

@@ -94,7 +94,7 @@ function Lag({ entries }: { entries?: number }) {
 function Actions({ node, onChange, isStale }: { node: Node; onChange(change: Change): void; isStale: boolean }) {
   return (
     <td class="row-actions">
-      {node.votes && node.reachable && node.role !== 'leader' && (
+      {node.votes && node.reachable && !node.leaving && node.role !== 'leader' && (
         <button
           type="button"
           class="ghost"

@@ -53,7 +53,9 @@ export function ofReplicas(topology: Topology, replicas: number | null): Consequ
 function tolerance(staying: readonly Node[], replicas: number): Consequence[] {
   const failures = replicas - majorityOf(replicas);
   if (failures === 0) return [grave('With 2 nodes, writes stop when either is down.')];
-  const told = [plain(`A shard keeps working with ${counted(failures, 'replica')} down.`)];
+  const told = [
+    plain(`A shard keeps its majority with ${counted(failures, 'replica')} down, and its data while one is left.`),
+  ];
   const zones = [...new Set(staying.map(node => node.zone))];
   const sizes = new Set(zones.map(zone => staying.filter(node => node.zone === zone).length));
   if (sizes.size > 1 && replicas < staying.length)
@@ -83,12 +85,10 @@ export const ofResume = ({ settled }: Topology): Consequence[] => [
 ];
 
 export function ofTransfer({ leader }: Topology, to: Node): Consequence[] {
-  const told = [
+  return [
     plain(`Node ${to.node} takes over${leader === null ? '' : ` from node ${leader}`}. No shard moves.`),
     plain('Writes wait during the handover, usually for less than a second.'),
   ];
-  if (to.leaving) told.push(grave(`Node ${to.node} is being removed, and will hand over again.`));
-  return told;
 }
 
 export function ofRemoval(topology: Topology, node: Node): Consequence[] {
@@ -108,7 +108,7 @@ function shardsAfterRemoval({ replicas, paused, nodes }: Topology, node: Node, o
   const isServedElsewhere = (shard: number) => nodes.some(other => other.node !== node.node && serves(other, shard));
   const last = node.holds.filter(shard => !isServedElsewhere(shard));
   if (!node.reachable && last.length > 0)
-    return [grave(`No node that answers has ${nameShards(last)}, so the removal will be refused.`)];
+    return [grave(`It has the only known replica of ${nameShards(last)}, so the removal will be refused.`)];
   if (node.reachable && paused) return [grave('Moves are paused, so the removal will be refused. Resume them first.')];
   if (node.holds.length === 0) return [plain('It holds no shards.')];
   if (replicas === null) return [plain('The other nodes hold all data.')];

@@ -50,7 +50,7 @@ function withoutMajority(topology: Topology): Finding | undefined {
   return {
     level: 'bad',
     title: `${capitalized(nameShards(shards))} ${agreeing(shards, 'has', 'have')} no majority of replicas.`,
-    advice: 'Large writes there fail, and the log grows. At 8 GiB of log, writes are refused.',
+    advice: 'Requests work, but no node can purge its log. From 8 GiB of log on, all writes are refused.',
   };
 }
 

@@ -13,10 +13,15 @@ export function ranges(numbers: readonly number[]): string {
   return runs.map(run => (run.length > 2 ? `${run[0]}–${run.at(-1)}` : run.join(', '))).join(', ');
 }
 
+/** A longer list would bury its sentence, and the map shows the same. */
+const LIST_CHARACTERS_MAX = 32;
+
 /** "shard 7", "5 shards (0–3, 7)", "all 64 shards". */
 export function nameShards(shards: readonly number[]): string {
   if (shards.length === SHARDS.length) return `all ${SHARDS.length} shards`;
-  return shards.length === 1 ? `shard ${shards[0]}` : `${shards.length} shards (${ranges(shards)})`;
+  const list = ranges(shards);
+  if (shards.length === 1) return `shard ${list}`;
+  return `${shards.length} shards${list.length > LIST_CHARACTERS_MAX ? '' : ` (${list})`}`;
 }
 
 const LIST = new Intl.ListFormat('en-GB');
