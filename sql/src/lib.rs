@@ -1,0 +1,1 @@
+//! Collections as tables: their mapping, PostgreSQL's protocol and catalogs, and readers of its dumps.
