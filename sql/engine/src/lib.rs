@@ -1,1 +1,31 @@
 //! Plans and executes SQL queries with PostgreSQL's semantics. It knows no collection, socket or clock.
+//!
+//! [`parse`] gives syntax trees, [`prepare`] binds a query to the tables of a [`Source`], and [`Prepared::execute`]
+//! streams its rows. A host that applies writes binds their parts with a [`Binder`] and runs them in an [`Execution`].
+#![allow(dead_code)]
+
+mod error;
+mod parse;
+mod source;
+mod statement;
+mod types;
+mod value;
+
+pub use error::{Error, Result};
+pub use jiff::tz::TimeZone;
+pub use parse::{TEXT_BYTES_MAX, identifier, object_name, parse, parse_type};
+pub use source::{
+    Column, Comparison, Explained, Filter, Order, Returns, Scan, Scanned, Session, Signature, Source, Table, Utc,
+};
+pub use statement::{
+    Binder, Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, is_default, prepare,
+};
+pub use types::{NO_MODIFIER, Type};
+pub use value::{Array, Interval, Numeric, Record, Row, Value, datetime::time_zone};
+
+/// Runs one step of a recursion, on a new piece of stack if the thread's is nearly used up.
+fn deeper<T>(step: impl FnOnce() -> T) -> T {
+    /// Enough for what recurses without asking, in a debug build: a regular expression, a value, a clone of a tree.
+    const LEFT_BYTES_MIN: usize = 1 << 20;
+    stacker::maybe_grow(LEFT_BYTES_MIN, 8 * LEFT_BYTES_MIN, step)
+}

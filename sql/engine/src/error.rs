@@ -1,0 +1,89 @@
+//! Why a statement failed, as PostgreSQL's protocol says it.
+
+use std::fmt::{self, Display};
+
+/// The result of anything in this crate.
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// A failure with its SQLSTATE.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Error {
+    /// The five characters of the SQLSTATE.
+    pub code: &'static str,
+    /// What went wrong, as a lowercase fragment.
+    pub message: String,
+    /// Facts that go with the message.
+    pub detail: Option<String>,
+    /// What the user can do about it.
+    pub hint: Option<String>,
+}
+
+impl Error {
+    /// Returns an error with neither detail nor hint.
+    pub fn new(code: &'static str, message: impl Into<String>) -> Self {
+        Self { code, message: message.into(), detail: None, hint: None }
+    }
+
+    /// Returns 0A000: "`what` is not supported".
+    pub fn unsupported(what: impl Display) -> Self {
+        Self::new("0A000", format!("{what} is not supported"))
+    }
+
+    /// Returns 42601.
+    pub fn syntax(message: impl Into<String>) -> Self {
+        Self::new("42601", message)
+    }
+
+    /// Adds a detail.
+    pub fn with_detail(self, detail: impl Into<String>) -> Self {
+        Self { detail: Some(detail.into()), ..self }
+    }
+
+    /// Adds a hint.
+    pub fn with_hint(self, hint: impl Into<String>) -> Self {
+        Self { hint: Some(hint.into()), ..self }
+    }
+
+    pub(crate) fn out_of_range(what: impl Display) -> Self {
+        Self::new("22003", format!("{what} out of range"))
+    }
+
+    pub(crate) fn invalid_argument(message: impl Into<String>) -> Self {
+        Self::new("22023", message)
+    }
+
+    pub(crate) fn invalid_text(ty: impl Display, text: &str) -> Self {
+        Self::new("22P02", format!("invalid input syntax for type {ty}: \"{}\"", excerpt(text)))
+    }
+
+    pub(crate) fn division_by_zero() -> Self {
+        Self::new("22012", "division by zero")
+    }
+
+    pub(crate) fn too_complex(message: impl Into<String>) -> Self {
+        Self::new("54001", message)
+    }
+
+    /// A source has handed over a value that is not of its column's type.
+    pub(crate) fn mistyped(expected: impl Display) -> Self {
+        Self::new("XX000", format!("a value is not of type {expected}"))
+    }
+}
+
+impl Display for Error {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} (SQLSTATE {})", self.message, self.code)
+    }
+}
+
+impl std::error::Error for Error {}
+
+/// Returns as much of the user's text as a message quotes.
+pub(crate) fn excerpt(text: impl Display) -> String {
+    const CHARACTERS_MAX: usize = 100;
+    let mut text = text.to_string();
+    if let Some((end, _)) = text.char_indices().nth(CHARACTERS_MAX) {
+        text.replace_range(end.., "...");
+    }
+    text
+}

@@ -1,0 +1,265 @@
+//! What the engine asks of its host: tables, their rows, the session, and functions that need either.
+//! The engine calls all of it on the statement's thread, and may have several scans open at once.
+
+use jiff::tz::TimeZone;
+
+use crate::{Error, NO_MODIFIER, Result, Row, Type, Value};
+
+/// What reading, writing and casting values depend on.
+pub trait Session {
+    /// Returns the setting `TimeZone`; [`time_zone`](crate::time_zone) reads its name.
+    fn time_zone(&self) -> TimeZone;
+
+    /// Returns when the transaction began, in microseconds since 1970.
+    fn now(&self) -> i64;
+
+    /// Returns the OID that `'name'::ty` means, for a `reg*` type. The engine itself knows its types and digits.
+    ///
+    /// # Errors
+    /// If there is no such object: 42P01 for a `regclass`.
+    fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
+        let code = if ty == Type::RegClass { "42P01" } else { "42704" };
+        Err(Error::new(code, format!("{ty} \"{name}\" does not exist")))
+    }
+
+    /// Returns how an OID of a `reg*` type is written, or `None` for its digits.
+    fn object_name(&self, _ty: Type, _oid: u32) -> Option<String> {
+        None
+    }
+}
+
+/// The session of a caller that has none: UTC, in 1970, with no catalog.
+pub struct Utc;
+
+impl Session for Utc {
+    fn time_zone(&self) -> TimeZone {
+        TimeZone::UTC
+    }
+
+    fn now(&self) -> i64 {
+        0
+    }
+}
+
+/// The tables and functions that a statement sees.
+pub trait Source: Session + Send + Sync {
+    /// Returns the table of this name, looking through the search path if there is no schema. Names are folded.
+    fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>>;
+
+    /// Returns the type that stands for one of the host's in a cast, as `text` does for an enum.
+    fn named_type(&self, _name: &str) -> Option<Type> {
+        None
+    }
+
+    /// Begins to read a table that [`Source::table`] of this source, or of an earlier one, has returned.
+    fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
+
+    /// Says how [`Source::scan`] would read, for `EXPLAIN`.
+    fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained>;
+
+    /// Returns the overloads of a function of the host, by its name without a schema. They take precedence over the
+    /// engine's. `current_user`, `session_user`, `current_role`, `user`, `current_schema` and `current_catalog` are
+    /// functions without arguments; `current_setting`, `version` and `clock_timestamp` are the host's too.
+    fn functions(&self, name: &str) -> Vec<Signature>;
+
+    /// Calls a function that [`Returns::Value`]. The arguments have the signature's types and may be null.
+    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value>;
+
+    /// Calls a function that [`Returns::Rows`].
+    fn call_rows(&self, name: &str, _arguments: &[Value]) -> Result<Vec<Row>> {
+        Err(Error::unsupported(format_args!("function {name}")))
+    }
+
+    /// Returns 64 random bits, for `random()` and `gen_random_uuid()`.
+    fn random(&self) -> u64;
+
+    /// Fails, with 57014, once the statement is cancelled or late. The engine asks about every thousand rows.
+    fn check(&self) -> Result<()>;
+}
+
+/// A column of a table or of a result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Column {
+    /// Its name.
+    pub name: String,
+    /// Its type.
+    pub ty: Type,
+    /// As `pg_attribute.atttypmod`, or [`NO_MODIFIER`].
+    pub modifier: i32,
+    /// Whether `*` leaves it out, as it does a system column.
+    pub hidden: bool,
+}
+
+impl Column {
+    /// Returns a visible column without a modifier.
+    pub fn new(name: impl Into<String>, ty: Type) -> Self {
+        Self { name: name.into(), ty, modifier: NO_MODIFIER, hidden: false }
+    }
+}
+
+/// A table. Everywhere else a column of it is its position in `columns`.
+#[derive(Clone, Debug, Default)]
+pub struct Table {
+    /// Its schema, such as `public`.
+    pub schema: String,
+    /// Its name.
+    pub name: String,
+    /// Its columns.
+    pub columns: Vec<Column>,
+    /// The primary key, if any: a query that groups by it may select the other columns.
+    pub key: Vec<usize>,
+    /// The columns by which the source finds rows without reading all. A join sends its keys to these.
+    pub indexed: Vec<usize>,
+    /// About how many rows it has, if known.
+    pub rows: Option<u64>,
+}
+
+/// What the engine wants of a table. Only `columns` binds the source.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Scan {
+    /// The columns that each row holds, in this order. They include those of `filter` and `order`; there may be none.
+    pub columns: Vec<usize>,
+    /// The source may leave out rows of which this is not true. The engine checks those that it gets.
+    pub filter: Option<Filter>,
+    /// The order that would save the engine a sort.
+    pub order: Vec<Order>,
+    /// The source may stop after so many rows, if it applies all of `filter` exactly and keeps `order`.
+    pub limit: Option<u64>,
+}
+
+/// A condition on a row. Its values are never null and are values of the column's type, though they may be longer or
+/// more precise than its modifier allows. A null in the column meets only `IsNull`. Texts compare by their bytes.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Filter {
+    /// The column compares so with the value.
+    Compare(usize, Comparison, Value),
+    /// The column equals one of the values, which are distinct, ascending, and at least one.
+    In(usize, Vec<Value>),
+    /// The column is null.
+    IsNull(usize),
+    /// The column is not null.
+    IsNotNull(usize),
+    /// The column's text begins with this one.
+    Prefix(usize, String),
+    /// All of two or more hold.
+    And(Vec<Filter>),
+    /// One of two or more holds.
+    Or(Vec<Filter>),
+}
+
+/// `=`, `<>`, `<`, `<=`, `>` or `>=`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum Comparison {
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+}
+
+/// One key of a sort.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Order {
+    /// The column.
+    pub column: usize,
+    /// Whether greater values come first.
+    pub descending: bool,
+    /// Whether nulls come before all values, whichever the direction.
+    pub nulls_first: bool,
+}
+
+/// A scan that has begun.
+pub struct Scanned {
+    /// Whether the rows come in the order of [`Scan::order`].
+    pub ordered: bool,
+    /// The rows. A batch may be empty; the engine drops the iterator when it has enough.
+    pub batches: Box<dyn Iterator<Item = Result<Vec<Row>>> + Send>,
+}
+
+/// How a source would read a table.
+pub struct Explained {
+    /// As [`Scanned::ordered`].
+    pub ordered: bool,
+    /// One line, such as the name of the index.
+    pub description: String,
+}
+
+/// One overload of a function of the host.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Signature {
+    /// The types to which the engine casts the arguments.
+    pub arguments: Vec<Type>,
+    /// Its result.
+    pub returns: Returns,
+    /// Whether it has effects, or may answer differently within one statement.
+    pub volatile: bool,
+}
+
+/// What a function returns.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Returns {
+    /// One value.
+    Value(Type),
+    /// Any number of rows.
+    Rows(Vec<Column>),
+}
+
+impl Filter {
+    /// Whether a row meets the filter, given the value of each column of the table.
+    pub fn matches<'a>(&self, column: &impl Fn(usize) -> &'a Value) -> bool {
+        match self {
+            Filter::Compare(at, comparison, value) => !column(*at).is_null() && comparison.holds(column(*at), value),
+            Filter::In(at, values) => values.binary_search(column(*at)).is_ok(),
+            Filter::IsNull(at) => column(*at).is_null(),
+            Filter::IsNotNull(at) => !column(*at).is_null(),
+            Filter::Prefix(at, prefix) => matches!(column(*at), Value::Text(text) if text.starts_with(prefix)),
+            Filter::And(filters) => filters.iter().all(|filter| filter.matches(column)),
+            Filter::Or(filters) => filters.iter().any(|filter| filter.matches(column)),
+        }
+    }
+}
+
+impl Comparison {
+    /// Whether two values that are not null compare so.
+    pub fn holds(self, left: &Value, right: &Value) -> bool {
+        let ordering = left.cmp(right);
+        match self {
+            Self::Equal => ordering.is_eq(),
+            Self::NotEqual => ordering.is_ne(),
+            Self::Less => ordering.is_lt(),
+            Self::LessOrEqual => ordering.is_le(),
+            Self::Greater => ordering.is_gt(),
+            Self::GreaterOrEqual => ordering.is_ge(),
+        }
+    }
+
+    /// Returns its operator.
+    pub fn symbol(self) -> &'static str {
+        ["=", "<>", "<", "<=", ">", ">="][self as usize]
+    }
+
+    pub(crate) fn from_symbol(symbol: &str) -> Option<Self> {
+        [Self::Equal, Self::NotEqual, Self::Less, Self::LessOrEqual, Self::Greater, Self::GreaterOrEqual]
+            .into_iter()
+            .find(|comparison| comparison.symbol() == symbol)
+    }
+
+    /// Returns the comparison that holds with the sides exchanged.
+    pub(crate) fn mirrored(self) -> Self {
+        [Self::Equal, Self::NotEqual, Self::Greater, Self::GreaterOrEqual, Self::Less, Self::LessOrEqual][self as usize]
+    }
+
+    pub(crate) fn negated(self) -> Self {
+        [Self::NotEqual, Self::Equal, Self::GreaterOrEqual, Self::Greater, Self::LessOrEqual, Self::Less][self as usize]
+    }
+}
+
+impl Order {
+    /// Compares two values of the column.
+    pub fn compare(self, left: &Value, right: &Value) -> std::cmp::Ordering {
+        let reversed = if left.is_null() || right.is_null() { self.nulls_first } else { self.descending };
+        if reversed { right.cmp(left) } else { left.cmp(right) }
+    }
+}

@@ -1,0 +1,161 @@
+//! JSON values: the normal form, order and text of `jsonb`, and SQL values as JSON.
+
+use std::{
+    cmp::Ordering,
+    hash::{Hash, Hasher},
+};
+
+pub(crate) use serde_json::Value as Json;
+
+use super::{NESTING_MAX, check_size};
+use crate::{Error, Numeric, Result, Session, Type, Value};
+
+pub(crate) fn parse(text: &str) -> Result<Json> {
+    // A tree takes up to 40 times the memory of its text.
+    check_size(text.bytes().filter(|byte| *byte == b',').count() * size_of::<Json>())?;
+    serde_json::from_str(text)
+        .map_err(|error| Error::new("22P02", "invalid input syntax for type json").with_detail(error.to_string()))
+}
+
+pub(crate) fn normalize(json: &mut Json, depth: usize) -> Result<()> {
+    if depth > NESTING_MAX {
+        return Err(Error::too_complex(format!("JSON nests deeper than {NESTING_MAX} levels")));
+    }
+    match json {
+        Json::Number(number) if number.as_str().contains(['e', 'E', '-']) => {
+            let plain = number.as_str().parse::<Numeric>()?.to_string();
+            // A few bytes of exponent must not become a megabyte of digits in each element.
+            if plain.len() > number.as_str().len() + 1000 {
+                return Err(Error::out_of_range("the exponent of a JSON number is"));
+            }
+            *json = parse(&plain)?;
+        }
+        Json::Array(items) => items.iter_mut().try_for_each(|item| normalize(item, depth + 1))?,
+        Json::Object(members) => {
+            let mut sorted: Vec<_> = std::mem::take(members).into_iter().collect();
+            sorted.sort_by(|(left, _), (right, _)| (left.len(), left).cmp(&(right.len(), right)));
+            sorted.iter_mut().try_for_each(|(_, member)| normalize(member, depth + 1))?;
+            members.extend(sorted);
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+pub(crate) fn size(json: &Json) -> usize {
+    size_of::<Json>()
+        + match json {
+            Json::Null | Json::Bool(_) => 0,
+            Json::Number(number) => number.as_str().len(),
+            Json::String(text) => text.len(),
+            Json::Array(items) => items.iter().map(size).sum(),
+            Json::Object(members) => members.iter().map(|(key, member)| 40 + key.len() + size(member)).sum(),
+        }
+}
+
+pub(crate) fn compare_documents(left: &Json, right: &Json) -> Ordering {
+    // In PostgreSQL an empty array comes first, but only at the top.
+    let filled = |json: &Json| !json.as_array().is_some_and(Vec::is_empty);
+    filled(left).cmp(&filled(right)).then_with(|| compare(left, right))
+}
+
+pub(crate) fn compare(left: &Json, right: &Json) -> Ordering {
+    fn first(mut orderings: impl Iterator<Item = Ordering>) -> Ordering {
+        orderings.find(|ordering| ordering.is_ne()).unwrap_or(Ordering::Equal)
+    }
+    let rank = |json: &Json| {
+        ["null", "string", "number", "boolean", "array"].iter().take_while(|name| **name != kind(json)).count()
+    };
+    match (left, right) {
+        (Json::String(left), Json::String(right)) => left.cmp(right),
+        (Json::Number(_), Json::Number(_)) => number(left).cmp(&number(right)),
+        (Json::Bool(left), Json::Bool(right)) => left.cmp(right),
+        (Json::Array(left), Json::Array(right)) => {
+            left.len().cmp(&right.len()).then_with(|| first(left.iter().zip(right).map(|(l, r)| compare(l, r))))
+        }
+        (Json::Object(left), Json::Object(right)) => left.len().cmp(&right.len()).then_with(|| {
+            first(
+                left.iter().zip(right).map(|(left, right)| left.0.cmp(right.0).then_with(|| compare(left.1, right.1))),
+            )
+        }),
+        _ => rank(left).cmp(&rank(right)),
+    }
+}
+
+pub(crate) fn hash(json: &Json, state: &mut impl Hasher) {
+    match json {
+        Json::Null => state.write_u8(2),
+        Json::Bool(bool) => bool.hash(state),
+        Json::Number(_) => number(json).hash(state),
+        Json::String(text) => text.hash(state),
+        Json::Array(items) => items.iter().for_each(|item| hash(item, state)),
+        Json::Object(members) => members.iter().for_each(|(key, member)| {
+            key.hash(state);
+            hash(member, state);
+        }),
+    }
+}
+
+pub(crate) fn kind(json: &Json) -> &'static str {
+    match json {
+        Json::Null => "null",
+        Json::Bool(_) => "boolean",
+        Json::Number(_) => "number",
+        Json::String(_) => "string",
+        Json::Array(_) => "array",
+        Json::Object(_) => "object",
+    }
+}
+
+pub(crate) fn number(json: &Json) -> Option<Numeric> {
+    json.as_number()?.as_str().parse().ok()
+}
+
+/// Returns the text of a `jsonb`, which has a space after each comma and colon.
+pub(crate) fn text(json: &Json) -> String {
+    match json {
+        Json::Array(items) => format!("[{}]", items.iter().map(text).collect::<Vec<_>>().join(", ")),
+        Json::Object(members) => {
+            let members = members.iter().map(|(key, member)| format!("{}: {}", Json::from(key.as_str()), text(member)));
+            format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
+        }
+        scalar => scalar.to_string(),
+    }
+}
+
+/// Returns JSON as a value of the type `json` or `jsonb`.
+pub(crate) fn to_value(json: Json, ty: Type) -> Result<Value> {
+    if ty == Type::Jsonb { Value::jsonb(json) } else { Ok(json.to_string().into()) }
+}
+
+/// Converts as `to_json` does.
+pub(crate) fn from_value(value: &Value, ty: Type, session: &dyn Session) -> Result<Json> {
+    Ok(match value {
+        Value::Null => Json::Null,
+        Value::Bool(bool) => Json::Bool(*bool),
+        Value::Jsonb(json) => Json::clone(json),
+        Value::Text(text) if ty == Type::Json => parse(text)?,
+        Value::Array(array) => {
+            let element = ty.element().ok_or_else(|| Error::mistyped(ty))?;
+            array.items.iter().map(|item| from_value(item, element, session)).collect::<Result<_>>()?
+        }
+        Value::Record(record) => {
+            let fields = record.columns.iter().zip(&record.values);
+            let members =
+                fields.map(|(column, value)| Ok((column.name.clone(), from_value(value, column.ty, session)?)));
+            Json::Object(members.collect::<Result<_>>()?)
+        }
+        _ => {
+            let text = value.to_text(ty, session)?;
+            match value {
+                Value::Timestamp(_) => {
+                    let hours_only = ty == Type::TimestampTz && text.rfind(['+', '-']) == Some(text.len() - 3);
+                    Json::String(text.replacen(' ', "T", 1) + if hours_only { ":00" } else { "" })
+                }
+                // NaN and the infinities are no JSON numbers.
+                _ if ty.is_number() => parse(&text).unwrap_or(Json::String(text)),
+                _ => Json::String(text),
+            }
+        }
+    })
+}
