@@ -10,6 +10,7 @@ mod foreign_key;
 mod lifetime;
 mod lookup;
 mod names;
+mod table;
 
 pub use crate::scalar::{Precision, Scalar};
 pub use access::{AccessOperation, Account, BucketRule, Restrictions, Rule};
@@ -19,8 +20,9 @@ pub use expression::{Computed, Expression, Function, ListAggregate};
 pub(crate) use foreign_key::{ForeignKey, foreign_keys};
 pub(crate) use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
-pub use names::capitalize;
 pub(crate) use names::is_create_input;
+pub use names::{capitalize, snake_case};
+pub use table::{ColumnMapping, ColumnType, TableMapping};
 
 use crate::Input;
 use serde::{Deserialize, Serialize};
@@ -99,6 +101,9 @@ pub struct Collection {
     /// `@ttl`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<Ttl>,
+    /// `@table`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub table: Option<TableMapping>,
     /// The next number for a field.
     pub next_field: u16,
 }
@@ -171,6 +176,9 @@ pub struct EnumType {
     pub description: Option<String>,
     /// Values in SDL order.
     pub values: Vec<EnumValue>,
+    /// `@sql`: the name of its type in SQL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql_name: Option<String>,
     /// The next number for a value.
     pub next_value: i64,
 }
@@ -182,6 +190,9 @@ pub struct EnumValue {
     pub number: i64,
     /// What clients write.
     pub name: String,
+    /// `@sql`: what SQL clients write instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql_name: Option<String>,
     /// The SDL's description.
     pub description: Option<String>,
 }
@@ -216,6 +227,9 @@ pub struct Field {
     /// `@computed`: an expression over the record's other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<Computed>,
+    /// `@column`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub column: Option<Box<ColumnMapping>>,
     /// Set only in the catalog of a set of roles.
     #[serde(skip)]
     pub restrictions: Restrictions,

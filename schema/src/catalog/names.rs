@@ -12,6 +12,11 @@ pub fn capitalize(name: &str) -> String {
     letters.next().map_or_else(String::new, |first| first.to_ascii_uppercase().to_string() + letters.as_str())
 }
 
+/// `customerNo` to `customer_no`.
+pub fn snake_case(name: &str) -> String {
+    screaming_snake_case(name).to_ascii_lowercase()
+}
+
 /// `customerNo` to `CUSTOMER_NO`, and `URLPattern` to `URL_PATTERN`.
 fn screaming_snake_case(name: &str) -> String {
     let letters: Vec<char> = name.chars().collect();

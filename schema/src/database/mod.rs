@@ -246,7 +246,7 @@ impl Database {
 }
 
 fn read_catalog(bytes: &[u8]) -> vivarium_consensus::Result<Catalog> {
-    serde_json::from_slice(bytes).map_err(|error| {
+    serde_json::from_slice(bytes).map(crate::sdl::with_sql_names).map_err(|error| {
         let corrupt = StorageError::Corrupt { what: "catalog", path: PathBuf::new(), detail: error.to_string() };
         vivarium_consensus::Error::Storage(corrupt)
     })

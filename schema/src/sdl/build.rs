@@ -8,7 +8,7 @@ use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
-use super::{access, account, bucket, default, lifetime};
+use super::{access, account, bucket, default, lifetime, table};
 use crate::Input;
 use crate::catalog::{
     AbstractType, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind, Index,
@@ -97,6 +97,7 @@ pub(super) fn catalog(
                 rules: access::type_rules(&shape.object.uses),
                 history: lifetime::history(shape, report),
                 ttl: builder.ttls.remove(&at),
+                table: None,
                 next_field,
             }),
             None => {
@@ -115,6 +116,7 @@ pub(super) fn catalog(
     lifetime::check(&catalog, shapes, numbers, report);
     access::check(&catalog, shapes, numbers, report);
     account::check_escalation(&catalog, shapes, report);
+    table::resolve(&mut catalog, shapes, numbers, report);
     catalog
 }
 
@@ -275,9 +277,11 @@ impl Builder<'_, '_> {
                 .map(|(value, number)| EnumValue {
                     number: *number,
                     name: value.value.to_string(),
+                    sql_name: None,
                     description: text(&value.description),
                 })
                 .collect(),
+            sql_name: None,
             next_value: numbers.next_value,
         })
         .collect()
@@ -305,6 +309,7 @@ impl Builder<'_, '_> {
             hidden: uses.one("hidden").is_some(),
             precision: default::precision(field),
             computed: self.numbers.computed.get(&at).cloned(),
+            column: None,
             rules: access::field_rules(uses),
             restrictions: Restrictions::default(),
         }

@@ -180,6 +180,22 @@ const RULES: &[Rule] = &[
             ("owner", ArgumentType::Text, false),
         ],
     ),
+    now(
+        "table",
+        &[Location::Object, Location::Field],
+        &[("name", ArgumentType::Text, false), ("key", ArgumentType::Texts, false)],
+    ),
+    now(
+        "column",
+        &[Location::Field],
+        &[
+            ("name", ArgumentType::Texts, false),
+            ("type", ArgumentType::Text, false),
+            ("default", ArgumentType::Text, false),
+            ("references", ArgumentType::Texts, false),
+        ],
+    ),
+    now("sql", &[Location::Enum, Location::EnumValue], &[("name", ArgumentType::Text, true)]),
     later("search"),
     later("vector"),
     later("deprecated"),

@@ -17,11 +17,13 @@ pub mod edit;
 mod ids;
 mod index;
 mod lifetime;
+pub mod outline;
 mod plural;
 mod previous;
 mod relation;
 mod report;
 mod shape;
+mod table;
 
 use crate::Catalog;
 use report::Report;
@@ -70,4 +72,24 @@ pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<Sch
     let catalog = build::catalog(sdl, &shapes, (&relations, &carry), &numbers, previous, &mut report);
     report.stop_on_errors()?;
     Ok(catalog)
+}
+
+/// A stored catalog with its `@table`, `@column` and `@sql`, even if a member of an older release stored it without them.
+pub fn with_sql_names(mut catalog: Catalog) -> Catalog {
+    let is_declared = ["@table", "@column", "@sql"].iter().any(|name| catalog.sdl.contains(name));
+    if is_declared && !table::is_used(&catalog) {
+        let sdl = std::mem::take(&mut catalog.sdl);
+        if let Ok(declared) = declare(&sdl, Some(&catalog)) {
+            table::copy(&declared, &mut catalog);
+        }
+        catalog.sdl = sdl;
+    }
+    catalog
+}
+
+/// The root fields of one and of many that a type has unless `@collection` names them.
+pub fn root_fields(type_name: &str) -> (String, String) {
+    let singular = plural::singular(type_name);
+    let plural = plural::plural(&singular);
+    (singular, plural)
 }

@@ -3,11 +3,11 @@
 //! All are in `Space::Meta`, the first three as JSON. The store defines the catalog's key ([`engine::catalog_key`]).
 
 use super::{SchemaVersion, catalog_history};
-use crate::Catalog;
 use crate::catalog::{Conversion, Owner};
 use crate::migrate::Migration;
 use crate::write::delete::link_sides;
 use crate::write::sequence_key;
+use crate::{Catalog, sdl};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::path::PathBuf;
 use vivarium_consensus::{Result, Retention, Transaction};
@@ -102,7 +102,9 @@ fn resume_point_key(database: DatabaseId) -> Key {
 
 /// The catalog that the transaction sees, if there is one.
 pub(super) async fn catalog(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Catalog>> {
-    Ok(read(transaction, engine::catalog_key(database), "catalog").await?.map(|(catalog, _)| catalog))
+    Ok(read(transaction, engine::catalog_key(database), "catalog")
+        .await?
+        .map(|(catalog, _)| sdl::with_sql_names(catalog)))
 }
 
 /// The pending change and its commit version.

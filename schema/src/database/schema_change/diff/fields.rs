@@ -169,6 +169,7 @@ impl Differ<'_> {
         }
         self.defaults(coordinate, old, field);
         self.behaviour(coordinate, old, field);
+        self.column(coordinate, old, field);
     }
 
     fn defaults(&mut self, coordinate: &str, old: &Field, field: &Field) {

@@ -6,6 +6,7 @@ mod fields;
 mod relations;
 mod renames;
 mod retention;
+mod tables;
 
 pub(super) use effect::describe;
 
@@ -127,6 +128,7 @@ impl Differ<'_> {
         self.checks(before, after);
         self.history(known, collection);
         self.ttl(known, collection);
+        self.table(known, collection);
     }
 
     fn operations(&mut self, known: &Collection, collection: &Collection) {
@@ -187,6 +189,9 @@ impl Differ<'_> {
                 continue;
             };
             self.renamed(&known.name, &each.name, "Values stay; every operation that names the type has to change.");
+            if known.sql_name != each.sql_name {
+                self.add(&each.name, Safety::Safe, "Changes the name of its type in SQL.");
+            }
             self.values(known, each);
         }
     }
@@ -242,6 +247,9 @@ impl Differ<'_> {
                 Some(old) if old.name != value.name => {
                     let text = format!("Renames {} to {}. Records that hold it keep it.", old.name, value.name);
                     self.add(coordinate, Safety::Breaking, text);
+                }
+                Some(old) if old.sql_name != value.sql_name => {
+                    self.add(coordinate, Safety::Breaking, "Changes its text in SQL. Records that hold it keep it.");
                 }
                 Some(_) => {}
             }

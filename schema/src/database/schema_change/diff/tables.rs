@@ -1,0 +1,35 @@
+//! Compares how SQL and REST name what both catalogs have.
+
+use super::{Differ, Safety};
+use crate::catalog::{Collection, Field};
+
+impl Differ<'_> {
+    pub(super) fn table(&mut self, known: &Collection, collection: &Collection) {
+        let name = |each: &Collection| each.table.as_ref().and_then(|table| table.name.clone());
+        if name(known) != name(collection) {
+            self.add(
+                &collection.name,
+                Safety::Breaking,
+                "Changes @table(name:): SQL that names the table has to change.",
+            );
+        }
+        let key = |each: &Collection| {
+            let names = each.table_key()?.iter().filter_map(|id| each.field(*id));
+            Some(Vec::from_iter(names.map(|field| field.name.clone())))
+        };
+        // A rename keeps the IDs, and a conversion the names.
+        if known.table_key() != collection.table_key() && key(known) != key(collection) {
+            let text = "Changes the primary key: in SQL, references to the table hold other values.";
+            self.add(&collection.name, Safety::Breaking, text);
+        }
+    }
+
+    pub(super) fn column(&mut self, coordinate: &str, old: &Field, field: &Field) {
+        let [before, after] = [old, field].map(|each| each.column.as_deref().cloned().unwrap_or_default());
+        if (&before.names, &before.link_table) != (&after.names, &after.link_table) {
+            self.add(coordinate, Safety::Breaking, "Changes its name in SQL: statements that use it have to change.");
+        } else if before != after {
+            self.add(coordinate, Safety::Safe, "Changes @column. Stored values stay.");
+        }
+    }
+}
