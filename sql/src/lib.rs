@@ -1,1 +1,3 @@
 //! Collections as tables: their mapping, PostgreSQL's protocol and catalogs, and readers of its dumps.
+
+pub mod tables;

@@ -1,0 +1,406 @@
+//! Derives the tables: first all of the whole catalog, with their names, and then a role's part of them.
+
+use super::names::{self, Scope, Wanted};
+use super::{
+    Column, Content, Enum, Filled, ForeignKey, Index, IndexKind, Links, Start, Step, Table, Tables, condition, value,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_schema::Catalog;
+use vivarium_schema::catalog::{self, Collection, Field, FieldKind, OnDelete, Operations, snake_case};
+use vivarium_sql_engine as engine;
+use vivarium_storage::{CollectionId, FieldId};
+
+/// The name of the hidden column that holds the id where that is not the key.
+const HIDDEN_ID: &str = "_id";
+
+/// One value of the key that a reference shows.
+struct KeyPart {
+    steps: Vec<Step>,
+    content: Content,
+    filter_path: Vec<String>,
+    /// The derived name of the target's column.
+    name: String,
+}
+
+/// A table whose names are not final yet.
+struct Sketch {
+    name: Wanted,
+    table: Table,
+    columns: Vec<Wanted>,
+}
+
+pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
+    let mut sketches: Vec<Sketch> = whole.collections.iter().map(|collection| records(whole, collection)).collect();
+    for collection in &whole.collections {
+        sketches.extend(collection.fields.iter().filter_map(|field| links(whole, collection, field)));
+    }
+    let mut relations = Scope::default();
+    let table_names = relations.assign(&Vec::from_iter(sketches.iter().map(|sketch| sketch.name.clone())));
+    let mut tables = Vec::new();
+    for (Sketch { mut table, columns, .. }, name) in sketches.into_iter().zip(table_names) {
+        table.name = name;
+        for (column, name) in table.columns.iter_mut().zip(Scope::default().assign(&columns)) {
+            column.sql.name = name;
+        }
+        tables.push(table);
+    }
+    name_foreign_keys(&mut tables);
+    name_indexes(whole, &mut tables, &mut relations);
+    for table in &mut tables {
+        table.checks = condition::checks(whole, table);
+    }
+    let mut tables: Vec<Table> = tables.into_iter().filter_map(|table| restricted(visible, table)).collect();
+    tables.sort_by(|one, other| one.name.cmp(&other.name));
+    Tables { enums: enums(whole, visible, &tables), tables }
+}
+
+fn sketch(name: Wanted, collection: &Collection, description: Option<&String>) -> Sketch {
+    let table = Table {
+        name: String::new(),
+        collection: collection.id,
+        links: None,
+        operations: collection.operations,
+        description: description.cloned(),
+        columns: Vec::new(),
+        id_column: None,
+        indexes: Vec::new(),
+        foreign_keys: Vec::new(),
+        checks: Vec::new(),
+    };
+    Sketch { name, table, columns: Vec::new() }
+}
+
+fn table_name(collection: &Collection) -> Wanted {
+    Wanted::new(collection.table.as_ref().and_then(|table| table.name.as_ref()), || snake_case(&collection.plural))
+}
+
+fn records(catalog: &Catalog, collection: &Collection) -> Sketch {
+    let mut sketch = sketch(table_name(collection), collection, collection.description.as_ref());
+    let add_id = |sketch: &mut Sketch, name: &str| {
+        let mut column = column(Start::Id, id_part(collection.id));
+        (column.sql.hidden, column.filled) = (name == HIDDEN_ID, Filled::Id);
+        sketch.table.id_column = Some(sketch.columns.len());
+        sketch.add(Wanted::new(None, || name.to_owned()), column);
+    };
+    if collection.table_key().is_none() {
+        add_id(&mut sketch, "id");
+    }
+    sketch.add_fields(catalog, &collection.fields, &mut Vec::new());
+    if collection.table_key().is_some() {
+        add_id(&mut sketch, HIDDEN_ID);
+    }
+    sketch.table.indexes = indexes(collection, &sketch.table);
+    sketch
+}
+
+impl Sketch {
+    fn add(&mut self, name: Wanted, column: Column) {
+        self.columns.push(name);
+        self.table.columns.push(column);
+    }
+
+    /// Adds the columns of fields that lie inside the embedded values of `outer`.
+    fn add_fields<'c>(&mut self, catalog: &'c Catalog, fields: &'c [Field], outer: &mut Vec<&'c Field>) {
+        for field in fields.iter().filter(|field| !field.hidden) {
+            outer.push(field);
+            match field.kind {
+                FieldKind::Embedded(id) if field.list.is_none() => {
+                    let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
+                    self.add_fields(catalog, &embedded.fields, outer);
+                }
+                FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => {
+                    self.add_field(catalog, outer, 0, value_part(field), String::new());
+                }
+                FieldKind::ToOne { target, on_delete, .. } => {
+                    let (first, parts) = (self.columns.len(), reference_parts(catalog, field, target));
+                    let is_single = parts.len() == 1;
+                    for (at, part) in parts.into_iter().enumerate() {
+                        let suffix = format!("_{}", if is_single { "id" } else { &part.name });
+                        self.add_field(catalog, outer, at, part, suffix);
+                    }
+                    self.add_foreign_key(first, target, on_delete);
+                }
+                FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => {}
+            }
+            outer.pop();
+        }
+    }
+
+    /// Adds column `at` of the field at the end of `path`.
+    fn add_field(&mut self, catalog: &Catalog, path: &[&Field], at: usize, part: KeyPart, suffix: String) {
+        let (field, outer) = path.split_last().expect("a path ends at a field");
+        let prefix: String = outer.iter().map(|each| column_name(each) + "_").collect();
+        let given = field.column_names().get(at);
+        let name = prefix + &given.cloned().unwrap_or_else(|| snake_case(&field.name) + &suffix);
+        let mut column = column(Start::Field(path.iter().map(|each| each.id).collect()), part);
+        column.filter_path.splice(..0, path.iter().map(|each| each.name.clone()));
+        column.description.clone_from(&field.description);
+        column.insert_default = field.column.as_ref().and_then(|column| column.default.clone());
+        if let Some(collection) = catalog.collection(self.table.collection).filter(|_| outer.is_empty()) {
+            value::add_length(&mut column, &collection.checks, field);
+        }
+        column.filled = value::filled(catalog, &column, field);
+        self.add(Wanted { name, is_given: given.is_some() && outer.is_empty() }, column);
+    }
+
+    fn add_foreign_key(&mut self, first: usize, target: CollectionId, on_delete: OnDelete) {
+        let (name, target_table, target_columns) = Default::default();
+        let columns = (first..self.columns.len()).collect();
+        self.table.foreign_keys.push(ForeignKey { name, columns, target, target_table, target_columns, on_delete });
+    }
+}
+
+fn column_name(field: &Field) -> String {
+    field.column_names().first().cloned().unwrap_or_else(|| snake_case(&field.name))
+}
+
+fn column(start: Start, KeyPart { steps, content, filter_path, .. }: KeyPart) -> Column {
+    let (ty, modifier) = value::sql_type(&content);
+    let (is_queryable, is_ordered) = value::comparisons(&content);
+    Column {
+        sql: engine::Column { modifier, ..engine::Column::new("", ty) },
+        nullable: false,
+        description: None,
+        start,
+        steps,
+        content,
+        filter_path,
+        is_queryable,
+        is_ordered,
+        insert_default: None,
+        filled: Filled::Not,
+    }
+}
+
+fn id_part(collection: CollectionId) -> KeyPart {
+    KeyPart { steps: Vec::new(), content: Content::Id(collection), filter_path: vec!["id".into()], name: "id".into() }
+}
+
+fn value_part(field: &Field) -> KeyPart {
+    let content = Content::Value(Box::new(field.clone()));
+    KeyPart { steps: Vec::new(), content, filter_path: Vec::new(), name: column_name(field) }
+}
+
+fn reference_parts(catalog: &Catalog, field: &Field, target: CollectionId) -> Vec<KeyPart> {
+    key_parts(catalog, target, field.column.as_ref().map_or(&[], |column| &column.references))
+}
+
+/// The values of `references`, or else of the primary key. The SDL's checks bound the recursion.
+fn key_parts(catalog: &Catalog, target: CollectionId, references: &[FieldId]) -> Vec<KeyPart> {
+    let collection = catalog.collection(target).expect("a relation leads to a collection");
+    let key = if references.is_empty() { collection.table_key().unwrap_or_default() } else { references };
+    let mut parts = Vec::new();
+    for field in key.iter().filter_map(|id| collection.field(*id)) {
+        let inner = match field.kind {
+            FieldKind::ToOne { target, .. } => reference_parts(catalog, field, target),
+            _ => vec![value_part(field)],
+        };
+        for (at, mut part) in inner.into_iter().enumerate() {
+            if field.relation().is_some() {
+                let derived = || format!("{}_{}", snake_case(&field.name), part.name);
+                part.name = field.column_names().get(at).cloned().unwrap_or_else(derived);
+            }
+            part.steps.insert(0, Step { collection: target, field: field.id });
+            part.filter_path.insert(0, field.name.clone());
+            parts.push(part);
+        }
+    }
+    if parts.is_empty() { vec![id_part(target)] } else { parts }
+}
+
+/// The table of a many-to-many relation, if `field` is the side that names it.
+fn links(catalog: &Catalog, collection: &Collection, field: &Field) -> Option<Sketch> {
+    let FieldKind::ManyToMany { target, inverse, links, inverse_links, on_delete } = field.kind else { return None };
+    let far = catalog.collection(target)?;
+    let other = inverse.and_then(|inverse| far.field(inverse));
+    let rank = |field: &Field, links| (field.column.is_none(), links);
+    if other.is_some_and(|other| rank(other, inverse_links) < rank(field, links)) {
+        return None;
+    }
+    let derived = || format!("{}_{}", table_name(collection).name, snake_case(&field.name));
+    let name = Wanted::new(field.column.as_ref().and_then(|column| column.link_table.as_ref()), derived);
+    let mut sketch = sketch(name, collection, field.description.as_ref());
+    sketch.table.links = Some(Links { field: field.id, target, id: links.min(inverse_links) });
+    let restricts = match other.map(|other| other.kind) {
+        Some(FieldKind::ManyToMany { on_delete: there, .. }) => [on_delete, there],
+        _ => [OnDelete::SetNull, on_delete],
+    };
+    let far_name = if target == collection.id { &field.name } else { &far.singular };
+    let ends = [(Start::Id, collection.id, &collection.singular), (Start::Linked, target, far_name)];
+    for ((start, end, stem), on_delete) in ends.into_iter().zip(restricts) {
+        let (first, parts) = (sketch.columns.len(), key_parts(catalog, end, &[]));
+        let is_single = parts.len() == 1;
+        for part in parts {
+            let derived = || format!("{}_{}", snake_case(stem), if is_single { "id" } else { &part.name });
+            let name = Wanted::new(field.column_names().get(sketch.columns.len()), derived);
+            sketch.add(name, column(start.clone(), part));
+        }
+        sketch.add_foreign_key(first, end, if on_delete == OnDelete::Restrict { on_delete } else { OnDelete::Cascade });
+    }
+    let index = |columns, kind| Index { name: String::new(), id: None, columns, kind };
+    let by_far_end = index(sketch.table.foreign_keys[1].columns.clone(), IndexKind::Relation);
+    sketch.table.indexes = vec![index((0..sketch.columns.len()).collect(), IndexKind::Primary), by_far_end];
+    Some(sketch)
+}
+
+/// The indexes whose elements are whole columns, without names.
+fn indexes(collection: &Collection, table: &Table) -> Vec<Index> {
+    let columns_of = |path: &[FieldId]| {
+        let start = Start::Field(path.to_vec());
+        let found = table.columns.iter().enumerate().filter(|(_, column)| column.start == start);
+        Some(Vec::from_iter(found.map(|(at, _)| at))).filter(|found| !found.is_empty())
+    };
+    let primary = collection.table_key().and_then(|key| Some((key, collection.unique_index(key)?.id)));
+    let mut indexes = Vec::new();
+    if collection.table_key().is_none() {
+        indexes.push(Index { name: String::new(), id: None, columns: vec![0], kind: IndexKind::Primary });
+    }
+    for index in &collection.indexes {
+        let elements = index.elements.iter().map(|each| columns_of(&each.path).filter(|_| each.json.is_empty()));
+        let (columns, kind): (Option<Vec<_>>, _) = match primary.filter(|(_, id)| *id == index.id) {
+            Some((key, _)) => (key.iter().map(|field| columns_of(&[*field])).collect(), IndexKind::Primary),
+            None if index.unique => (elements.collect(), IndexKind::Unique),
+            None => (elements.collect(), if index.relation { IndexKind::Relation } else { IndexKind::Plain }),
+        };
+        let columns = columns.map(|columns| columns.concat());
+        indexes.extend(columns.map(|columns| Index { name: String::new(), id: Some(index.id), columns, kind }));
+    }
+    indexes.sort_by(|one, other| (one.kind, &one.columns).cmp(&(other.kind, &other.columns)));
+    // A reference that is declared unique has two indexes.
+    let mut seen = BTreeSet::new();
+    indexes.retain(|index| seen.insert(index.columns.clone()));
+    indexes
+}
+
+fn name_foreign_keys(tables: &mut [Table]) {
+    let of_records = tables.iter().enumerate().filter(|(_, table)| table.links.is_none());
+    let positions: BTreeMap<CollectionId, usize> = of_records.map(|(at, table)| (table.collection, at)).collect();
+    for at in 0..tables.len() {
+        let (mut keys, mut scope) = (std::mem::take(&mut tables[at].foreign_keys), Scope::default());
+        for key in &mut keys {
+            let (table, target) = (&tables[at], &tables[positions[&key.target]]);
+            let shown = key.columns.iter().map(|column| shown_column(&table.columns[*column], target));
+            let shown: Vec<engine::Column> = shown.map(|column| column.sql.clone()).collect();
+            let columns = key.columns.iter().map(|column| table.columns[*column].sql.name.as_str());
+            key.name = scope.take(&names::constraint(&table.name, columns, "fkey"));
+            key.target_table.clone_from(&target.name);
+            for (column, shown) in key.columns.iter().zip(shown) {
+                let sql = &mut tables[at].columns[*column].sql;
+                (sql.ty, sql.modifier) = (shown.ty, shown.modifier);
+                key.target_columns.push(shown.name);
+            }
+        }
+        tables[at].foreign_keys = keys;
+    }
+}
+
+/// The column of `target` that a column of a foreign key shows.
+fn shown_column<'t>(column: &Column, target: &'t Table) -> &'t Column {
+    let (start, steps) = match column.steps.split_first() {
+        Some((first, rest)) => (Start::Field(vec![first.field]), rest),
+        None => (Start::Id, &[][..]),
+    };
+    let found = target.columns.iter().find(|each| each.start == start && each.steps == steps);
+    found.expect("every field of a key has its columns")
+}
+
+fn name_indexes(catalog: &Catalog, tables: &mut [Table], relations: &mut Scope) {
+    let mut wanted = Vec::new();
+    for table in tables.iter() {
+        let collection = catalog.collection(table.collection).expect("a table is made of a collection");
+        for index in &table.indexes {
+            let declared = index.id.and_then(|id| collection.index(id));
+            let given = declared.filter(|each| !has_derived_name(catalog, collection, each)).map(|each| &each.name);
+            let columns = index.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
+            wanted.push(Wanted::new(given, || names::index(&table.name, columns, index.kind)));
+        }
+    }
+    for (index, name) in tables.iter_mut().flat_map(|table| &mut table.indexes).zip(relations.assign(&wanted)) {
+        index.name = name;
+    }
+}
+
+fn has_derived_name(catalog: &Catalog, collection: &Collection, index: &catalog::Index) -> bool {
+    index.name == collection.key_field(catalog, index)
+}
+
+/// The part of a table that the role of `visible` can read.
+fn restricted(visible: &Catalog, mut table: Table) -> Option<Table> {
+    if table.links.is_some() {
+        choose_side(visible, &mut table)?;
+    }
+    let collection = visible.collection(table.collection).filter(|collection| collection.operations.list)?;
+    table.operations = collection.operations;
+    if let Some(links) = table.links {
+        let writes = collection.operations.update && collection.field(links.field)?.is_updated();
+        table.operations = Operations { create: writes, delete: writes, upsert: false, ..table.operations };
+    }
+    let mut positions = Vec::new();
+    for mut column in std::mem::take(&mut table.columns) {
+        let fields = fields_along(visible, collection, &column).filter(|fields| fields.iter().all(|each| !each.hidden));
+        positions.push(fields.as_ref().map(|_| table.columns.len()));
+        let Some(fields) = fields else { continue };
+        column.nullable |= fields.iter().any(|field| !field.is_non_null());
+        column.is_queryable &= fields.iter().all(|field| field.is_queryable());
+        column.is_ordered &= column.is_queryable;
+        table.columns.push(column);
+    }
+    if table.links.is_some() && positions.contains(&None) {
+        return None;
+    }
+    let renumber = |columns: &mut Vec<usize>| match columns.iter().map(|at| positions[*at]).collect() {
+        Some(kept) => {
+            *columns = kept;
+            true
+        }
+        None => false,
+    };
+    let is_ready = |index: &Index| index.id.is_none_or(|id| collection.index(id).is_some_and(|index| index.ready));
+    table.id_column = table.id_column.and_then(|at| positions[at]);
+    table.indexes.retain_mut(|index| is_ready(index) && renumber(&mut index.columns));
+    table.foreign_keys.retain_mut(|key| renumber(&mut key.columns));
+    table.checks.retain_mut(|check| renumber(&mut check.columns));
+    Some(table)
+}
+
+/// Turns a table of links round if the role can only read the other side.
+fn choose_side(visible: &Catalog, table: &mut Table) -> Option<()> {
+    let links = table.links?;
+    let is_readable = |collection, field| {
+        let collection = visible.collection(collection).filter(|collection| collection.operations.list);
+        collection.and_then(|collection| collection.field(field)).is_some_and(Field::is_queryable)
+    };
+    if is_readable(table.collection, links.field) {
+        return Some(());
+    }
+    let (_, inverse) = visible.collection(table.collection)?.field(links.field)?.relation()?;
+    let field = inverse.filter(|inverse| is_readable(links.target, *inverse))?;
+    (table.links, table.collection) = (Some(Links { field, target: table.collection, ..links }), links.target);
+    for column in &mut table.columns {
+        column.start = if column.start == Start::Id { Start::Linked } else { Start::Id };
+    }
+    Some(())
+}
+
+/// The fields on a column's way, as the role has them; `None` if it leads through a collection that the role lacks.
+fn fields_along<'c>(visible: &'c Catalog, collection: &'c Collection, column: &Column) -> Option<Vec<&'c Field>> {
+    let path = if let Start::Field(path) = &column.start { &path[..] } else { &[] };
+    let own = (1..=path.len()).map(|length| collection.field_at(visible, &path[..length]));
+    own.chain(column.steps.iter().map(|step| visible.collection(step.collection)?.field(step.field))).collect()
+}
+
+/// All enums; for a role, those of its columns.
+fn enums(whole: &Catalog, visible: &Catalog, tables: &[Table]) -> Vec<Enum> {
+    let wanted = whole.enums.iter().map(|each| Wanted::new(each.sql_name.as_ref(), || snake_case(&each.name)));
+    let names = Scope::default().assign(&Vec::from_iter(wanted));
+    let used: BTreeSet<_> = tables.iter().flat_map(|table| &table.columns).filter_map(Column::enum_type).collect();
+    let named = whole.enums.iter().zip(names).filter(|(each, _)| !visible.is_restricted || used.contains(&each.id));
+    let mut enums = Vec::from_iter(named.map(|(each, name)| Enum {
+        name,
+        id: each.id,
+        labels: each.values.iter().map(|value| value::label(value).to_owned()).collect(),
+        description: each.description.clone(),
+    }));
+    enums.sort_by(|one, other| one.name.cmp(&other.name));
+    enums
+}

@@ -1,0 +1,110 @@
+//! Names in SQL: how they are derived, kept apart and quoted.
+
+use super::IndexKind;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// The words that PostgreSQL does not take as the name of a column or a table, or not in every place.
+const RESERVED: &str = "all analyse analyze and any array as asc asymmetric authorization between bigint binary bit \
+    boolean both case cast char character check coalesce collate collation column concurrently constraint create cross \
+    current_catalog current_date current_role current_schema current_time current_timestamp current_user dec decimal \
+    default deferrable desc distinct do else end except exists extract false fetch float for foreign freeze from full \
+    grant greatest group grouping having ilike in initially inner inout int integer intersect interval into is isnull \
+    join lateral leading least left like limit localtime localtimestamp national natural nchar none normalize not \
+    notnull null nullif numeric offset on only or order out outer overlaps overlay placing position precision primary \
+    real references returning right row select session_user setof similar smallint some substring symmetric table \
+    tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic verbose \
+    when where window with";
+
+/// A name as a statement writes it: in double quotes unless it reads the same without them.
+pub fn quote(name: &str) -> Cow<'_, str> {
+    let is_plain = name.starts_with(|first: char| first.is_ascii_lowercase() || first == '_')
+        && name.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_')
+        && !RESERVED.split(' ').any(|word| word == name);
+    if is_plain { name.into() } else { format!("\"{}\"", name.replace('"', "\"\"")).into() }
+}
+
+/// A text as a literal of SQL.
+pub(crate) fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Quoted names with commas between them.
+pub(crate) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    Vec::from_iter(names.into_iter().map(|name| quote(name))).join(", ")
+}
+
+/// What PostgreSQL calls a constraint or an index that was given no name: `posts_author_id_fkey`.
+pub(crate) fn constraint<'a>(table: &'a str, columns: impl IntoIterator<Item = &'a str>, suffix: &'a str) -> String {
+    Vec::from_iter([table].into_iter().chain(columns).chain([suffix])).join("_")
+}
+
+/// As [`constraint`], for an index.
+pub(crate) fn index<'a>(table: &'a str, columns: impl IntoIterator<Item = &'a str>, kind: IndexKind) -> String {
+    match kind {
+        IndexKind::Primary => constraint(table, [], "pkey"),
+        IndexKind::Unique => constraint(table, columns, "key"),
+        IndexKind::Plain | IndexKind::Relation => constraint(table, columns, "idx"),
+    }
+}
+
+/// The message of a `@check` that keeps the name of its constraint.
+pub(crate) fn check_message(name: &str) -> String {
+    format!("The check \"{name}\" does not hold.")
+}
+
+/// The inverse of [`check_message`].
+pub(crate) fn check_name(message: &str) -> Option<&str> {
+    message.strip_prefix("The check \"")?.strip_suffix("\" does not hold.")
+}
+
+/// The name that a check has unless it is given one. PostgreSQL names the column if there is only one.
+pub(crate) fn check(table: &str, columns: &[&str]) -> String {
+    constraint(table, columns.iter().copied().filter(|_| columns.len() == 1), "check")
+}
+
+/// The names of one scope.
+#[derive(Default)]
+pub(crate) struct Scope(BTreeSet<String>);
+
+/// A name before it is made unique.
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    pub(super) name: String,
+    /// The SDL spells it out.
+    pub(super) is_given: bool,
+}
+
+impl Wanted {
+    pub(super) fn new(given: Option<&String>, derived: impl FnOnce() -> String) -> Wanted {
+        Wanted { is_given: given.is_some(), name: given.cloned().unwrap_or_else(derived) }
+    }
+}
+
+impl Scope {
+    /// Takes a name, or else the first free one of `name_2`, `name_3` and so on.
+    pub(crate) fn take(&mut self, name: &str) -> String {
+        self.take_numbered(name, (2..).map(|number| format!("{name}_{number}")))
+    }
+
+    /// Takes a name, or else `name1`, `name2` and so on, as PostgreSQL numbers checks.
+    pub(crate) fn take_check(&mut self, name: &str) -> String {
+        self.take_numbered(name, (1..).map(|number| format!("{name}{number}")))
+    }
+
+    /// Makes names unique. Given ones choose first, then derived ones in their order; only those that lost are numbered.
+    pub(super) fn assign(&mut self, wanted: &[Wanted]) -> Vec<String> {
+        let mut names = vec![None; wanted.len()];
+        for is_given in [true, false] {
+            for (name, each) in names.iter_mut().zip(wanted).filter(|(_, each)| each.is_given == is_given) {
+                *name = self.0.insert(each.name.clone()).then(|| each.name.clone());
+            }
+        }
+        names.into_iter().zip(wanted).map(|(name, each)| name.unwrap_or_else(|| self.take(&each.name))).collect()
+    }
+
+    fn take_numbered(&mut self, name: &str, others: impl Iterator<Item = String>) -> String {
+        let mut candidates = [name.to_owned()].into_iter().chain(others);
+        candidates.find(|candidate| self.0.insert(candidate.clone())).expect("numbers do not end")
+    }
+}

@@ -1,0 +1,337 @@
+//! Stored values as values of SQL, and values of SQL as inputs of the writer.
+//!
+//! Invariant: nothing is rounded or cut on the way in. What a field cannot hold is refused.
+
+use super::names::literal;
+use super::{Column, Content, Filled};
+use serde_json::Value as Json;
+use vivarium_schema::catalog::{Check, ColumnType, Default, EnumValue, Field, FieldKind, Scalar, TypeId};
+use vivarium_schema::scalar::{self, Representation};
+use vivarium_schema::{Catalog, GlobalId, Input};
+use vivarium_sql_engine::{Error, Interval, NO_MODIFIER, Result, Type, Utc, Value};
+use vivarium_storage::{DocumentId, ValueRef};
+
+const DAY_MICROS: i64 = 86_400_000_000;
+/// The years 1 to 9999, in days since 1970.
+const DAYS: std::ops::Range<i64> = -719_162..2_932_897;
+/// What PostgreSQL adds to every modifier of a length or a precision.
+const MODIFIER_OFFSET: i32 = 4;
+
+impl Column {
+    /// A stored value as SQL sees it. An id is a `ValueRef::Uuid`. `catalog` is the role's.
+    ///
+    /// # Errors
+    /// Class 22 for a value that another API wrote, and that the type of `@column(type:)` cannot hold.
+    pub fn to_sql(&self, catalog: &Catalog, stored: ValueRef<'_>) -> Result<Value> {
+        match (&self.content, stored) {
+            (_, ValueRef::Null) => Ok(Value::Null),
+            (Content::Id(collection), ValueRef::Uuid(document)) => {
+                Ok(GlobalId { collection: *collection, document }.to_string().into())
+            }
+            (Content::Id(_), _) => Err(self.mistyped()),
+            (Content::Value(field), stored) => match (field.kind, self.sql.ty.element(), stored) {
+                (FieldKind::Embedded(_), ..) => Value::jsonb(field_json(catalog, field, stored)),
+                (_, Some(ty), ValueRef::List(items)) => {
+                    let items = items.iter().map(|item| self.element_to_sql(catalog, field, ty, item));
+                    Ok(Value::array(items.collect::<Result<Vec<_>>>()?))
+                }
+                _ => self.element_to_sql(catalog, field, self.sql.ty, stored),
+            },
+        }
+    }
+
+    /// A value of the column's type as a write or a filter takes it. Of a foreign key, it is the value of the target's field.
+    ///
+    /// # Errors
+    /// Class 22 for what no field holds: NaN, infinities, years beyond 9999, months in an interval, an unknown label.
+    pub fn to_input(&self, catalog: &Catalog, value: &Value) -> Result<Input> {
+        let (Some(id), Value::Text(text)) = (self.enum_type(), value) else {
+            return match value {
+                Value::Array(array) => {
+                    array.items.iter().map(|item| self.to_input(catalog, item)).collect::<Result<_>>().map(Input::List)
+                }
+                _ => to_input(self.sql.ty.element().unwrap_or(self.sql.ty), value),
+            };
+        };
+        let values = catalog.enum_type(id).map_or(&[][..], |each| &each.values);
+        let found = values.iter().find(|each| label(each) == &**text).ok_or_else(|| {
+            let labels = Vec::from_iter(values.iter().take(20).map(|each| literal(label(each)))).join(", ");
+            let shown: String = text.chars().take(100).collect();
+            Error::new("22P02", format!("invalid input value for column \"{}\": \"{shown}\"", self.sql.name))
+                .with_hint(format!("Its enum has {labels}."))
+        })?;
+        Ok(Input::Enum(found.name.clone()))
+    }
+
+    /// The enum of its values, or of their elements.
+    pub fn enum_type(&self) -> Option<TypeId> {
+        match &self.content {
+            Content::Value(field) => {
+                if let FieldKind::Enum(id) = field.kind {
+                    Some(id)
+                } else {
+                    None
+                }
+            }
+            Content::Id(_) => None,
+        }
+    }
+
+    /// An operand of a `@check` or a `@default` as a literal of SQL. Of a list, an element can be given too.
+    pub(super) fn literal(&self, catalog: &Catalog, input: &Input) -> Option<String> {
+        let Content::Value(field) = &self.content else { return None };
+        let value = self.input_to_sql(catalog, field, input)?;
+        let element = self.sql.ty.element().filter(|_| !matches!(value, Value::Array(_)));
+        let ty = element.unwrap_or(self.sql.ty);
+        Some(match value {
+            Value::Bool(value) => value.to_string(),
+            Value::Int(_) | Value::Float(_) | Value::Numeric(_) => value.to_text(ty, &Utc).ok()?,
+            _ => literal(&value.to_text(ty, &Utc).ok()?),
+        })
+    }
+
+    fn input_to_sql(&self, catalog: &Catalog, field: &Field, input: &Input) -> Option<Value> {
+        let ty = self.sql.ty.element().unwrap_or(self.sql.ty);
+        match (field.kind, input) {
+            (_, Input::Null) => Some(Value::Null),
+            (_, Input::List(items)) if self.sql.ty.element().is_some() => {
+                let items = items.iter().map(|item| self.input_to_sql(catalog, field, item));
+                items.collect::<Option<Vec<_>>>().map(Value::array)
+            }
+            (FieldKind::Scalar(Scalar::Json) | FieldKind::Embedded(_), _) => json_value(ty, input_json(input)).ok(),
+            (FieldKind::Enum(id), Input::Enum(name) | Input::String(name)) => {
+                Some(label(catalog.enum_type(id)?.value_named(name)?).into())
+            }
+            (FieldKind::Scalar(scalar), _) => {
+                let stored = scalar::coerce(scalar.filtered_as(), None, input).ok()?;
+                self.element_to_sql(catalog, field, ty, stored.scalar()?).ok()
+            }
+            _ => None,
+        }
+    }
+
+    fn element_to_sql(&self, catalog: &Catalog, field: &Field, ty: Type, stored: ValueRef<'_>) -> Result<Value> {
+        Ok(match (stored, ty) {
+            (ValueRef::Null, _) => Value::Null,
+            (_, Type::Json | Type::Jsonb) => json_value(ty, stored_json(Scalar::Json, stored))?,
+            (ValueRef::Int(number), Type::Text) => {
+                let FieldKind::Enum(id) = field.kind else { return Err(self.mistyped()) };
+                label(catalog.enum_type(id).and_then(|each| each.value(number)).ok_or_else(|| self.mistyped())?).into()
+            }
+            (ValueRef::Bool(value), _) => Value::Bool(value),
+            (ValueRef::Int(value), Type::Int2) => Value::Int(value).cast(Type::Int8, ty, &Utc)?,
+            (ValueRef::Int(value), _) => Value::Int(value),
+            (ValueRef::Float(value), Type::Float4) => Value::Float(value).cast(Type::Float8, ty, &Utc)?,
+            (ValueRef::Float(value), _) => Value::Float(value),
+            (ValueRef::Decimal(value), _) => Value::from_text(&value.to_string(), Type::Numeric, &Utc)?,
+            (ValueRef::String(text), Type::Time) => Value::from_text(text, ty, &Utc)?,
+            (ValueRef::String(text), _) => text.into(),
+            (ValueRef::Bytes(bytes), _) => Value::Bytes(bytes.into()),
+            (ValueRef::DateTime(micros), _) => Value::Timestamp(micros),
+            (ValueRef::Date(days), _) => Value::Date(days),
+            (ValueRef::Duration(micros), _) => {
+                let days = i32::try_from(micros / DAY_MICROS).expect("the days of 64 bits of microseconds fit");
+                Value::Interval(Interval { months: 0, days, micros: micros % DAY_MICROS })
+            }
+            (ValueRef::Uuid(id), _) => Value::Uuid(id.0),
+            (ValueRef::List(_) | ValueRef::Record(_) | ValueRef::Map(_), _) => return Err(self.mistyped()),
+        })
+    }
+
+    fn mistyped(&self) -> Error {
+        Error::new("XX001", format!("a stored value does not fit column \"{}\"", self.sql.name))
+            .with_hint("Run `vivarium check`.")
+    }
+}
+
+/// A value of a type that is no array as an input.
+pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
+    let text = |scalar, stored| match stored_json(scalar, stored) {
+        Json::String(text) => Input::String(text),
+        _ => Input::Null,
+    };
+    let beyond = |code, what: &str| Error::new(code, format!("{what} cannot be stored"));
+    let beyond_years = || beyond("22008", "a time outside the years 1 to 9999");
+    Ok(match value {
+        Value::Null => Input::Null,
+        Value::Bool(value) => Input::Bool(*value),
+        Value::Int(value) => Input::Int(*value),
+        Value::Float(value) if !value.is_finite() => return Err(beyond("22003", "NaN or an infinite number")),
+        // The shortest text of a `real` is what its writer meant: 0.1, and not 0.10000000149.
+        Value::Float(_) | Value::Numeric(_) => Input::Number(value.to_text(ty, &Utc)?),
+        Value::Text(json) if ty == Type::Json => {
+            let json = serde_json::from_str(json);
+            json_input(&json.map_err(|error| Error::new("22P02", format!("invalid input for type json: {error}")))?)
+        }
+        Value::Text(text) => Input::String(text.to_string()),
+        Value::Bytes(bytes) => text(Scalar::Bytes, ValueRef::Bytes(bytes)),
+        Value::Uuid(bytes) => text(Scalar::Uuid, ValueRef::Uuid(DocumentId(*bytes))),
+        Value::Date(days) if !DAYS.contains(&i64::from(*days)) => return Err(beyond_years()),
+        Value::Date(days) => text(Scalar::Date, ValueRef::Date(*days)),
+        Value::Timestamp(micros) if !DAYS.contains(&micros.div_euclid(DAY_MICROS)) => return Err(beyond_years()),
+        Value::Timestamp(micros) => text(Scalar::DateTime, ValueRef::DateTime(*micros)),
+        Value::Time(_) => Input::String(value.to_text(Type::Time, &Utc)?),
+        Value::Interval(interval) if interval.months != 0 => {
+            return Err(beyond("22015", "an interval with months or years").with_hint("Give it in days."));
+        }
+        Value::Interval(interval) => {
+            let micros = i64::try_from(interval.span()).map_err(|_| beyond("22015", "an interval that long"))?;
+            text(Scalar::Duration, ValueRef::Duration(micros))
+        }
+        Value::Jsonb(json) => json_input(json),
+        Value::Array(_) | Value::Record(_) => return Err(beyond("42804", "a record or an array of arrays")),
+    })
+}
+
+/// The type and the modifier of a column.
+pub(super) fn sql_type(content: &Content) -> (Type, i32) {
+    let Content::Value(field) = content else { return (Type::Text, NO_MODIFIER) };
+    let ty = match (field.kind, field.column.as_ref().and_then(|column| column.column_type)) {
+        (FieldKind::Embedded(_), _) => return (Type::Jsonb, NO_MODIFIER),
+        (FieldKind::Scalar(scalar), column_type) => scalar_type(scalar, column_type),
+        _ => Type::Text,
+    };
+    let modifier = field.precision.and_then(|precision| i32::try_from(precision.digits << 16 | precision.scale).ok());
+    (field.list.and(ty.array()).unwrap_or(ty), modifier.map_or(NO_MODIFIER, |modifier| modifier + MODIFIER_OFFSET))
+}
+
+/// The type of a scalar's column.
+pub(crate) fn scalar_type(scalar: Scalar, column_type: Option<ColumnType>) -> Type {
+    match (column_type, scalar.representation()) {
+        (Some(ColumnType::SmallInt), _) => Type::Int2,
+        (Some(ColumnType::Real), _) => Type::Float4,
+        (Some(ColumnType::Timestamp), _) => Type::Timestamp,
+        (Some(ColumnType::Time), _) => Type::Time,
+        (Some(ColumnType::Json), _) => Type::Json,
+        (None, Representation::String) => Type::Text,
+        (None, Representation::Boolean) => Type::Bool,
+        (None, Representation::Int32) => Type::Int4,
+        (None, Representation::Int64) => Type::Int8,
+        (None, Representation::Float) => Type::Float8,
+        (None, Representation::Decimal) => Type::Numeric,
+        (None, Representation::DateTime) => Type::TimestampTz,
+        (None, Representation::Date) => Type::Date,
+        (None, Representation::Duration) => Type::Interval,
+        (None, Representation::Uuid) => Type::Uuid,
+        (None, Representation::Bytes) => Type::Bytea,
+        (None, Representation::Json) => Type::Jsonb,
+    }
+}
+
+/// Whether stored values are equal as in SQL, and whether they also sort so.
+pub(super) fn comparisons(content: &Content) -> (bool, bool) {
+    let Content::Value(field) = content else { return (true, false) };
+    match (sql_type(content).0, field.kind) {
+        (Type::Array(_) | Type::Json | Type::Jsonb | Type::Float4 | Type::Time, _) => (false, false),
+        (Type::Bool | Type::Uuid | Type::Bytea, _) | (_, FieldKind::Enum(_) | FieldKind::Scalar(Scalar::Id)) => {
+            (true, false)
+        }
+        _ => (true, true),
+    }
+}
+
+/// The filter of a `@check` with which GraphQL's writes keep to a type of SQL.
+pub(crate) fn type_check(ty: Type, modifier: i32) -> Option<Input> {
+    let regex = |pattern: String| vec![("regex".to_owned(), Input::String(pattern))];
+    Some(Input::Object(match ty {
+        Type::Varchar if modifier > MODIFIER_OFFSET => regex(format!("(?s)^.{{0,{}}}$", modifier - MODIFIER_OFFSET)),
+        Type::Time => regex(r"^(([01][0-9]|2[0-3])(:[0-5][0-9]){2}(\.[0-9]{1,6})?|24:00:00)$".to_owned()),
+        Type::Int2 => vec![("gte".into(), Input::Int(i16::MIN.into())), ("lte".into(), Input::Int(i16::MAX.into()))],
+        _ => return None,
+    }))
+}
+
+/// The modifier of the `varchar` that the filter of a `@check` stands for.
+pub(crate) fn length_modifier(filter: &Input) -> Option<i32> {
+    let Input::String(pattern) = filter.field("regex")? else { return None };
+    let length: i32 = pattern.strip_prefix("(?s)^.{0,")?.strip_suffix("}$")?.parse().ok()?;
+    length.checked_add(MODIFIER_OFFSET).filter(|modifier| type_check(Type::Varchar, *modifier).as_ref() == Some(filter))
+}
+
+/// Makes a `text` a `varchar` if a check of its field limits its length.
+pub(super) fn add_length(column: &mut Column, checks: &[Check], field: &Field) {
+    let own = checks.iter().filter(|check| check.field == Some(field.id) && check.message.is_none());
+    let modifier = own.filter_map(|check| length_modifier(check.predicate.field(&field.name)?)).next();
+    if let (Type::Text, Some(modifier)) = (column.sql.ty, modifier) {
+        (column.sql.ty, column.sql.modifier) = (Type::Varchar, modifier);
+    }
+}
+
+/// How the writer fills a field.
+pub(super) fn filled(catalog: &Catalog, column: &Column, field: &Field) -> Filled {
+    let now = || Filled::Default(if column.sql.ty == Type::Date { "CURRENT_DATE" } else { "now()" }.to_owned());
+    match (&field.default, field.auto_increment) {
+        (_, Some(start)) => Filled::Numbered(start),
+        (Some(Default::Now), _) => now(),
+        (Some(Default::Value(input)), _) => {
+            let is_one_of_list = field.list.is_some() && !matches!(input, Input::List(_));
+            let input = if is_one_of_list { &Input::List(vec![input.clone()]) } else { input };
+            column.literal(catalog, input).map_or(Filled::Otherwise, Filled::Default)
+        }
+        (Some(Default::Caller(_)), _) => Filled::Otherwise,
+        (None, None) if field.updated_at => now(),
+        (None, None) if field.computed.is_some() => Filled::Otherwise,
+        (None, None) => Filled::Not,
+    }
+}
+
+/// The text of an enum's value in SQL.
+pub(super) fn label(value: &EnumValue) -> &str {
+    value.sql_name.as_ref().unwrap_or(&value.name)
+}
+
+fn json_value(ty: Type, json: Json) -> Result<Value> {
+    if ty == Type::Json { Ok(json.to_string().into()) } else { Value::jsonb(json) }
+}
+
+/// A value as GraphQL gives it, without the members that the role cannot read.
+fn field_json(catalog: &Catalog, field: &Field, stored: ValueRef<'_>) -> Json {
+    match (field.kind, stored) {
+        (FieldKind::Scalar(Scalar::Json), _) => stored_json(Scalar::Json, stored),
+        (_, ValueRef::List(items)) => items.iter().map(|item| field_json(catalog, field, item)).collect(),
+        (FieldKind::Scalar(scalar), _) => stored_json(scalar, stored),
+        (FieldKind::Enum(id), ValueRef::Int(number)) => {
+            catalog.enum_type(id).and_then(|each| each.value(number)).map(|value| value.name.as_str()).into()
+        }
+        (FieldKind::Embedded(id), ValueRef::Record(record)) => {
+            let members = catalog.embedded(id).into_iter().flat_map(|each| &each.fields).filter(|each| !each.hidden);
+            members.map(|member| (member.name.clone(), field_json(catalog, member, record.field(member.id)))).collect()
+        }
+        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) => {
+            GlobalId { collection: target, document }.to_string().into()
+        }
+        _ => Json::Null,
+    }
+}
+
+fn stored_json(scalar: Scalar, stored: ValueRef<'_>) -> Json {
+    let mut text = Vec::new();
+    scalar::write_json(scalar, stored, &mut text);
+    serde_json::from_slice(&text).expect("a scalar is written as JSON, less deep than its reader allows")
+}
+
+fn json_input(json: &Json) -> Input {
+    match json {
+        Json::Null => Input::Null,
+        Json::Bool(value) => Input::Bool(*value),
+        Json::Number(number) => number.as_i64().map_or_else(|| Input::Number(number.to_string()), Input::Int),
+        Json::String(text) => Input::String(text.clone()),
+        Json::Array(items) => Input::List(items.iter().map(json_input).collect()),
+        Json::Object(members) => {
+            Input::Object(members.iter().map(|(name, each)| (name.clone(), json_input(each))).collect())
+        }
+    }
+}
+
+/// An input as a request's variables or an import's rows write it.
+pub fn input_json(input: &Input) -> Json {
+    match input {
+        Input::Null | Input::Coerced(_) => Json::Null,
+        Input::Bool(value) => (*value).into(),
+        Input::Int(value) => (*value).into(),
+        Input::Number(digits) => digits.parse().map_or_else(|_| digits.as_str().into(), Json::Number),
+        Input::String(text) | Input::Enum(text) => text.as_str().into(),
+        Input::List(items) => items.iter().map(input_json).collect(),
+        Input::Object(members) => members.iter().map(|(name, value)| (name.clone(), input_json(value))).collect(),
+    }
+}
