@@ -1,3 +1,4 @@
 //! Collections as tables: their mapping, PostgreSQL's protocol and catalogs, and readers of its dumps.
 
+pub mod ddl;
 pub mod tables;

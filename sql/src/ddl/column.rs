@@ -1,0 +1,288 @@
+//! Adds, changes and drops columns.
+
+use super::Dropping;
+use super::column_type::Numbering;
+use super::naming::camel_case;
+use super::schema::{Schema, Slot, check_name, has_dependents, is_required, one_or_list};
+use crate::tables::value::type_check;
+use sqlparser::ast::{AlterColumnOperation, ColumnDef, ColumnOption, DataType, Expr};
+use vivarium_schema::Input;
+use vivarium_schema::catalog::{capitalize, snake_case};
+use vivarium_schema::sdl::outline::{Directive, Item};
+use vivarium_sql_engine::{self as engine, Error, Result, identifier};
+
+/// The SDL's limit on fields, of which the id and the other sides of relations are some.
+pub(super) const FIELDS_MAX: usize = 500;
+
+impl Schema {
+    /// Adds a column with its type, its default and whether it is null. Its constraints are the caller's business.
+    pub(super) fn add_column(&mut self, table: &str, definition: &ColumnDef, numbering: Numbering) -> Result<()> {
+        let (name, type_name) = (identifier(&definition.name), self.records(table)?.type_name.clone());
+        self.refuse_column(table, &name)?;
+        let field_type = self.field_type((table, &name), &definition.data_type)?;
+        let field = self.column_field(table, &name)?;
+        self.free_name(&format!("{type_name}.{field}"))?;
+        let mut member = Item::member(&field, &field_type.name);
+        field_type.apply(&mut member);
+        self.item(table).push(member);
+        let sql = engine::Column { modifier: field_type.modifier, ..engine::Column::new(&name, field_type.ty) };
+        let columns = &mut self.entry(table).columns;
+        let at = columns.iter().take_while(|slot| !slot.sql.hidden).count();
+        columns.insert(at, Slot { sql, path: vec![field.clone()], is_empty: true });
+        self.name_columns(table, &field);
+        if field_type.is_serial {
+            self.number(table, &name, numbering)?;
+        }
+        for option in &definition.options {
+            self.column_option((table, &name, &field), &option.option, numbering)?;
+        }
+        self.note_values(table, &name, &field);
+        Ok(())
+    }
+
+    /// Gives the rows that a table has the default of a new column. A schema change fills only required fields.
+    pub(super) fn fill_rows(&mut self, table: &str, column: &str) -> Result<()> {
+        let (field, is_stored) = (self.own_field(table, column)?, self.tables[table].stored.is_some());
+        let member = self.member(table, &field);
+        if is_stored && member.directive("default").is_some() && !is_required(member) {
+            member.field_type.push('!');
+            self.end_step()?;
+            set_optional(self.member(table, &field));
+        }
+        Ok(())
+    }
+
+    pub(super) fn alter_column(&mut self, table: &str, column: &str, operation: &AlterColumnOperation) -> Result<()> {
+        let field = self.own_field(table, column)?;
+        let changes_null = matches!(operation, AlterColumnOperation::SetNotNull | AlterColumnOperation::DropNotNull);
+        let entry = &self.tables[table];
+        if changes_null && entry.foreign_key(column).is_some_and(|key| key.columns.len() > 1) {
+            return Err(Error::unsupported("changing one column of a foreign key"));
+        }
+        match operation {
+            AlterColumnOperation::SetNotNull => self.require(table, column),
+            AlterColumnOperation::DropNotNull => {
+                if entry.primary_key().is_some_and(|key| key.columns.iter().any(|each| each == column)) {
+                    return Err(Error::new("42P16", format!("column \"{column}\" is in a primary key")));
+                }
+                set_optional(self.member(table, &field));
+                Ok(())
+            }
+            AlterColumnOperation::SetDefault { value } => self.set_default(table, column, value),
+            AlterColumnOperation::DropDefault => {
+                drop_default(self.member(table, &field));
+                Ok(())
+            }
+            AlterColumnOperation::AddGenerated { sequence_options, .. } => {
+                self.number(table, column, Numbering::of(sequence_options.as_deref())?)
+            }
+            AlterColumnOperation::SetDataType { data_type, using, .. } => {
+                if using.as_ref().is_some_and(|using| !is_plain_cast(using, column)) {
+                    let hint = "Add a column, fill it with UPDATE, and drop the old one.";
+                    return Err(Error::unsupported("USING with more than a cast").with_hint(hint));
+                }
+                self.change_type((table, column, &field), data_type)
+            }
+        }
+    }
+
+    pub(super) fn drop_column(&mut self, table: &str, column: &str, options: Dropping) -> Result<()> {
+        if options.if_exists && self.column(table, column).is_err() {
+            self.notices.push(format!("column \"{column}\" of relation \"{table}\" does not exist, skipping"));
+            return Ok(());
+        }
+        let (field, entry) = (self.own_field(table, column)?, self.tables[table].clone());
+        let has_column = |columns: &[String]| columns.iter().any(|each| each == column);
+        if let Some((from, key)) = self.references_to(table).find(|(_, key)| has_column(&key.target_columns)) {
+            let what = format!("column {column} of table {table}");
+            return Err(has_dependents(&what, &format!("constraint {} on table {from}", key.name)));
+        }
+        if entry.foreign_key(column).is_some_and(|key| key.columns.len() > 1) {
+            return Err(Error::unsupported("dropping one column of a foreign key").with_hint("Drop the key first."));
+        }
+        for index in entry.indexes.iter().filter(|index| has_column(&index.columns)) {
+            self.remove_index(table, &index.name);
+        }
+        for check in entry.checks.iter().filter(|check| has_column(&check.columns)) {
+            self.drop_check(table, &check.name);
+        }
+        self.remove_other_side(&entry.type_name, &field);
+        self.remove_member(&entry.type_name, &field);
+        self.entry(table).foreign_keys.retain(|key| !has_column(&key.columns));
+        self.entry(table).columns.retain(|slot| slot.sql.name != column);
+        Ok(())
+    }
+
+    /// The field keeps its name, so GraphQL and REST stay as they are.
+    pub(super) fn rename_column(&mut self, table: &str, old: &str, new: &str) -> Result<()> {
+        let field = self.own_field(table, old)?;
+        self.refuse_column(table, new)?;
+        new.clone_into(&mut self.slot(table, old).sql.name);
+        let rename = |name: &mut String| {
+            if name == old {
+                new.clone_into(name);
+            }
+        };
+        for key in self.tables.values_mut().flat_map(|entry| &mut entry.foreign_keys).filter(|key| key.target == table)
+        {
+            key.target_columns.iter_mut().for_each(rename);
+        }
+        let entry = self.entry(table);
+        entry.indexes.iter_mut().flat_map(|index| &mut index.columns).for_each(rename);
+        entry.foreign_keys.iter_mut().flat_map(|key| &mut key.columns).for_each(rename);
+        entry.checks.iter_mut().flat_map(|check| &mut check.columns).for_each(rename);
+        self.name_columns(table, &field);
+        Ok(())
+    }
+
+    /// `SET NOT NULL`.
+    pub(super) fn require(&mut self, table: &str, column: &str) -> Result<()> {
+        let (field, is_stored) = (self.own_field(table, column)?, self.tables[table].stored.is_some());
+        let member = self.member(table, &field);
+        if is_required(member) {
+            return Ok(());
+        }
+        if member.argument("relation", "onDelete") == Some(&Input::Enum("SET_NULL".into())) {
+            return Err(Error::unsupported(format_args!("NOT NULL on \"{column}\", which is ON DELETE SET NULL,")));
+        }
+        member.field_type.push('!');
+        // A schema change would fill nulls with the default, where this statement has to fail.
+        if let Some(at) = member.directives.iter().position(|each| each.name == "default").filter(|_| is_stored) {
+            let default = member.directives.remove(at);
+            self.end_step()?;
+            self.member(table, &field).directives.insert(at, default);
+        }
+        Ok(())
+    }
+
+    /// Makes a column `@autoIncrement`.
+    pub(super) fn number(&mut self, table: &str, column: &str, numbering: Numbering) -> Result<()> {
+        use engine::Type::{Int2, Int4, Int8};
+        let field = self.own_field(table, column)?;
+        if !matches!(self.column(table, column)?.sql.ty, Int2 | Int4 | Int8) {
+            return Err(Error::new("22023", "identity column type must be smallint, integer, or bigint"));
+        }
+        if self.tables[table].foreign_key(column).is_some() {
+            return Err(Error::unsupported("numbering a foreign key"));
+        }
+        drop_default(self.member(table, &field));
+        self.require(table, column)?;
+        self.member(table, &field).directives.insert(0, numbering.directive());
+        Ok(())
+    }
+
+    /// Spells out the names of a field's columns unless they are the derived ones.
+    pub(super) fn name_columns(&mut self, table: &str, field: &str) {
+        let entry = &self.tables[table];
+        let slots = entry.columns.iter().filter(|slot| slot.path == [field]);
+        let names = Vec::from_iter(slots.map(|slot| slot.sql.name.clone()));
+        let suffix = if entry.foreign_key(&names[0]).is_some() { "_id" } else { "" };
+        let is_derived = names == [snake_case(field) + suffix];
+        self.member(table, field).set_argument("column", "name", (!is_derived).then(|| one_or_list(&names)));
+    }
+
+    /// The name of a new field for a column.
+    pub(super) fn column_field(&self, table: &str, column: &str) -> Result<String> {
+        let type_name = &self.tables[table].type_name;
+        if self.definition(type_name).is_some_and(|item| item.members.len() >= FIELDS_MAX) {
+            return Err(Error::new("54011", format!("a table has at most {} columns", FIELDS_MAX - 1)));
+        }
+        let name = camel_case(column, "column");
+        let qualified = format!("{}{}", self.root_names(type_name).0, capitalize(&name));
+        Ok(self.field_name(type_name, &[name, qualified]))
+    }
+
+    fn refuse_column(&self, table: &str, name: &str) -> Result<()> {
+        // The hidden column gives way.
+        if self.column(table, name).is_ok_and(|slot| !slot.sql.hidden) {
+            return Err(Error::new("42701", format!("column \"{name}\" of relation \"{table}\" already exists")));
+        }
+        check_name(name)
+    }
+
+    fn column_option(&mut self, place: (&str, &str, &str), option: &ColumnOption, numbering: Numbering) -> Result<()> {
+        let (table, column, field) = place;
+        match option {
+            ColumnOption::NotNull if !is_required(self.member(table, field)) => {
+                self.member(table, field).field_type.push('!');
+            }
+            ColumnOption::Default(value) => self.set_default(table, column, value)?,
+            ColumnOption::Generated { generation_expr: None, sequence_options, .. } => {
+                self.number(table, column, Numbering::of(sequence_options.as_deref())?)?;
+            }
+            ColumnOption::DialectSpecific(tokens) if tokens.iter().any(|it| it.to_string().ends_with("INCREMENT")) => {
+                self.number(table, column, numbering)?;
+            }
+            ColumnOption::OnUpdate(value) if super::default::is_now(value) && self.is_timestamp(table, column) => {
+                drop_default(self.member(table, field));
+                self.member(table, field).directives.push(Directive::new("updatedAt"));
+            }
+            ColumnOption::Comment(text) => self.member(table, field).describe(Some(text)),
+            ColumnOption::Collation(_) => {
+                self.notices.push(format!("column \"{column}\" has no collation: texts sort by their bytes"));
+            }
+            ColumnOption::Null
+            | ColumnOption::NotNull
+            | ColumnOption::CharacterSet(_)
+            | ColumnOption::PrimaryKey(_)
+            | ColumnOption::Unique(_)
+            | ColumnOption::ForeignKey(_)
+            | ColumnOption::Check(_)
+            | ColumnOption::Generated { .. } => {}
+            _ => return Err(Error::unsupported(format_args!("an option of column \"{column}\""))),
+        }
+        Ok(())
+    }
+
+    fn is_timestamp(&self, table: &str, column: &str) -> bool {
+        self.column(table, column)
+            .is_ok_and(|slot| matches!(slot.sql.ty, engine::Type::Timestamp | engine::Type::TimestampTz))
+    }
+
+    /// Notes whether the rows that a table has get values in a new column.
+    fn note_values(&mut self, table: &str, column: &str, field: &str) {
+        let member = self.member(table, field);
+        let has_default = member.directive("default").is_some();
+        if member.argument("column", "default").is_some() || member.directive("autoIncrement").is_some() {
+            let hint = "Add a plain column, fill it with UPDATE, and then set its default.";
+            self.require_empty(table, "adding a column with this default", hint);
+        }
+        self.slot(table, column).is_empty = !has_default;
+    }
+
+    fn change_type(&mut self, (table, column, field): (&str, &str, &str), data_type: &DataType) -> Result<()> {
+        if let Some(key) = self.tables[table].foreign_key(column) {
+            self.notices.push(format!("column \"{column}\" always has the type of its key in \"{}\"", key.target));
+            return Ok(());
+        }
+        let (new, old) = (self.field_type((table, column), data_type)?, self.column(table, column)?.sql.clone());
+        if new.is_serial {
+            return Err(Error::new("42704", "serial is no type").with_hint("Use ADD GENERATED BY DEFAULT AS IDENTITY."));
+        }
+        let default = self.default_text(table, column);
+        let (member, implied) = (self.member(table, field), type_check(old.ty, old.modifier));
+        member.directives.retain(|each| each.name != "check" || each.argument("expr") != implied.as_ref());
+        new.apply(member);
+        let sql = &mut self.slot(table, column).sql;
+        (sql.ty, sql.modifier) = (new.ty, new.modifier);
+        default.map_or(Ok(()), |default| self.set_constant(table, column, &default))
+    }
+}
+
+fn set_optional(member: &mut Item) {
+    member.field_type = member.field_type.trim_end_matches('!').to_owned();
+}
+
+/// Removes whatever fills a field.
+pub(super) fn drop_default(member: &mut Item) {
+    member.remove_directive("default");
+    member.remove_directive("autoIncrement");
+    member.set_argument("column", "default", None);
+}
+
+fn is_plain_cast(mut expr: &Expr, column: &str) -> bool {
+    while let Expr::Cast { expr: inner, .. } | Expr::Nested(inner) = expr {
+        expr = inner;
+    }
+    matches!(expr, Expr::Identifier(name) if identifier(name) == column)
+}

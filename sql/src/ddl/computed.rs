@@ -1,0 +1,69 @@
+//! `GENERATED ALWAYS AS` as `@computed`, for the operators and functions that mean the same in both.
+
+use super::check::unnested;
+use super::default::{DEPTH_MAX, call};
+use super::schema::Schema;
+use crate::tables::names::literal;
+use sqlparser::ast::{self, BinaryOperator as Operator, Expr, UnaryOperator};
+use vivarium_schema::Input;
+use vivarium_schema::sdl::outline::Directive;
+use vivarium_sql_engine::{Error, Result, Type, identifier};
+
+const FUNCTIONS: [&str; 6] = ["lower", "upper", "length", "abs", "coalesce", "round"];
+
+impl Schema {
+    pub(super) fn compute(&mut self, table: &str, column: &str, expr: &Expr) -> Result<()> {
+        let field = self.own_field(table, column)?;
+        let mut fields = vec![field.clone()];
+        let text = self.expression(table, expr, &mut fields, DEPTH_MAX)?;
+        let computed = Directive::new("computed").with("expr", Input::String(text)).with("stored", Input::Bool(true));
+        let probed = self.probe(table, &fields, |item| {
+            let member = item.members.iter_mut().find(|member| member.name == field);
+            member.expect("the probe has the field").directives.push(computed.clone());
+        });
+        probed.map_err(|detail| unsupported().with_detail(detail))?;
+        self.member(table, &field).directives.push(computed);
+        self.slot(table, column).is_empty = false;
+        Ok(())
+    }
+
+    fn expression(&self, table: &str, expr: &Expr, fields: &mut Vec<String>, depth: usize) -> Result<String> {
+        let depth = depth.checked_sub(1).ok_or_else(unsupported)?;
+        let mut inner = |expr: &Expr| self.expression(table, expr, fields, depth);
+        Ok(match unnested(expr) {
+            // `pg_dump` spells out the casts that change no value.
+            Expr::Cast { expr, data_type, .. }
+                if matches!(Type::from_ast(data_type)?, (Type::Text | Type::Numeric | Type::Float8, -1)) =>
+            {
+                inner(expr)?
+            }
+            Expr::Identifier(name) => {
+                fields.push(self.own_field(table, &identifier(name))?);
+                fields[fields.len() - 1].clone()
+            }
+            Expr::Value(value) => match &value.value {
+                ast::Value::Number(digits, _) => digits.clone(),
+                ast::Value::SingleQuotedString(text) => literal(text),
+                _ => return Err(unsupported()),
+            },
+            Expr::UnaryOp { op: UnaryOperator::Minus, expr } => format!("(-{})", inner(expr)?),
+            Expr::BinaryOp { left, op: op @ (Operator::Plus | Operator::Minus | Operator::Multiply), right } => {
+                format!("({} {op} {})", inner(left)?, inner(right)?)
+            }
+            Expr::BinaryOp { left, op: Operator::StringConcat, right } => {
+                format!("({} + {})", inner(left)?, inner(right)?)
+            }
+            function @ Expr::Function(_) => {
+                let known = call(function).filter(|(name, _)| FUNCTIONS.contains(&name.as_str()));
+                let (name, arguments) = known.ok_or_else(unsupported)?;
+                format!("{name}({})", arguments.into_iter().map(inner).collect::<Result<Vec<_>>>()?.join(", "))
+            }
+            _ => return Err(unsupported()),
+        })
+    }
+}
+
+fn unsupported() -> Error {
+    Error::unsupported("this generated column")
+        .with_hint(format!("It may use +, -, *, || and {}. @computed in the SDL has more.", FUNCTIONS.join(", ")))
+}

@@ -1,0 +1,214 @@
+//! DDL as edits of the SDL, and the SDL as DDL.
+//!
+//! Invariant: an edit changes only the declarations that its statement names, and a statement that fails changes nothing.
+//! No edit loses values that PostgreSQL would keep: one that cannot carry them over demands an empty table.
+
+mod check;
+mod column;
+mod column_type;
+mod computed;
+mod default;
+mod enum_type;
+mod foreign_key;
+mod index;
+mod links;
+mod naming;
+mod print;
+mod schema;
+mod table;
+
+pub use print::print;
+
+use schema::Schema;
+use sqlparser::ast::{self, ObjectType, Statement};
+use vivarium_schema::Catalog;
+use vivarium_schema::sdl::{self, SchemaError};
+use vivarium_sql_engine::{Error, Result};
+use vivarium_storage::CollectionId;
+
+/// A schema while statements change it.
+#[derive(Clone, Debug)]
+pub struct Draft {
+    schema: Schema,
+}
+
+/// What a statement answers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    /// Its command tag, such as `CREATE TABLE`.
+    pub tag: &'static str,
+    /// What was skipped, or is not as the statement says.
+    pub notices: Vec<String>,
+}
+
+/// One schema change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    /// The SDL to apply. Its breaking changes are meant, but none is to be forced.
+    pub sdl: String,
+    /// What must hold before it is applied. Only the first step has any.
+    pub must_be_empty: Vec<Emptiness>,
+}
+
+/// A table whose values an edit would lose.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Emptiness {
+    /// Its collection in the catalog that the draft began with.
+    pub collection: CollectionId,
+    /// The refusal if it has a record.
+    pub error: Error,
+}
+
+impl Draft {
+    /// Begins with a database's whole catalog.
+    ///
+    /// # Errors
+    /// XX000 if its SDL cannot be read.
+    pub fn new(catalog: &Catalog) -> Result<Draft> {
+        Schema::of(catalog).map(|schema| Draft { schema })
+    }
+
+    /// Begins with nothing, for the statements of a dump. A table that is created with two foreign keys, a primary key
+    /// over both, and nothing else, becomes a many-to-many relation.
+    pub fn for_dump() -> Draft {
+        Draft { schema: Schema::default() }.linking()
+    }
+
+    /// Makes many-to-many relations as [`Draft::for_dump`] does.
+    #[must_use]
+    pub fn linking(mut self) -> Draft {
+        self.schema.makes_links = true;
+        self
+    }
+
+    /// Applies a statement.
+    ///
+    /// # Errors
+    /// What PostgreSQL would answer, or 0A000 with what to use instead. The draft is then as it was.
+    pub fn apply(&mut self, statement: &Statement) -> Result<Outcome> {
+        let mut schema = self.schema.clone();
+        let tag = apply(&mut schema, statement)?;
+        let notices = std::mem::take(&mut schema.notices);
+        self.schema = schema;
+        Ok(Outcome { tag, notices })
+    }
+
+    /// The SDL so far, which [`Draft::finish`] has yet to check.
+    pub fn sdl(&self) -> String {
+        self.schema.outline.to_string()
+    }
+
+    /// The schema changes to apply, in order. There are several if a name is dropped and used again, because a type or a
+    /// field that keeps its name keeps its data.
+    ///
+    /// # Errors
+    /// 42P16 if the rest of the SDL does not fit the edits, such as a rule that names a dropped column.
+    pub fn finish(&self) -> Result<Vec<Step>> {
+        let mut texts = Vec::from_iter(self.schema.steps.iter().map(ToString::to_string).chain([self.sdl()]));
+        texts.dedup();
+        let mut must_be_empty = self.schema.must_be_empty.clone();
+        let step = |sdl: String| {
+            sdl::declare(&sdl, None).map_err(|errors| invalid_schema(&errors))?;
+            Ok(Step { sdl, must_be_empty: std::mem::take(&mut must_be_empty) })
+        };
+        texts.into_iter().map(step).collect()
+    }
+}
+
+/// Whether [`Draft::apply`] answers a statement, if only with advice.
+pub fn is_ddl(statement: &Statement) -> bool {
+    use Statement as S;
+    advice(statement).is_some()
+        || matches!(
+            statement,
+            S::CreateTable(_)
+                | S::AlterTable(_)
+                | S::CreateIndex(_)
+                | S::AlterIndex { .. }
+                | S::CreateType { .. }
+                | S::AlterType(_)
+                | S::Comment { .. }
+                | S::Drop { .. }
+                | S::CreateSchema { .. }
+        )
+}
+
+fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
+    match statement {
+        Statement::CreateTable(create) => schema.create_table(create).map(|()| "CREATE TABLE"),
+        Statement::AlterTable(alter) => schema.alter_table(alter).map(|()| "ALTER TABLE"),
+        Statement::CreateIndex(create) => schema.create_index(create).map(|()| "CREATE INDEX"),
+        Statement::AlterIndex { name, operation: ast::AlterIndexOperation::RenameIndex { index_name } } => {
+            schema.rename_index(name, index_name).map(|()| "ALTER INDEX")
+        }
+        Statement::CreateType { name, representation } => {
+            schema.create_type(name, representation.as_ref()).map(|()| "CREATE TYPE")
+        }
+        Statement::AlterType(alter) => schema.alter_type(alter).map(|()| "ALTER TYPE"),
+        Statement::Comment { object_type, object_name, comment, .. } => {
+            schema.comment(object_type, object_name, comment.as_deref()).map(|()| "COMMENT")
+        }
+        Statement::Drop { object_type, if_exists, names, cascade, .. } => {
+            let options = Dropping { if_exists: *if_exists, cascade: *cascade };
+            match object_type {
+                ObjectType::Table => schema.drop_tables(names, options).map(|()| "DROP TABLE"),
+                ObjectType::Index => schema.drop_indexes(names, options).map(|()| "DROP INDEX"),
+                ObjectType::Type => schema.drop_types(names, options).map(|()| "DROP TYPE"),
+                ObjectType::View if *if_exists => Ok(schema.skip_drop("view", "DROP VIEW")),
+                ObjectType::Sequence if *if_exists => Ok(schema.skip_drop("sequence", "DROP SEQUENCE")),
+                other => Err(Error::unsupported(format_args!("DROP {other}"))),
+            }
+        }
+        Statement::CreateSchema { schema_name, if_not_exists, .. } => {
+            if *if_not_exists && schema_name.to_string().trim_matches('"').eq_ignore_ascii_case(crate::tables::SCHEMA) {
+                schema.notices.push("schema \"public\" already exists, skipping".to_owned());
+                return Ok("CREATE SCHEMA");
+            }
+            Err(Error::unsupported("CREATE SCHEMA").with_hint(ONE_SCHEMA))
+        }
+        other => Err(match advice(other) {
+            Some((what, hint)) => Error::unsupported(what).with_hint(hint),
+            None => Error::unsupported("this statement"),
+        }),
+    }
+}
+
+const ONE_SCHEMA: &str = "All tables are in the schema public. Keep sets of tables apart in databases.";
+
+/// What a statement is, and what to use instead.
+fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
+    use Statement as S;
+    Some(match statement {
+        S::CreateView(_) | S::AlterView { .. } => ("a view", "Put its query into a WITH clause."),
+        S::CreateSequence { .. } => ("CREATE SEQUENCE", "Give the column the type serial, or make it an identity."),
+        S::CreateDomain(_) => ("CREATE DOMAIN", "Use its base type, and a CHECK on each column."),
+        S::CreateExtension(_) => ("CREATE EXTENSION", "There are no extensions. gen_random_uuid() is built in."),
+        S::CreateFunction(_) | S::CreateProcedure { .. } | S::CreateTrigger(_) => {
+            ("a function or a trigger", "The SDL has @computed and @updatedAt, and a change stream reports writes.")
+        }
+        S::CreatePolicy(_) | S::Grant(_) | S::Revoke(_) => {
+            ("a grant or a policy", "Rights are @access rules in the SDL, which hold for SQL too.")
+        }
+        S::CreateRole(_) | S::AlterRole { .. } | S::CreateUser(_) => {
+            ("a role", "Users are API keys, and their roles are those of the @access rules in the SDL.")
+        }
+        S::CreateDatabase { .. } => ("CREATE DATABASE", "Create it with POST /db, or with the command line."),
+        _ => return None,
+    })
+}
+
+/// The options of a `DROP`.
+#[derive(Clone, Copy)]
+struct Dropping {
+    if_exists: bool,
+    cascade: bool,
+}
+
+fn invalid_schema(errors: &[SchemaError]) -> Error {
+    /// More than a client shows well.
+    const SHOWN_MAX: usize = 5;
+    let sentences = Vec::from_iter(errors.iter().take(SHOWN_MAX).map(|error| error.message.as_str()));
+    Error::new("42P16", "the statement does not fit the rest of the schema")
+        .with_detail(sentences.join("\n"))
+        .with_hint("Change the SDL itself: `vivarium schema print` shows it.")
+}

@@ -1,0 +1,360 @@
+//! The SDL under edit, with the SQL names of its parts.
+//!
+//! Invariant: the names begin as those of [`Tables`], and every edit keeps them in step with the text.
+
+use super::{Emptiness, ONE_SCHEMA, invalid_schema};
+use crate::tables::{self, IndexKind, SCHEMA, Start, Table, Tables};
+use sqlparser::ast::ObjectName;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use vivarium_schema::sdl::outline::{Item, Outline};
+use vivarium_schema::{Catalog, Input, sdl};
+use vivarium_sql_engine::{self as engine, Error, Result, object_name};
+use vivarium_storage::CollectionId;
+
+/// Each is a schema change of its own, and a copy of the text.
+const STEPS_MAX: usize = 200;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Schema {
+    pub(super) outline: Outline,
+    pub(super) tables: BTreeMap<String, Entry>,
+    /// The SDL's name of each enum, by its name in SQL.
+    pub(super) enums: BTreeMap<String, String>,
+    /// Texts that have to be applied before the current one.
+    pub(super) steps: Vec<Arc<str>>,
+    /// The types and fields, as `Type` and `Type.field`, that the last step still has.
+    pub(super) dropped: BTreeSet<String>,
+    pub(super) must_be_empty: Vec<Emptiness>,
+    /// Those of the current statement.
+    pub(super) notices: Vec<String>,
+    pub(super) makes_links: bool,
+}
+
+/// A table.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Entry {
+    pub(super) type_name: String,
+    /// For a table of links, the field of that type which names it.
+    pub(super) links: Option<String>,
+    /// `None` for a table that this draft has created, and that therefore has no rows.
+    pub(super) stored: Option<CollectionId>,
+    pub(super) columns: Vec<Slot>,
+    pub(super) indexes: Vec<IndexEntry>,
+    pub(super) foreign_keys: Vec<ReferenceEntry>,
+    pub(super) checks: Vec<CheckEntry>,
+}
+
+/// A column.
+#[derive(Clone, Debug)]
+pub(super) struct Slot {
+    pub(super) sql: engine::Column,
+    /// The names of its field, and of the embedded values around it. Empty for the id.
+    pub(super) path: Vec<String>,
+    /// No row has a value in it.
+    pub(super) is_empty: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct IndexEntry {
+    pub(super) name: String,
+    pub(super) columns: Vec<String>,
+    pub(super) kind: IndexKind,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ReferenceEntry {
+    pub(super) name: String,
+    pub(super) columns: Vec<String>,
+    pub(super) target: String,
+    pub(super) target_columns: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct CheckEntry {
+    pub(super) name: String,
+    pub(super) columns: Vec<String>,
+    /// The field that its directive stands on; `None` for the type.
+    pub(super) field: Option<String>,
+    /// The directive's `expr`.
+    pub(super) filter: Input,
+}
+
+impl Schema {
+    pub(super) fn of(catalog: &Catalog) -> Result<Schema> {
+        let outline =
+            Outline::parse(&catalog.sdl).map_err(|errors| Error { code: "XX000", ..invalid_schema(&errors) })?;
+        // A collection that nobody may list has no table, but its name and its references count.
+        let mut listed = catalog.clone();
+        listed.collections.iter_mut().for_each(|collection| collection.operations.list = true);
+        let Tables { tables, enums } = Tables::of(&listed);
+        let enum_name = |each: &tables::Enum| Some((each.name.clone(), catalog.enum_type(each.id)?.name.clone()));
+        Ok(Schema {
+            outline,
+            tables: tables.iter().map(|table| (table.name.clone(), Entry::of(catalog, table))).collect(),
+            enums: enums.iter().filter_map(enum_name).collect(),
+            ..Schema::default()
+        })
+    }
+
+    /// A table that a statement names.
+    pub(super) fn table(&self, name: &str) -> Result<&Entry> {
+        self.tables.get(name).ok_or_else(|| Error::new("42P01", format!("relation \"{name}\" does not exist")))
+    }
+
+    /// A table of records that a statement names.
+    pub(super) fn records(&self, name: &str) -> Result<&Entry> {
+        let entry = self.table(name)?;
+        match &entry.links {
+            None => Ok(entry),
+            Some(field) => Err(Error::unsupported(format_args!("this change of \"{name}\""))
+                .with_detail(format!("It is the many-to-many relation {}.{field}.", entry.type_name))),
+        }
+    }
+
+    /// A table that is known to exist.
+    pub(super) fn entry(&mut self, name: &str) -> &mut Entry {
+        self.tables.get_mut(name).expect("the table was looked up")
+    }
+
+    pub(super) fn column(&self, table: &str, name: &str) -> Result<&Slot> {
+        let found = self.table(table)?.columns.iter().find(|slot| slot.sql.name == name);
+        found.ok_or_else(|| Error::new("42703", format!("column \"{name}\" of relation \"{table}\" does not exist")))
+    }
+
+    /// A column that is known to exist.
+    pub(super) fn slot(&mut self, table: &str, name: &str) -> &mut Slot {
+        self.entry(table).columns.iter_mut().find(|slot| slot.sql.name == name).expect("the column was looked up")
+    }
+
+    /// The field of a column that is to be changed.
+    pub(super) fn own_field(&self, table: &str, column: &str) -> Result<String> {
+        let refusal =
+            |what: &str| Error::unsupported(format_args!("this change of column \"{column}\"")).with_detail(what);
+        self.records(table)?;
+        match self.column(table, column)?.path.as_slice() {
+            [field] => Ok(field.clone()),
+            [] => Err(refusal("It is the id that every record has.")),
+            _ => Err(refusal("It is part of an embedded value, whose type only the SDL can change.")),
+        }
+    }
+
+    pub(super) fn definition(&self, name: &str) -> Option<&Item> {
+        self.outline.definitions.iter().find(|item| item.name == name)
+    }
+
+    pub(super) fn definition_mut(&mut self, name: &str) -> &mut Item {
+        self.outline.definitions.iter_mut().find(|item| item.name == name).expect("names follow the text")
+    }
+
+    /// The type of a table that is known to exist.
+    pub(super) fn item(&mut self, table: &str) -> &mut Item {
+        let name = self.tables[table].type_name.clone();
+        self.definition_mut(&name)
+    }
+
+    /// A field that is known to exist.
+    pub(super) fn member(&mut self, table: &str, field: &str) -> &mut Item {
+        self.item(table).members.iter_mut().find(|member| member.name == field).expect("names follow the text")
+    }
+
+    pub(super) fn remove_definition(&mut self, name: &str) {
+        let at = self.outline.definitions.iter().position(|item| item.name == name);
+        self.outline.remove(at.expect("names follow the text"));
+        self.dropped.insert(name.to_owned());
+    }
+
+    pub(super) fn remove_member(&mut self, type_name: &str, field: &str) {
+        let item = self.definition_mut(type_name);
+        let at = item.members.iter().position(|member| member.name == field);
+        item.remove(at.expect("names follow the text"));
+        self.dropped.insert(format!("{type_name}.{field}"));
+    }
+
+    /// Ends the step if it has dropped what a new type or field is called. The text must be valid at this point.
+    pub(super) fn free_name(&mut self, coordinate: &str) -> Result<()> {
+        if self.dropped.contains(coordinate) { self.end_step() } else { Ok(()) }
+    }
+
+    pub(super) fn end_step(&mut self) -> Result<()> {
+        if self.steps.len() == STEPS_MAX {
+            let message = format!("the transaction needs more than {STEPS_MAX} schema changes");
+            return Err(Error::new("54000", message).with_hint("Commit in between."));
+        }
+        self.steps.push(self.outline.to_string().into());
+        self.dropped.clear();
+        Ok(())
+    }
+
+    /// Refuses `what` if the table turns out to have rows.
+    pub(super) fn require_empty(&mut self, table: &str, what: &str, hint: &str) {
+        let error = Error::unsupported(format_args!("{what} while \"{table}\" has rows")).with_hint(hint);
+        self.must_be_empty.extend(self.tables[table].stored.map(|collection| Emptiness { collection, error }));
+    }
+
+    /// Tables and indexes share their names.
+    pub(super) fn has_relation(&self, name: &str) -> bool {
+        self.tables.contains_key(name) || self.tables.values().any(|entry| entry.index(name).is_some())
+    }
+
+    pub(super) fn refuse_taken(&self, name: &str) -> Result<()> {
+        if self.has_relation(name) {
+            return Err(Error::new("42P07", format!("relation \"{name}\" already exists")));
+        }
+        check_name(name)
+    }
+
+    pub(super) fn refuse_constraint(&self, table: &str, name: &str) -> Result<()> {
+        let entry = &self.tables[table];
+        let names = entry.checks.iter().map(|each| &each.name).chain(entry.foreign_keys.iter().map(|each| &each.name));
+        if names.into_iter().any(|each| each == name) {
+            return Err(Error::new("42710", format!("constraint \"{name}\" for relation \"{table}\" already exists")));
+        }
+        check_name(name)
+    }
+
+    /// The references to a table, each with the table that has it.
+    pub(super) fn references_to<'s>(
+        &'s self,
+        table: &'s str,
+    ) -> impl Iterator<Item = (&'s String, &'s ReferenceEntry)> {
+        let all = self.tables.iter().flat_map(|(name, entry)| entry.foreign_keys.iter().map(move |key| (name, key)));
+        all.filter(move |(_, key)| key.target == table)
+    }
+
+    /// Declares a type that has only these fields of a table, bare, and what `edit` adds. The whole text takes too long
+    /// to declare for each statement.
+    pub(super) fn probe(&self, table: &str, fields: &[String], edit: impl FnOnce(&mut Item)) -> Result<(), String> {
+        let original = self.definition(&self.tables[table].type_name).expect("names follow the text");
+        let (mut outline, mut item) = (Outline::default(), collection("Probe"));
+        for member in original.members.iter().filter(|member| fields.contains(&member.name)) {
+            item.push(Item::member(&member.name, &member.field_type));
+            let declared = self.definition(named_type(member)).filter(|declared| declared.keyword == "enum");
+            if let Some(declared) = declared.filter(|each| outline.definitions.iter().all(|it| it.name != each.name)) {
+                outline.push(declared.clone());
+            }
+        }
+        edit(&mut item);
+        outline.push(item);
+        let errors = sdl::declare(&outline.to_string(), None).err().unwrap_or_default();
+        errors.first().map_or(Ok(()), |error| Err(error.message.replace("Probe", &original.name)))
+    }
+
+    pub(super) fn skip_drop(&mut self, what: &str, tag: &'static str) -> &'static str {
+        self.notices.push(format!("there is no {what} to drop, skipping"));
+        tag
+    }
+}
+
+impl Entry {
+    fn of(catalog: &Catalog, table: &Table) -> Entry {
+        let collection = catalog.collection(table.collection).expect("a table is made of a collection");
+        let names = |columns: &[usize]| Vec::from_iter(columns.iter().map(|at| table.columns[*at].sql.name.clone()));
+        let slot = |column: &tables::Column| {
+            let depth = if let Start::Field(path) = &column.start { path.len() } else { 0 };
+            Slot { sql: column.sql.clone(), path: column.filter_path[..depth].to_vec(), is_empty: false }
+        };
+        let check = |check: &tables::Check| {
+            let declared = &collection.checks[check.declared?];
+            let field = declared.field.and_then(|id| collection.field(id)).map(|field| field.name.clone());
+            let filter = field.as_ref().map_or(Some(&declared.predicate), |field| declared.predicate.field(field))?;
+            Some(CheckEntry { name: check.name.clone(), columns: names(&check.columns), field, filter: filter.clone() })
+        };
+        let index = |each: &tables::Index| IndexEntry {
+            name: each.name.clone(),
+            columns: names(&each.columns),
+            kind: each.kind,
+        };
+        let reference = |key: &tables::ForeignKey| ReferenceEntry {
+            name: key.name.clone(),
+            columns: names(&key.columns),
+            target: key.target_table.clone(),
+            target_columns: key.target_columns.clone(),
+        };
+        Entry {
+            type_name: collection.name.clone(),
+            links: table.links.and_then(|links| collection.field(links.field)).map(|field| field.name.clone()),
+            stored: Some(collection.id),
+            columns: table.columns.iter().map(slot).collect(),
+            indexes: table.indexes.iter().map(index).collect(),
+            foreign_keys: table.foreign_keys.iter().map(reference).collect(),
+            checks: table.checks.iter().filter_map(check).collect(),
+        }
+    }
+
+    pub(super) fn index(&self, name: &str) -> Option<&IndexEntry> {
+        self.indexes.iter().find(|index| index.name == name)
+    }
+
+    pub(super) fn primary_key(&self) -> Option<&IndexEntry> {
+        self.indexes.iter().find(|index| index.kind == IndexKind::Primary)
+    }
+
+    pub(super) fn foreign_key(&self, column: &str) -> Option<&ReferenceEntry> {
+        self.foreign_keys.iter().find(|key| key.columns.iter().any(|each| each == column))
+    }
+}
+
+/// A new collection with only its id.
+pub(super) fn collection(name: &str) -> Item {
+    let mut item = Item::definition("type", name);
+    item.directives.push(sdl::outline::Directive::new("collection"));
+    item.push(Item::member("id", "ID!"));
+    item
+}
+
+/// The type of a field without its brackets and marks.
+pub(super) fn named_type(member: &Item) -> &str {
+    member.field_type.trim_matches(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+}
+
+pub(super) fn is_required(member: &Item) -> bool {
+    member.field_type.ends_with('!')
+}
+
+/// The strings of an argument that takes one or a list.
+pub(super) fn texts(argument: Option<&Input>) -> Vec<String> {
+    match argument {
+        Some(Input::String(text)) => vec![text.clone()],
+        Some(Input::List(items)) => items.iter().flat_map(|item| texts(Some(item))).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The inverse of [`texts`].
+pub(super) fn one_or_list(texts: &[String]) -> Input {
+    if let [only] = texts { Input::String(only.clone()) } else { list(texts) }
+}
+
+pub(super) fn list(texts: &[String]) -> Input {
+    Input::List(texts.iter().cloned().map(Input::String).collect())
+}
+
+/// The name of a table, an index or a type, without its schema.
+pub(super) fn unqualified(name: &ObjectName) -> Result<String> {
+    unqualified_path(&object_name(name)?)
+}
+
+pub(super) fn unqualified_path(path: &[String]) -> Result<String> {
+    match path {
+        [name] => Ok(name.clone()),
+        [schema, name] if schema == SCHEMA => Ok(name.clone()),
+        [schema, _] => Err(Error::new("3F000", format!("schema \"{schema}\" does not exist")).with_hint(ONE_SCHEMA)),
+        _ => Err(Error::syntax("improper qualified name")),
+    }
+}
+
+/// Refuses a name that `@table`, `@column` and `@sql` would.
+pub(super) fn check_name(name: &str) -> Result<()> {
+    const NAME_BYTES_MAX: usize = 255;
+    if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains('\0') {
+        return Err(Error::new("42602", format!("a name has 1 to {NAME_BYTES_MAX} bytes, and no NUL character")));
+    }
+    Ok(())
+}
+
+/// 2BP01.
+pub(super) fn has_dependents(what: &str, dependent: &str) -> Error {
+    Error::new("2BP01", format!("cannot drop {what} because other objects depend on it"))
+        .with_detail(format!("{dependent} depends on {what}"))
+}

@@ -1,0 +1,347 @@
+//! `CREATE`, `ALTER` and `DROP TABLE`, and `COMMENT`.
+
+use super::Dropping;
+use super::column_type::Numbering;
+use super::index::column_names;
+use super::schema::{Entry, Schema, Slot, has_dependents, list, unqualified, unqualified_path};
+use crate::tables::IndexKind;
+use sqlparser::ast::{
+    self, AlterTableOperation as Operation, ColumnDef, ColumnOption, CommentDef, CommentObject, DropBehavior, Ident,
+    ObjectName, SqlOption, TableConstraint,
+};
+use vivarium_schema::Input;
+use vivarium_schema::catalog::snake_case;
+use vivarium_sql_engine::{self as engine, Error, Result, Type, identifier, object_name};
+
+/// The SDL's limit on types.
+const TYPES_MAX: usize = 1_000;
+const PLACEMENT: &str = "Where records are placed is the cluster's business: create a plain table.";
+
+impl Schema {
+    pub(super) fn create_table(&mut self, create: &ast::CreateTable) -> Result<()> {
+        refuse_variants(create)?;
+        let table = unqualified(&create.name)?;
+        if create.if_not_exists && self.has_relation(&table) {
+            self.notices.push(format!("relation \"{table}\" already exists, skipping"));
+            return Ok(());
+        }
+        self.refuse_taken(&table)?;
+        if self.makes_links && self.create_links(&table, create)? {
+            return Ok(());
+        }
+        self.refuse_more_types()?;
+        let mut item = self.new_collection(&table)?;
+        item.set_argument("table", "key", Some(list(&[])));
+        let id = Slot {
+            sql: engine::Column { hidden: true, ..engine::Column::new("_id", Type::Text) },
+            path: Vec::new(),
+            is_empty: true,
+        };
+        self.tables
+            .insert(table.clone(), Entry { type_name: item.name.clone(), columns: vec![id], ..Entry::default() });
+        self.outline.push(item);
+        self.name_table(&table);
+        let numbering = self.table_options(&table, create)?;
+        create.columns.iter().try_for_each(|column| self.add_column(&table, column, numbering))?;
+        self.add_constraints(&table, &create.columns, &create.constraints)
+    }
+
+    pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
+        let mut table = unqualified(&alter.name)?;
+        if alter.if_exists && !self.tables.contains_key(&table) {
+            self.notices.push(format!("relation \"{table}\" does not exist, skipping"));
+            return Ok(());
+        }
+        self.table(&table)?;
+        for operation in &alter.operations {
+            match operation {
+                Operation::RenameTable {
+                    table_name: ast::RenameTableNameKind::To(name) | ast::RenameTableNameKind::As(name),
+                } => {
+                    table = self.rename_table(&table, unqualified(name)?)?;
+                }
+                other => self.alter(&table, other)?,
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_tables(&mut self, names: &[ObjectName], options: Dropping) -> Result<()> {
+        let mut tables = Vec::new();
+        for name in names {
+            let name = unqualified(name)?;
+            if self.tables.contains_key(&name) {
+                tables.push(name);
+            } else if options.if_exists {
+                self.notices.push(format!("table \"{name}\" does not exist, skipping"));
+            } else {
+                return Err(Error::new("42P01", format!("table \"{name}\" does not exist")));
+            }
+        }
+        for table in &tables {
+            let others = self.references_to(table).filter(|(from, _)| !tables.contains(from));
+            for (from, key) in Vec::from_iter(others.map(|(from, key)| (from.clone(), key.name.clone()))) {
+                let dependent = format!("constraint {key} on table {from}");
+                if !options.cascade {
+                    return Err(
+                        has_dependents(&format!("table {table}"), &dependent).with_hint("Drop that table first.")
+                    );
+                }
+                self.notices.push(format!("drop cascades to {dependent}"));
+                match self.tables.get(&from).map(|entry| entry.links.is_some()) {
+                    Some(true) => self.drop_links(&from),
+                    Some(false) => self.drop_foreign_key(&from, &key)?,
+                    None => {}
+                }
+            }
+        }
+        // Links are fields of the other tables' types.
+        for table in &tables {
+            if self.tables.get(table).is_some_and(|entry| entry.links.is_some()) {
+                self.drop_links(table);
+            }
+        }
+        for table in &tables {
+            let Some(entry) = self.tables.remove(table) else { continue };
+            self.must_be_empty.retain(|each| Some(each.collection) != entry.stored);
+            self.remove_definition(&entry.type_name);
+            self.remove_other_sides(&entry.type_name);
+        }
+        Ok(())
+    }
+
+    pub(super) fn comment(&mut self, kind: &CommentObject, name: &ObjectName, comment: Option<&str>) -> Result<()> {
+        let (path, comment) = (object_name(name)?, comment.filter(|text| !text.is_empty()));
+        let item = match (kind, path.split_last()) {
+            (CommentObject::Table, _) => {
+                let table = unqualified_path(&path)?;
+                match self.table(&table)?.links.clone() {
+                    Some(field) => self.member(&table, &field),
+                    None => self.item(&table),
+                }
+            }
+            (CommentObject::Column, Some((column, table))) => {
+                let table = unqualified_path(table)?;
+                let field = self.own_field(&table, column)?;
+                self.member(&table, &field)
+            }
+            (CommentObject::Type, _) => {
+                let type_name = self.enum_type(&unqualified_path(&path)?)?;
+                self.definition_mut(&type_name)
+            }
+            _ => return Err(Error::unsupported(format_args!("COMMENT ON {kind}"))),
+        };
+        item.describe(comment);
+        Ok(())
+    }
+
+    pub(super) fn refuse_more_types(&self) -> Result<()> {
+        if self.outline.definitions.len() >= TYPES_MAX {
+            return Err(Error::new("54000", format!("a database has at most {TYPES_MAX} tables and types")));
+        }
+        Ok(())
+    }
+
+    fn alter(&mut self, table: &str, operation: &Operation) -> Result<()> {
+        let dropping = |if_exists: &bool, behavior: &Option<DropBehavior>| Dropping {
+            if_exists: *if_exists,
+            cascade: *behavior == Some(DropBehavior::Cascade),
+        };
+        match operation {
+            Operation::AddColumn { if_not_exists, column_def, column_position: None, .. } => {
+                let name = identifier(&column_def.name);
+                if *if_not_exists && self.column(table, &name).is_ok() {
+                    self.notices.push(format!("column \"{name}\" of relation \"{table}\" already exists, skipping"));
+                    return Ok(());
+                }
+                self.add_column(table, column_def, Numbering::default())?;
+                self.add_constraints(table, std::slice::from_ref(column_def), &[])?;
+                self.fill_rows(table, &name)
+            }
+            Operation::DropColumn { column_names, if_exists, drop_behavior, .. } => column_names
+                .iter()
+                .try_for_each(|name| self.drop_column(table, &identifier(name), dropping(if_exists, drop_behavior))),
+            Operation::RenameColumn { old_column_name, new_column_name } => {
+                self.rename_column(table, &identifier(old_column_name), &identifier(new_column_name))
+            }
+            Operation::AlterColumn { column_name, op } => self.alter_column(table, &identifier(column_name), op),
+            Operation::AddConstraint { constraint, .. } => self.add_constraint(table, constraint),
+            Operation::DropConstraint { if_exists, name, drop_behavior } => {
+                self.drop_constraint(table, &identifier(name), dropping(if_exists, drop_behavior))
+            }
+            // Every constraint is validated when it is added.
+            Operation::ValidateConstraint { .. } => Ok(()),
+            Operation::OwnerTo { .. } => {
+                self.notices.push("tables have no owners: rights are @access rules in the SDL".to_owned());
+                Ok(())
+            }
+            Operation::EnableRowLevelSecurity | Operation::ForceRowLevelSecurity => {
+                Err(Error::unsupported("row level security").with_hint("Rights are @access rules in the SDL."))
+            }
+            Operation::AttachPartition { .. } | Operation::AddPartitions { .. } => {
+                Err(Error::unsupported("a partition").with_hint(PLACEMENT))
+            }
+            other => {
+                let words = Vec::from_iter(other.to_string().split(' ').take(2).map(str::to_owned));
+                Err(Error::unsupported(format_args!("ALTER TABLE ... {}", words.join(" "))))
+            }
+        }
+    }
+
+    /// Keys come before foreign keys, which may refer to them, and those before what needs to know the fields.
+    fn add_constraints(&mut self, table: &str, columns: &[ColumnDef], constraints: &[TableConstraint]) -> Result<()> {
+        let options = || columns.iter().flat_map(|column| column.options.iter().map(move |option| (column, option)));
+        let rank = |constraint: &TableConstraint| match constraint {
+            TableConstraint::PrimaryKey(_) => 0,
+            TableConstraint::Unique(_) => 1,
+            TableConstraint::ForeignKey(_) => 2,
+            _ => 3,
+        };
+        for round in 0..4 {
+            for (column, option) in options() {
+                let (columns, name) = ([identifier(&column.name)], option.name.as_ref().map(identifier));
+                match (round, &option.option) {
+                    (0, ColumnOption::PrimaryKey(_)) => self.add_index(table, &columns, IndexKind::Primary, name)?,
+                    (1, ColumnOption::Unique(_)) => self.add_index(table, &columns, IndexKind::Unique, name)?,
+                    (2, ColumnOption::ForeignKey(key)) => self.add_foreign_key(table, &columns, key, name)?,
+                    (3, ColumnOption::Check(check)) => self.add_check(table, &check.expr, name)?,
+                    (3, ColumnOption::Generated { generation_expr: Some(expr), .. }) => {
+                        self.compute(table, &columns[0], expr)?;
+                    }
+                    _ => {}
+                }
+            }
+            let mut due = constraints.iter().filter(|constraint| rank(constraint) == round);
+            due.try_for_each(|constraint| self.add_constraint(table, constraint))?;
+        }
+        Ok(())
+    }
+
+    fn add_constraint(&mut self, table: &str, constraint: &TableConstraint) -> Result<()> {
+        self.records(table)?;
+        let name = |name: &Option<Ident>| name.as_ref().map(identifier);
+        match constraint {
+            TableConstraint::PrimaryKey(key) => {
+                self.add_index(table, &column_names(&key.columns)?, IndexKind::Primary, name(&key.name))
+            }
+            TableConstraint::Unique(key) if key.nulls_distinct != ast::NullsDistinctOption::NotDistinct => {
+                let name = name(&key.name).or_else(|| name(&key.index_name));
+                self.add_index(table, &column_names(&key.columns)?, IndexKind::Unique, name)
+            }
+            TableConstraint::Unique(_) => Err(Error::unsupported("NULLS NOT DISTINCT")),
+            TableConstraint::Index(index) => {
+                // MySQL's names of indexes are unique only within their table.
+                let name = name(&index.name).filter(|name| !self.has_relation(name));
+                self.add_index(table, &column_names(&index.columns)?, IndexKind::Plain, name)
+            }
+            TableConstraint::ForeignKey(key) => {
+                self.add_foreign_key(table, &Vec::from_iter(key.columns.iter().map(identifier)), key, name(&key.name))
+            }
+            TableConstraint::Check(check) => self.add_check(table, &check.expr, name(&check.name)),
+            TableConstraint::Exclude(_) => Err(Error::unsupported("an exclusion constraint")),
+            _ => Err(Error::unsupported("this kind of constraint")),
+        }
+    }
+
+    fn drop_constraint(&mut self, table: &str, name: &str, options: Dropping) -> Result<()> {
+        let entry = self.records(table)?;
+        if entry.foreign_keys.iter().any(|key| key.name == name) {
+            return self.drop_foreign_key(table, name);
+        }
+        if entry.index(name).is_some_and(|index| index.kind <= IndexKind::Unique) {
+            return self.drop_index(table, name, options);
+        }
+        if entry.checks.iter().any(|check| check.name == name) {
+            self.drop_check(table, name);
+            return Ok(());
+        }
+        let message = format!("constraint \"{name}\" of relation \"{table}\" does not exist");
+        if options.if_exists {
+            self.notices.push(message + ", skipping");
+            return Ok(());
+        }
+        let keys = entry.indexes.iter().filter(|index| index.kind <= IndexKind::Unique).map(|index| &*index.name);
+        let others = entry.foreign_keys.iter().map(|key| &*key.name).chain(entry.checks.iter().map(|each| &*each.name));
+        let names = Vec::from_iter(keys.chain(others)).join(", ");
+        Err(Error::new("42704", message)
+            .with_hint(format!("It has: {}.", if names.is_empty() { "none" } else { &names })))
+    }
+
+    /// The type keeps its name, so GraphQL and REST stay as they are.
+    fn rename_table(&mut self, old: &str, new: String) -> Result<String> {
+        self.refuse_taken(&new)?;
+        self.pin_link_tables(old);
+        let entry = self.tables.remove(old).expect("the table was looked up");
+        self.tables.insert(new.clone(), entry);
+        for key in self.tables.values_mut().flat_map(|entry| &mut entry.foreign_keys).filter(|key| key.target == old) {
+            key.target.clone_from(&new);
+        }
+        self.name_table(&new);
+        Ok(new)
+    }
+
+    /// Spells out a table's name unless it is the derived one.
+    fn name_table(&mut self, table: &str) {
+        let (entry, name) = (self.tables[table].clone(), Some(Input::String(table.to_owned())));
+        match &entry.links {
+            Some(field) => self.member(table, field).set_argument("table", "name", name),
+            None => {
+                let is_derived = snake_case(&self.root_names(&entry.type_name).1) == table;
+                let item = self.item(table);
+                // The name reads best in front of the key.
+                let key = item.argument("table", "key").cloned();
+                item.set_argument("table", "key", None);
+                item.set_argument("table", "name", name.filter(|_| !is_derived));
+                item.set_argument("table", "key", key);
+            }
+        }
+    }
+
+    /// The names of a type's tables of links are derived from that of its own.
+    fn pin_link_tables(&mut self, table: &str) {
+        let type_name = &self.tables[table].type_name;
+        let links = self.tables.iter().filter(|(_, entry)| entry.type_name == *type_name && entry.links.is_some());
+        for name in Vec::from_iter(links.map(|(name, _)| name.clone())) {
+            self.name_table(&name);
+        }
+    }
+
+    /// Reads MySQL's options. Those about storage, and PostgreSQL's, have no meaning here.
+    fn table_options(&mut self, table: &str, create: &ast::CreateTable) -> Result<Numbering> {
+        let ast::CreateTableOptions::Plain(options) = &create.table_options else { return Ok(Numbering::default()) };
+        let mut numbering = Numbering::default();
+        for option in options {
+            match option {
+                SqlOption::Comment(CommentDef::WithEq(text) | CommentDef::WithoutEq(text)) => {
+                    self.item(table).describe(Some(text));
+                }
+                SqlOption::KeyValue { key, value } if key.value.eq_ignore_ascii_case("AUTO_INCREMENT") => {
+                    numbering = Numbering::starting(value)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(numbering)
+    }
+}
+
+fn refuse_variants(create: &ast::CreateTable) -> Result<()> {
+    let refuse = |what: &str, hint: &str| Err(Error::unsupported(what).with_hint(hint));
+    if create.temporary {
+        return refuse("a temporary table", "Use a WITH clause, or a table that you drop afterwards.");
+    }
+    if create.partition_by.is_some() || create.partition_of.is_some() {
+        return refuse("a partition", PLACEMENT);
+    }
+    if create.query.is_some() {
+        return refuse("CREATE TABLE AS", "Create the table with its columns, and fill it with INSERT ... SELECT.");
+    }
+    if create.or_replace || create.like.is_some() || create.clone.is_some() || create.inherits.is_some() {
+        return refuse("a table that is made of another", "List its columns.");
+    }
+    // The parser takes `(LIKE other)` for a column.
+    if create.columns.iter().any(|each| each.name.quote_style.is_none() && identifier(&each.name) == "like") {
+        return refuse("a table that is made of another", "List its columns.");
+    }
+    Ok(())
+}
