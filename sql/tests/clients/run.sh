@@ -1,0 +1,34 @@
+#!/usr/bin/env bash
+# psql, psycopg, SQLAlchemy, pandas, JDBC, postgres_fdw and Grafana's statements against a real server, and against PostgreSQL
+# for comparison. Needs Python 3.11 with venv, PostgreSQL 15, a JDK and Debian's JDBC driver; as root it installs those.
+# The optional argument is a server binary with the feature `sql`; by default it is built. Further ones go to pytest.
+set -euo pipefail
+binary="${1:+$(realpath "$1")}"
+cd "$(dirname "$0")"
+
+export POSTGRES_BIN="${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}"
+export JDBC_JAR="${JDBC_JAR:-/usr/share/java/postgresql.jar}"
+missing=()
+[ -x "$POSTGRES_BIN/initdb" ] || missing+=(postgresql-15)
+[ -e "$JDBC_JAR" ] || missing+=(libpostgresql-jdbc-java)
+command -v javac > /dev/null || missing+=(default-jdk-headless)
+if [ "${#missing[@]}" != 0 ]; then
+    [ "$(id -u)" = 0 ] || { echo "install these first: ${missing[*]}" >&2; exit 1; }
+    apt-get update -qq
+    apt-get install -y -qq --no-install-recommends "${missing[@]}" > /dev/null
+fi
+
+[ -x .venv/bin/python ] || python3 -m venv .venv
+PATH="$PWD/.venv/bin:$PATH"
+python -m pip --quiet --disable-pip-version-check install --no-compile --requirement requirements.txt
+ruff format --check --quiet
+ruff check --quiet
+mypy --no-error-summary
+
+if [ -z "$binary" ]; then
+    cargo build --quiet --locked --package vivarium-server --features sql
+    binary="$(realpath "${CARGO_TARGET_DIR:-../../../target}/debug/vivarium")"
+fi
+# The tests must not reach a developer's own servers, or take their settings.
+unset "${!VIVARIUM_@}" "${!PG@}"
+SERVER_BINARY="$binary" pytest --quiet "${@:2}"

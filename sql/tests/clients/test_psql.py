@@ -1,0 +1,61 @@
+"""psql's commands print what they print for PostgreSQL."""
+
+import pytest
+
+from servers import Server
+
+
+@pytest.mark.parametrize(
+    ("command", "expected"),
+    [
+        (r"\d", "Shelf Places"),
+        (r"\dt", "authors"),
+        (r"\dt b*", "books"),
+        (r"\di", "books_by_title"),
+        (r"\d authors", 'TABLE "books" CONSTRAINT "books_author_id_fkey"'),
+        (r"\d books", "CHECK (stars >= 1 AND stars <= 5)"),
+        (r"\d+ authors", "As on the cover."),
+        (r'\d "Shelf Places"', 'PRIMARY KEY, btree ("Shelf", "order")'),
+        (r"\d books_by_title", 'btree, for table "public.books"'),
+        (r"\dT+", "so-so"),
+        (r"\df", "(0 rows)"),
+        (r"\dp authors", "authors"),
+        (r"\l main", "UTF8"),
+        ("SELECT * FROM books ORDER BY id", '{green,"two words"}'),
+    ],
+)
+def test_output_is_that_of_postgres(vivarium: Server, postgres: Server, command: str, expected: str) -> None:
+    printed = vivarium.psql(command)
+    assert printed == postgres.psql(command)
+    assert expected in printed
+
+
+@pytest.mark.parametrize(
+    ("command", "expected"),
+    [(r"\l", "main"), (r"\l+", "main"), (r"\dn", "public"), (r"\du", "admin"), (r"\dt+", "People who write.")],
+)
+def test_lists_of_the_server_have_their_row(server: Server, command: str, expected: str) -> None:
+    assert expected in server.psql(command)
+
+
+def test_copy_goes_both_ways(server: Server) -> None:
+    rows = 'n,word\n1,"a, ""b"""\n2,\n'
+    server.psql("CREATE TABLE words (n integer PRIMARY KEY, word text)")
+    assert server.psql(r"\copy words FROM pstdin CSV HEADER", stdin=rows) == "COPY 2\n"
+    assert server.psql(r"\copy (SELECT * FROM words ORDER BY n) TO stdout CSV HEADER") == rows
+
+
+def test_postgres_imports_the_tables_as_foreign_ones(vivarium: Server, postgres: Server) -> None:
+    options = f"host '127.0.0.1', port '{vivarium.port}', dbname 'main'"
+    query = "SELECT name, count(*) FROM far.books JOIN far.authors a ON a.id = author_id GROUP BY 1 ORDER BY 1"
+    printed = postgres.psql(
+        "BEGIN",
+        "CREATE EXTENSION postgres_fdw",
+        f"CREATE SERVER far FOREIGN DATA WRAPPER postgres_fdw OPTIONS ({options})",
+        "CREATE USER MAPPING FOR admin SERVER far OPTIONS (user 'admin')",
+        "CREATE SCHEMA far",
+        "IMPORT FOREIGN SCHEMA public FROM SERVER far INTO far",
+        rf"\copy ({query}) TO stdout",
+        "ROLLBACK",
+    )
+    assert "Ann\t2\nBo\t1\n" in printed

@@ -1,0 +1,82 @@
+//! `@table`, `@column` and `@sql` in the SDL, and the outline that DDL edits.
+
+use super::{declare, read};
+use vivarium_schema::sdl::outline::Outline;
+use vivarium_schema::{Catalog, sdl};
+
+const MAPPED: &str = r#"
+    type User @collection @table(name: "people", key: "no") { id: ID! no: Int! @unique @column(name: "id") mood: Mood }
+    type Post @collection { id: ID! author: User @column(name: "by") size: Size }
+    type Size { width: Int @column(name: "w", type: "smallint") }
+    enum Mood @sql(name: "feeling") { SO_SO @sql(name: "so-so") }"#;
+
+#[test]
+fn mistakes_are_explained() {
+    let user = |directives: &str, fields: &str| format!("type User @collection {directives} {{ id: ID! {fields} }}");
+    let cases = [
+        (user(r#"@table(key: "mial")"#, "mail: String! @unique"), "Did you mean mail? [table-key]"),
+        (user(r#"@table(key: "id")"#, "a: Int"), "User.id is the key unless another is named"),
+        (user(r#"@table(key: "a")"#, "a: Int @unique"), "primary key, which is never null"),
+        (user(r#"@table(key: "a")"#, "a: Int!"), "add @unique to User.a."),
+        (user(r#"@table(key: "a")"#, "a: Int! @unique @hidden"), "is @hidden and has no column"),
+        (user(r#"@table(key: ["a", "b"])"#, "a: Int! b: Int!"), r#"add @unique(fields: ["a", "b"]) to User."#),
+        (user(r#"@table(key: "a")"#, "a: User! @unique"), "leads through more than 4 references"),
+        (user(r#"@table(name: "")"#, "a: Int"), "has 1 to 255 bytes"),
+        (user(r#"@table(name: "t")"#, r#"all: [User!]! @table(name: "t")"#), r#"Another table is called "t""#),
+        (user("", r#"a: Int @column(name: "x") b: Int @column(name: "x")"#), r#"Another column is called "x""#),
+        (user("", r#"a: Int @column(name: ["x", "y"])"#), "User.a has one column"),
+        (user("", r#"all: [User!]! @column(name: "x")"#), "User.all has 2 columns"),
+        (user("", r#"a: Int @table(name: "x")"#), "names the table of a many-to-many relation"),
+        (user("", r#"a: Int @column(type: "real")"#), "The type real is for fields of Float"),
+        (user("", r#"a: Int @column(type: "money")"#), "one of smallint, real, timestamp, time, json"),
+        (user("", r#"a: Int @default(value: 1) @column(default: "2")"#), "is filled otherwise"),
+        (user("", r#"a: Int @column(references: "a")"#), "is no reference to one record"),
+        (user("", r#"a: Int boss: User @column(references: "a")"#), "add @unique to User.a."),
+        (user("", r#"boss: User staff: [User!]! @relation(field: "boss") @column(name: "x")"#), "has no column"),
+        (r#"type Size @table(name: "s") { a: Int }"#.to_owned(), "an embedded value, which has no table"),
+        (r#"enum Mood { A B @sql(name: "A") }"#.to_owned(), r#"Another label is called "A""#),
+    ];
+    for (text, expected) in cases {
+        let errors = sdl::declare(&text, None).expect_err(&text);
+        assert!(errors.len() == 1 && errors[0].to_string().contains(expected), "{text}\n{errors:#?}");
+    }
+}
+
+#[test]
+fn a_stored_catalog_has_the_new_members_only_if_they_are_used() {
+    let members = [r#""table":"#, r#""column":"#, r#""sql_name":"#];
+    for (text, is_used) in [(read("examples/shop/schema.graphql"), false), (MAPPED.to_owned(), true)] {
+        let stored = serde_json::to_string(&declare(&text)).unwrap();
+        assert_eq!(members.map(|member| stored.contains(member)), [is_used; 3]);
+        assert_eq!(serde_json::from_str::<Catalog>(&stored).unwrap(), declare(&text));
+    }
+}
+
+#[test]
+fn a_catalog_that_an_older_release_rewrote_gets_its_names_back() {
+    // A second version, whose IDs are not those of a first declaration.
+    let first = declare("type Gone @collection { id: ID! } type User @collection { id: ID! gone: Int mood: Int }");
+    let catalog = sdl::declare(MAPPED, Some(&first)).unwrap();
+    let mut rewritten = catalog.clone();
+    for collection in &mut rewritten.collections {
+        collection.table = None;
+        collection.fields.iter_mut().for_each(|field| field.column = None);
+    }
+    rewritten.embedded[0].fields[0].column = None;
+    (rewritten.enums[0].sql_name, rewritten.enums[0].values[0].sql_name) = (None, None);
+    assert_ne!(rewritten, catalog);
+    assert_eq!(sdl::with_sql_names(rewritten), catalog);
+}
+
+#[test]
+fn an_outline_prints_the_text_that_it_read() {
+    let files =
+        ["examples/shop/schema.graphql", "examples/teams/schema.graphql", "schema/tests/golden/everything.graphql"];
+    let odd = "\u{feff}union U = | A | B,\r\n\"é\"type A implements & I@collection{id:ID!,a:[ Int ! ] !@x(a:\")\")}enum E{A,B}#";
+    for text in files.map(read).into_iter().chain([odd, "", "# nothing\n"].map(str::to_owned)) {
+        assert_eq!(Outline::parse(&text).unwrap().to_string(), text);
+    }
+    let outline = Outline::parse(odd).unwrap();
+    let member = &outline.definitions[1].members[1];
+    assert_eq!((&*member.name, &*member.field_type, &*member.directives[0].name), ("a", "[ Int ! ] !", "x"));
+}
