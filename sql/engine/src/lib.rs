@@ -2,24 +2,27 @@
 //!
 //! [`parse`] gives syntax trees, [`prepare`] binds a query to the tables of a [`Source`], and [`Prepared::execute`]
 //! streams its rows. A host that applies writes binds their parts with a [`Binder`] and runs them in an [`Execution`].
-#![allow(dead_code)]
 
+mod bind;
 mod error;
+mod execute;
+mod function;
 mod parse;
+mod plan;
 mod source;
 mod statement;
 mod types;
 mod value;
 
+pub use bind::{Binder, is_default};
 pub use error::{Error, Result};
+pub use function::quote_identifier;
 pub use jiff::tz::TimeZone;
 pub use parse::{TEXT_BYTES_MAX, identifier, object_name, parse, parse_type};
 pub use source::{
     Column, Comparison, Explained, Filter, Order, Returns, Scan, Scanned, Session, Signature, Source, Table, Utc,
 };
-pub use statement::{
-    Binder, Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, is_default, prepare,
-};
+pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, prepare};
 pub use types::{NO_MODIFIER, Type};
 pub use value::{Array, Interval, Numeric, Record, Row, Value, datetime::time_zone};
 

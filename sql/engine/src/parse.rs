@@ -3,7 +3,7 @@
 
 use sqlparser::{
     ast::{Ident, ObjectName, Statement},
-    dialect::{Dialect, MySqlDialect, PostgreSqlDialect},
+    dialect::{Dialect, GenericDialect, MySqlDialect, PostgreSqlDialect},
     keywords::Keyword,
     parser::{Parser, ParserError},
     tokenizer::{Token, TokenWithSpan, Tokenizer},
@@ -31,7 +31,9 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
             use Statement::*;
             matches!(statement, CreateTable(_) | CreateIndex(_) | AlterTable(_) | Drop { .. })
         };
-        let second = (error.code == "42601").then(|| read(&MySqlDialect {}).ok()).flatten();
+        let second = (error.code == "42601")
+            .then(|| read(&GenericDialect {}).or_else(|_| read(&MySqlDialect {})).ok())
+            .flatten();
         second.filter(|statements| statements.iter().any(defines)).ok_or(error)
     })
 }
@@ -77,7 +79,51 @@ fn parser<'a>(dialect: &'a dyn Dialect, text: &str) -> Result<Parser<'a>> {
         return Err(too_long());
     }
     check_chains(&tokens)?;
-    Ok(Parser::new(dialect).with_recursion_limit(RECURSION_MAX).with_tokens_with_locations(tokens))
+    let counts = |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if matches!(word.keyword, Keyword::AUTO_INCREMENT | Keyword::AUTOINCREMENT));
+    let defines = |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if word.keyword == Keyword::TABLE);
+    // PostgreSQL's dialect would drop the word and go on.
+    if dialect.is::<PostgreSqlDialect>() && tokens.iter().any(defines) && tokens.iter().any(counts) {
+        return Err(Error::syntax("syntax error in a definition with AUTO_INCREMENT"));
+    }
+    Ok(Parser::new(dialect).with_recursion_limit(RECURSION_MAX).with_tokens_with_locations(respell(tokens)))
+}
+
+/// Replaces what the parser reads wrongly or not at all with what means the same.
+fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let is = |token: Option<&TokenWithSpan>, words: &[&str]| {
+        matches!(token.map(|token| &token.token), Some(Token::Word(word))
+            if word.quote_style.is_none() && words.iter().any(|known| word.value.eq_ignore_ascii_case(known)))
+    };
+    let (mut out, mut tokens) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter().peekable());
+    while let Some(token) = tokens.next() {
+        let (previous, this, next) = (out.last(), Some(&token), tokens.peek());
+        let word = Token::make_keyword;
+        let opens = previous.is_none_or(|previous| matches!(previous.token, Token::SemiColon | Token::LParen));
+        let is_name = is(previous, &["as"]) || previous.is_some_and(|previous| previous.token == Token::Period);
+        let replacement = if opens && is(this, &["table"]) {
+            vec![word("SELECT"), Token::Mul, word("FROM")]
+        } else if is(this, &["isnull"]) && !is_name {
+            vec![word("IS"), word("NULL")]
+        } else if (is(this, &["only"]) && is(previous, &["from", "join", "update"]))
+            || (is(this, &["from"]) && is(previous, &["both", "leading", "trailing"]))
+        {
+            Vec::new()
+        } else if is(this, &["like", "ilike"]) && is(next, &["any", "some", "all"]) {
+            let operators = [
+                Token::DoubleTilde,
+                Token::DoubleTildeAsterisk,
+                Token::ExclamationMarkDoubleTilde,
+                Token::ExclamationMarkDoubleTildeAsterisk,
+            ];
+            let negated = is(previous, &["not"]) && out.pop().is_some();
+            vec![operators[2 * usize::from(negated) + usize::from(is(this, &["ilike"]))].clone()]
+        } else {
+            out.push(token);
+            continue;
+        };
+        out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
+    }
+    out
 }
 
 /// The parser reads `a + b + c` in a loop, so its own limit does not bound the tree, which is dropped by recursion.

@@ -4,7 +4,11 @@ use std::sync::Arc;
 
 use sqlparser::ast;
 
-use crate::{Column, Error, Result, Row, Source, Type, Value};
+use crate::{
+    Binder, Column, Result, Row, Source, Type, Value,
+    execute::{Context, Demand, Env},
+    plan::{Expr, Plan},
+};
 
 /// How much a statement may hold for sorts, joins and groups.
 pub const MEMORY_BYTES_MAX: usize = 256 << 20;
@@ -40,6 +44,7 @@ impl Prepared {
 pub struct Query {
     /// The columns of its rows.
     pub columns: Vec<Column>,
+    pub(crate) plan: Plan,
 }
 
 /// A bound expression.
@@ -47,6 +52,7 @@ pub struct Query {
 pub struct Expression {
     /// The name and type of its result.
     pub column: Column,
+    pub(crate) expr: Expr,
 }
 
 /// A name and columns that an expression may refer to. Its row holds the columns of all relations, one after another.
@@ -58,69 +64,15 @@ pub struct Relation {
     pub columns: Vec<Column>,
 }
 
-/// Binds the parts of one statement, which share its parameters.
-pub struct Binder<'a>(&'a dyn Source, Vec<Type>);
-
-#[allow(unused_variables)]
-impl<'a> Binder<'a> {
-    /// Begins a statement; `declared` is as for [`prepare`].
-    pub fn new(source: &'a dyn Source, declared: &[Type]) -> Self {
-        Self(source, declared.to_vec())
-    }
-
-    /// Binds a query.
-    pub fn query(&mut self, query: &ast::Query) -> Result<Query> {
-        self.0.check()?;
-        Err(Error::unsupported("a query"))
-    }
-
-    /// Binds the `SELECT` or `VALUES` of an `INSERT`. Its columns are assigned to the first of `targets`; more than those are 42601.
-    /// For `VALUES` that hold `DEFAULT` (see [`is_default`]), bind each other cell with [`Binder::assignment`].
-    pub fn query_into(&mut self, query: &ast::Query, targets: &[Column]) -> Result<Query> {
-        self.query(query)
-    }
-
-    /// Binds the rows that an `UPDATE` or a `DELETE` meets: `target` joined with its `FROM` or `USING`, under its `WHERE`.
-    /// They hold all columns of the returned relations, hidden ones too; the target is the first. A join may repeat a target's row.
-    pub fn matching(
-        &mut self,
-        target: &ast::TableWithJoins,
-        others: &[ast::TableWithJoins],
-        condition: Option<&ast::Expr>,
-    ) -> Result<(Query, Vec<Relation>)> {
-        Err(Error::unsupported("a query"))
-    }
-
-    /// Binds an expression of any type.
-    pub fn expression(&mut self, expr: &ast::Expr, scope: &[Relation]) -> Result<Expression> {
-        Err(Error::unsupported("an expression"))
-    }
-
-    /// Binds an expression whose value is assigned to a column. A condition is assigned to a column of type `Bool`.
-    pub fn assignment(&mut self, expr: &ast::Expr, scope: &[Relation], target: &Column) -> Result<Expression> {
-        self.expression(expr, scope)
-    }
-
-    /// Binds a `RETURNING` list.
-    pub fn returning(&mut self, items: &[ast::SelectItem], scope: &[Relation]) -> Result<Vec<Expression>> {
-        Err(Error::unsupported("an expression"))
-    }
-
-    /// Returns the types of the parameters, once all parts are bound. One that nothing gave a type is `text`.
-    pub fn parameters(&self) -> Vec<Type> {
-        self.1.clone()
-    }
-}
-
-/// Whether an expression is the keyword `DEFAULT`.
-pub fn is_default(expr: &ast::Expr) -> bool {
-    matches!(expr, ast::Expr::Identifier(ident) if ident.quote_style.is_none() && ident.value.eq_ignore_ascii_case("default"))
-}
-
 /// One run of a statement: its parameters, its memory, and the results of its subqueries.
-pub struct Execution(Arc<dyn Source>);
+pub struct Execution(Arc<Owner>);
 
-#[allow(unused_variables)]
+/// Closes the context when the execution and all its rows are gone.
+struct Owner(Env);
+
+/// The rows of a query, computed as they are asked for. Nothing follows an error.
+pub type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
+
 impl Execution {
     /// Begins a run with [`MEMORY_BYTES_MAX`].
     pub fn new(source: Arc<dyn Source>, parameters: Row) -> Self {
@@ -129,25 +81,35 @@ impl Execution {
 
     /// Begins a run that fails with 53200 when it holds more than so many bytes.
     pub fn with_memory(source: Arc<dyn Source>, parameters: Row, bytes_max: usize) -> Self {
-        Self(source)
+        Self(Arc::new(Owner(Context::new(source, parameters, bytes_max).into())))
     }
 
-    /// Begins to compute a query's rows.
+    /// Begins to compute a query's rows. One that sorts or groups reads its input before this returns.
     pub fn rows(&self, query: &Query) -> Result<Rows> {
-        self.0.check()?;
-        Err(Error::unsupported("a query"))
+        let mut running = Some((self.0.0.open(&query.plan, &[], Demand::default())?, self.0.clone()));
+        Ok(Box::new(std::iter::from_fn(move || {
+            let next = running.as_mut()?.0.next();
+            running.take_if(|_| !matches!(next, Some(Ok(_))));
+            next
+        })))
     }
 
     /// Evaluates an expression over a row of the scope in which it was bound.
     pub fn evaluate(&self, expression: &Expression, row: &[Value]) -> Result<Value> {
-        Err(Error::unsupported("an expression"))
+        self.0.0.evaluate(&expression.expr, row)
     }
 
-    /// Returns the lines of `EXPLAIN`.
+    /// Returns the lines of `EXPLAIN`. It reads no table.
     pub fn explain(&self, query: &Query) -> Result<Vec<String>> {
-        Err(Error::unsupported("EXPLAIN"))
+        let running = &self.0.0.context;
+        let mut context = Context::new(running.source.clone(), running.parameters.clone(), MEMORY_BYTES_MAX);
+        context.explaining = true;
+        Env::from(context).explain(&query.plan)
     }
 }
 
-/// The rows of a query, computed as they are asked for. Nothing follows an error.
-pub type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
+impl Drop for Owner {
+    fn drop(&mut self) {
+        self.0.context.close();
+    }
+}

@@ -1,0 +1,284 @@
+//! Binds calls. An aggregate, a window function or a function that returns rows becomes a slot, which an operator fills.
+
+use sqlparser::ast::{self, Expr as Ast, FunctionArg, FunctionArgExpr, FunctionArguments};
+
+use super::{Binder, Typed, refuse, scope::Clause};
+use crate::{
+    Error, NO_MODIFIER, Order, Result, Type,
+    function::{Body, resolve},
+    identifier, object_name,
+    plan::{Aggregate, Expr, Invocation, Op, SubqueryKind},
+    value::cast::Coercion,
+};
+
+/// The aggregates that take their operand from `WITHIN GROUP`.
+const ORDERED_SET: [&str; 3] = ["percentile_cont", "percentile_disc", "mode"];
+const INTERVAL_PARTS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
+/// How many aggregates, window functions and functions that return rows one `SELECT` may have.
+const COMPUTED_MAX: usize = 2000;
+
+impl Binder<'_> {
+    /// Binds a call of a plain function or an operator.
+    pub(super) fn call(&mut self, name: &str, args: Vec<Typed>) -> Result<Typed> {
+        let Invocation { callee, args, .. } = self.invocation(name, args)?;
+        let ty = callee.result;
+        Ok(Typed::new(Expr::new(Op::Call(callee), args), ty))
+    }
+
+    /// Chooses an overload, and converts the arguments for it. The caller gives it its slot.
+    pub(super) fn invocation(&mut self, name: &str, args: Vec<Typed>) -> Result<Invocation> {
+        let callee = resolve(name, &args.iter().map(|arg| arg.ty).collect::<Vec<_>>(), self.source)?;
+        self.volatile_calls += usize::from(callee.is_volatile());
+        let args = args.into_iter().zip(&callee.types).map(|(arg, ty)| self.coerce(arg, *ty)).collect::<Result<_>>()?;
+        Ok(Invocation { callee, args, slot: 0 })
+    }
+
+    pub(super) fn function(&mut self, function: &ast::Function) -> Result<Typed> {
+        let name = function_name(&function.name)?;
+        let (distinct, order) = modifiers(function)?;
+        let is_plain = !distinct && order.is_empty() && function.filter.is_none() && function.over.is_none();
+        if is_plain && let Some(typed) = self.construct(&name, function)? {
+            return Ok(typed);
+        }
+        if ORDERED_SET.contains(&name.as_str()) == function.within_group.is_empty() {
+            return Err(Error::new(
+                "42809",
+                format!("WITHIN GROUP goes with {}, and only with them", ORDERED_SET.join(", ")),
+            ));
+        }
+        let mut args = self.arguments(&name, function)?;
+        args.extend(self.exprs(function.within_group.iter().map(|key| &key.expr))?);
+        if let ([_], Some(ty), true) = (&args[..], Type::from_name(&name), is_plain) {
+            return self.cast(args.remove(0), (ty, NO_MODIFIER), Coercion::Explicit);
+        }
+        let call = self.invocation(&name, args)?;
+        let ty = call.callee.result;
+        let slot = match (call.callee.body, &function.over) {
+            (Body::Aggregate(_) | Body::Window(_), Some(over)) => {
+                refuse([(
+                    distinct || !order.is_empty(),
+                    "DISTINCT or ORDER BY in the arguments of a window function",
+                )])?;
+                refuse([(
+                    function.filter.is_some() && matches!(call.callee.body, Body::Window(_)),
+                    "FILTER without an aggregate",
+                )])?;
+                let function = self.aggregate(call, function)?;
+                self.window(function, over)?
+            }
+            (Body::Window(_), None) => {
+                return Err(Error::new("42809", format!("window function {name} requires an OVER clause")));
+            }
+            (Body::Aggregate(_), None) => {
+                self.aggregate(call, function).and_then(|aggregate| self.add_aggregate(aggregate))?
+            }
+            _ if !is_plain => {
+                return Err(Error::new("42809", format!("{name} is not an aggregate or a window function")));
+            }
+            _ if call.callee.returns_rows() => self.add_expansion(call)?,
+            _ => return Ok(Typed::new(Expr::new(Op::Call(call.callee), call.args), ty)),
+        };
+        let scope = self.scope();
+        if scope.aggregates.len() + scope.windows.len() + scope.expansions.len() > COMPUTED_MAX {
+            return Err(Error::too_complex(format!(
+                "a query has more than {COMPUTED_MAX} aggregates and window functions"
+            )));
+        }
+        Ok(Typed::new(Expr::slot(slot), ty))
+    }
+
+    /// Binds what is written like a call but is none.
+    fn construct(&mut self, name: &str, function: &ast::Function) -> Result<Option<Typed>> {
+        let args = || plain_arguments(function);
+        Ok(Some(match (name, &function.args) {
+            ("array", FunctionArguments::Subquery(query)) => self.subquery(query, SubqueryKind::Array)?,
+            ("row", _) => self.row(args()?)?,
+            ("coalesce", _) => {
+                let (args, ty) = self.exprs(args()?).and_then(|args| self.unify(args, "COALESCE"))?;
+                Typed::new(Expr::new(Op::Coalesce, args), ty)
+            }
+            ("grouping", _) if self.scope().clause.aggregates => {
+                let args: Vec<Expr> = self.exprs(args()?)?.into_iter().map(|arg| arg.expr).collect();
+                Typed::new(Expr::new(Op::Grouping, args), Type::Int4)
+            }
+            ("pg_typeof", _) if args()?.len() == 1 => {
+                Typed::new(Expr::constant(self.expr(args()?[0])?.ty.oid()), Type::RegType)
+            }
+            ("current_time", _) => return Err(Error::unsupported("CURRENT_TIME").with_hint("Use LOCALTIME or now().")),
+            ("current_timestamp" | "localtimestamp" | "localtime", FunctionArguments::List(list))
+                if list.args.len() == 1 =>
+            {
+                let places = list.args[0]
+                    .to_string()
+                    .parse::<u8>()
+                    .map_err(|_| Error::syntax("a precision must be a number"))?;
+                let now = self.call(name, Vec::new())?;
+                self.cast(now.clone(), (now.ty, places.min(6).into()), Coercion::Explicit)?
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    fn arguments(&mut self, name: &str, function: &ast::Function) -> Result<Vec<Typed>> {
+        match &function.args {
+            FunctionArguments::None => Ok(Vec::new()),
+            FunctionArguments::Subquery(query) => Ok(vec![self.subquery(query, SubqueryKind::Scalar)?]),
+            FunctionArguments::List(list) => match (name, &list.args[..]) {
+                ("count", [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]) => Ok(Vec::new()),
+                ("count", []) => Err(Error::new("42809", "count needs an argument or *")),
+                ("make_interval", args) => self.interval_parts(args),
+                (_, args) => args.iter().map(|arg| self.argument(arg)).collect(),
+            },
+        }
+    }
+
+    pub(super) fn argument(&mut self, arg: &FunctionArg) -> Result<Typed> {
+        match arg {
+            FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
+                self.qualified_star(name).map(super::scope::record)
+            }
+            _ => self.expr(plain_argument(arg)?),
+        }
+    }
+
+    /// Puts the arguments of `make_interval`, the one function that is called with names, in their order.
+    fn interval_parts(&mut self, args: &[FunctionArg]) -> Result<Vec<Typed>> {
+        let mut parts = vec![Typed::new(Expr::constant(0), Type::Int4); INTERVAL_PARTS.len().max(args.len())];
+        for (position, arg) in args.iter().enumerate() {
+            let (position, expr) = match arg {
+                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(expr), .. }
+                | FunctionArg::ExprNamed { name: Ast::Identifier(name), arg: FunctionArgExpr::Expr(expr), .. } => {
+                    let position = INTERVAL_PARTS.iter().position(|part| *part == identifier(name));
+                    (
+                        position.ok_or_else(|| Error::new("42883", format!("make_interval has no argument {name}")))?,
+                        expr,
+                    )
+                }
+                _ => (position, plain_argument(arg)?),
+            };
+            parts[position] = self.expr(expr)?;
+        }
+        Ok(parts)
+    }
+
+    fn aggregate(&mut self, mut call: Invocation, function: &ast::Function) -> Result<Aggregate> {
+        let (distinct, keys) = modifiers(function)?;
+        let mut order = Vec::new();
+        for key in keys {
+            let column = if function.within_group.is_empty() {
+                let expr = self.settled(&key.expr)?.expr;
+                super::scope::position_or_push(&mut call.args, expr)
+            } else {
+                call.args.len() - 1
+            };
+            order.push(sort_key(column, key)?);
+        }
+        if distinct && call.args.len() > call.callee.types.len() {
+            return Err(Error::new(
+                "42P10",
+                "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
+            ));
+        }
+        let filter = function
+            .filter
+            .as_ref()
+            .map(|filter| self.in_clause(Clause::plain("FILTER"), |binder| binder.condition(filter, "FILTER")));
+        Ok(Aggregate { call, distinct, order, filter: filter.transpose()? })
+    }
+
+    fn add_aggregate(&mut self, mut aggregate: Aggregate) -> Result<usize> {
+        let scope = self.scope();
+        if !scope.clause.aggregates {
+            return Err(Error::new("42803", format!("aggregate functions are not allowed in {}", scope.clause.name)));
+        }
+        let args = Expr::new(Op::Array, aggregate.call.args.clone());
+        let slots = args.slots();
+        if slots.iter().any(|slot| scope.is_aggregate(*slot) || scope.is_window(*slot)) {
+            return Err(Error::new(
+                "42803",
+                "the argument of an aggregate cannot hold an aggregate or a window function",
+            ));
+        }
+        refuse([
+            (slots.iter().any(|slot| scope.is_expansion(*slot)), "a set-returning function inside an aggregate"),
+            (
+                slots.is_empty() && args.ops().any(|op| matches!(op, Op::Outer(_))),
+                "an aggregate over only an outer query's columns",
+            ),
+        ])?;
+        for known in &scope.aggregates {
+            aggregate.call.slot = known.call.slot;
+            if *known == aggregate {
+                return Ok(known.call.slot);
+            }
+        }
+        aggregate.call.slot = scope.new_slot();
+        scope.aggregates.push(aggregate);
+        Ok(scope.width - 1)
+    }
+
+    fn add_expansion(&mut self, call: Invocation) -> Result<usize> {
+        let scope = self.scope();
+        let nested = call.args.iter().flat_map(Expr::slots).any(|slot| scope.is_expansion(slot));
+        refuse([
+            (!scope.clause.sets, &format!("a set-returning function in {}", scope.clause.name)),
+            (nested, "a set-returning function inside another"),
+        ])?;
+        if let Some(known) =
+            scope.expansions.iter().find(|known| known.callee == call.callee && known.args == call.args)
+        {
+            return Ok(known.slot);
+        }
+        let slot = scope.new_slot();
+        scope.expansions.push(Invocation { slot, ..call });
+        Ok(slot)
+    }
+}
+
+/// Returns the name of a function without its schema.
+pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
+    match &mut object_name(name)?[..] {
+        [name] => Ok(std::mem::take(name)),
+        [schema, name] if schema == "pg_catalog" || schema == "information_schema" => Ok(std::mem::take(name)),
+        path => Err(Error::new("42883", format!("function {} does not exist", path.join(".")))),
+    }
+}
+
+pub(super) fn plain_arguments(function: &ast::Function) -> Result<Vec<&Ast>> {
+    match &function.args {
+        FunctionArguments::List(list) => list.args.iter().map(plain_argument).collect(),
+        _ => Err(Error::syntax(format!("{} needs a list of arguments", function.name))),
+    }
+}
+
+pub(super) fn sort_key(column: usize, key: &ast::OrderByExpr) -> Result<Order> {
+    refuse([
+        (key.with_fill.is_some(), "WITH FILL"),
+        (matches!(key.options.sort, Some(ast::OrderBySort::Using(_))), "ORDER BY with USING"),
+    ])?;
+    let descending = key.options.sort == Some(ast::OrderBySort::Desc);
+    Ok(Order { column, descending, nulls_first: key.options.nulls_first.unwrap_or(descending) })
+}
+
+fn plain_argument(arg: &FunctionArg) -> Result<&Ast> {
+    match arg {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Ok(expr),
+        FunctionArg::Unnamed(_) => Err(Error::syntax("* is not allowed here")),
+        _ => Err(Error::unsupported("a named argument")),
+    }
+}
+
+/// Returns whether a call says `DISTINCT`, and the order of its input.
+fn modifiers(function: &ast::Function) -> Result<(bool, &[ast::OrderByExpr])> {
+    refuse([
+        (function.null_treatment.is_some(), "IGNORE NULLS"),
+        (function.parameters != FunctionArguments::None, "a second list of arguments"),
+    ])?;
+    let FunctionArguments::List(list) = &function.args else { return Ok((false, &[])) };
+    let distinct = list.duplicate_treatment == Some(ast::DuplicateTreatment::Distinct);
+    match &list.clauses[..] {
+        [] => Ok((distinct, &function.within_group)),
+        [ast::FunctionArgumentClause::OrderBy(order)] if function.within_group.is_empty() => Ok((distinct, order)),
+        [.., clause] => Err(Error::unsupported(crate::error::excerpt(clause))),
+    }
+}

@@ -1,0 +1,127 @@
+//! Gives expressions the types that their places need. This is where a literal is read and a parameter gets its type.
+
+use super::{Binder, Bound, Typed};
+use crate::{
+    Column, Error, NO_MODIFIER, Result, Type,
+    plan::{Expr, Node, Op},
+    value::cast::{Coercion, check_assignable, coercion, convert, is_free, no_cast},
+};
+
+/// Returns the type to which all of some types convert by themselves; `text` if none is known.
+pub(crate) fn common_type(types: &[Type]) -> Option<Type> {
+    let converts = |from, to| coercion(from, to) == Some(Coercion::Implicit);
+    let known = types.iter().copied().filter(|ty| *ty != Type::Unknown);
+    let widest = known.reduce(|best, ty| if converts(best, ty) && !converts(ty, best) { ty } else { best });
+    Some(widest.unwrap_or(Type::Text)).filter(|widest| types.iter().all(|ty| converts(*ty, *widest)))
+}
+
+/// Returns the type in which values of some types are compared.
+pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
+    let is_textual = |ty: &Type| ty.is_string() || matches!(ty, Type::Char | Type::Unknown);
+    match common_type(types) {
+        _ if types.iter().all(is_textual) && !types.contains(&Type::Bpchar) => Ok(Type::Text),
+        Some(Type::Float4) if types.iter().any(|ty| ty.is_number() && *ty != Type::Float4) => Ok(Type::Float8),
+        Some(Type::Int2Vector) if types.iter().any(|ty| matches!(ty, Type::Array(_))) => Ok(Type::Array(&Type::Int2)),
+        Some(ty) if ty != Type::Json => Ok(ty),
+        _ => {
+            let other = types.iter().find(|ty| common_type(&[types[0], **ty]).is_none()).unwrap_or(&types[0]);
+            Err(Error::new("42883", format!("operator {} {operator} {other} does not exist", types[0]))
+                .with_hint("Cast one of the operands."))
+        }
+    }
+}
+
+pub(super) fn matched_type(types: &[Type], construct: &str) -> Result<Type> {
+    common_type(types).ok_or_else(|| {
+        let mut names: Vec<String> = types.iter().filter(|ty| **ty != Type::Unknown).map(Type::to_string).collect();
+        names.dedup();
+        names.truncate(4);
+        Error::new("42804", format!("{construct} types {} cannot be matched", names.join(" and ")))
+    })
+}
+
+impl Binder<'_> {
+    /// Converts by any cast. The caller has checked that its place allows it.
+    pub(super) fn coerce(&mut self, Typed { expr, mut ty, .. }: Typed, to: Type) -> Result<Expr> {
+        if let (Op::Parameter(at), Type::Unknown) = (&expr.op, ty) {
+            if self.parameters[*at] == Type::Unknown {
+                self.parameters[*at] = to;
+            }
+            ty = self.parameters[*at];
+        }
+        coercion(ty, to).ok_or_else(|| no_cast(ty, to))?;
+        Ok(match expr.as_constant() {
+            _ if is_free(ty, to) => expr,
+            Some(value) if ty == Type::Unknown || (ty.is_integer() && to.is_number() && to > ty) => {
+                Expr::constant(convert(value.clone(), ty, to, self.source)?)
+            }
+            _ => Expr::new(Op::Cast(ty, to), [expr]),
+        })
+    }
+
+    /// Converts for a comparison, in which the padding of a `character(n)` does not count.
+    pub(super) fn comparable(&mut self, typed: Typed, to: Type) -> Result<Expr> {
+        let expr = self.coerce(typed, to)?;
+        if to == Type::Bpchar { self.coerce(Typed::new(expr, to), Type::Text) } else { Ok(expr) }
+    }
+
+    /// Converts where the grammar expects one type, as `WHERE` does a `boolean`.
+    pub(super) fn expect(&mut self, typed: Typed, to: Type, construct: &str) -> Result<Expr> {
+        if coercion(typed.ty, to).is_none_or(|coercion| coercion == Coercion::Explicit) {
+            return Err(Error::new(
+                "42804",
+                format!("argument of {construct} must be type {to}, not type {}", typed.ty),
+            ));
+        }
+        self.coerce(typed, to)
+    }
+
+    pub(super) fn cast(&mut self, typed: Typed, (ty, modifier): (Type, i32), coercion: Coercion) -> Result<Typed> {
+        let fits = modifier == NO_MODIFIER || (typed.ty, typed.modifier) == (ty, modifier);
+        let expr = self.coerce(typed, ty)?;
+        Ok(Typed { expr: if fits { expr } else { Expr::new(Op::Fit(ty, modifier, coercion), [expr]) }, ty, modifier })
+    }
+
+    pub(super) fn assign(&mut self, typed: Typed, column: &Column) -> Result<Typed> {
+        check_assignable(typed.ty, column)?;
+        self.cast(typed, (column.ty, column.modifier), Coercion::Assignment)
+    }
+
+    /// Makes `text` of what is still untyped.
+    pub(super) fn settle(&mut self, typed: Typed) -> Result<Typed> {
+        if typed.ty == Type::Unknown { Ok(Typed::new(self.coerce(typed, Type::Text)?, Type::Text)) } else { Ok(typed) }
+    }
+
+    /// Converts the branches of a construct to their common type.
+    pub(super) fn unify(&mut self, branches: Vec<Typed>, construct: &str) -> Result<(Vec<Expr>, Type)> {
+        let ty = matched_type(&branches.iter().map(|branch| branch.ty).collect::<Vec<_>>(), construct)?;
+        Ok((branches.into_iter().map(|branch| self.coerce(branch, ty)).collect::<Result<_>>()?, ty))
+    }
+
+    /// Converts each column of a query.
+    pub(super) fn convert_columns(
+        &mut self,
+        mut bound: Bound,
+        mut convert: impl FnMut(&mut Self, usize, Typed) -> Result<Typed>,
+    ) -> Result<Bound> {
+        let mut outputs = Vec::new();
+        self.count(bound.columns.len())?;
+        for (at, (column, untyped)) in bound.columns.iter_mut().zip(&mut bound.untyped).enumerate() {
+            let typed = convert(self, at, Typed::of(untyped.take().unwrap_or(Expr::slot(at)), column))?;
+            (column.ty, column.modifier) = (typed.ty, typed.modifier);
+            outputs.push(typed.expr);
+        }
+        if outputs.iter().enumerate().any(|(at, output)| output.as_slot() != Some(at)) {
+            bound.plan = Node::Project(bound.plan, 0, outputs.into()).plan();
+        }
+        Ok(bound)
+    }
+
+    pub(super) fn settle_columns(&mut self, bound: Bound) -> Result<Bound> {
+        self.convert_columns(bound, |binder, _, typed| binder.settle(typed))
+    }
+
+    pub(super) fn coerce_columns(&mut self, bound: Bound, types: &[Type]) -> Result<Bound> {
+        self.convert_columns(bound, |binder, at, typed| Ok(Typed::new(binder.coerce(typed, types[at])?, types[at])))
+    }
+}

@@ -1,0 +1,118 @@
+//! From syntax trees to plans: names are resolved, types inferred, and whatever the engine lacks is refused.
+
+mod call;
+mod coerce;
+mod expr;
+mod from;
+mod group;
+mod operator;
+mod query;
+mod scope;
+mod select;
+mod window;
+mod write;
+
+pub(crate) use coerce::common_type;
+pub use write::is_default;
+
+use crate::{
+    Column, Error, NO_MODIFIER, Result, Source, Type, deeper,
+    plan::{Expr, Plan},
+};
+use query::CommonTable;
+use scope::{Capture, Scope};
+
+/// How deep expressions and queries may nest. Chains of `AND`, `OR` and `UNION` do not count.
+const DEPTH_MAX: usize = 400;
+/// How many operations and columns a statement may come to, with each `*` and `BETWEEN` written out.
+const NODES_MAX: usize = 1_000_000;
+/// PostgreSQL's bound on the columns of a result.
+const COLUMNS_MAX: usize = 1664;
+
+/// Binds the parts of one statement, which share its parameters. After an error it is of no more use.
+pub struct Binder<'a> {
+    source: &'a dyn Source,
+    parameters: Vec<Type>,
+    /// The `SELECT`s around what is being bound, innermost last.
+    scopes: Vec<Scope>,
+    /// What each subquery around it has captured. The statement itself is the first.
+    frames: Vec<Vec<Capture>>,
+    commons: Vec<CommonTable>,
+    depth: usize,
+    nodes: usize,
+    /// How many calls of volatile functions have been bound.
+    volatile_calls: usize,
+}
+
+/// An expression and its type. One of type `Unknown` is a literal or a parameter.
+#[derive(Clone, Debug)]
+struct Typed {
+    expr: Expr,
+    ty: Type,
+    modifier: i32,
+}
+
+/// A bound query.
+#[derive(Clone)]
+struct Bound {
+    plan: Plan,
+    columns: Vec<Column>,
+    /// For each column that is still of type `Unknown`, its literal or parameter.
+    untyped: Vec<Option<Expr>>,
+}
+
+impl<'a> Binder<'a> {
+    /// Begins a statement; `declared` is as for [`prepare`](crate::prepare).
+    pub fn new(source: &'a dyn Source, declared: &[Type]) -> Self {
+        let (scopes, frames, commons) = (Vec::new(), vec![Vec::new()], Vec::new());
+        Self { source, parameters: declared.to_vec(), scopes, frames, commons, depth: 0, nodes: 0, volatile_calls: 0 }
+    }
+
+    /// Returns the types of the parameters, once all parts are bound. One that nothing gave a type is `text`.
+    pub fn parameters(&self) -> Vec<Type> {
+        self.parameters.iter().map(|ty| if *ty == Type::Unknown { Type::Text } else { *ty }).collect()
+    }
+
+    fn nest<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        self.count(1)?;
+        if self.depth == DEPTH_MAX {
+            return Err(Error::too_complex(format!("the statement nests deeper than {DEPTH_MAX} levels")));
+        }
+        self.depth += 1;
+        let bound = deeper(|| bind(self));
+        self.depth -= 1;
+        bound
+    }
+
+    /// Counts nodes, and returns a number that no earlier call has returned.
+    fn count(&mut self, nodes: usize) -> Result<usize> {
+        if (self.nodes + nodes) >> 10 > self.nodes >> 10 {
+            self.source.check()?;
+        }
+        self.nodes += nodes;
+        if self.nodes > NODES_MAX { Err(Error::too_complex("the statement is too complex")) } else { Ok(self.nodes) }
+    }
+
+    fn duplicate(&mut self, typed: &Typed) -> Result<Typed> {
+        self.count(typed.expr.ops().count()).map(|_| typed.clone())
+    }
+}
+
+impl Typed {
+    fn new(expr: Expr, ty: Type) -> Self {
+        Self { expr, ty, modifier: NO_MODIFIER }
+    }
+
+    fn of(expr: Expr, column: &Column) -> Self {
+        Self { expr, ty: column.ty, modifier: column.modifier }
+    }
+
+    fn column(&self, name: impl Into<String>) -> Column {
+        Column { modifier: self.modifier, ..Column::new(name, self.ty) }
+    }
+}
+
+/// Refuses the first of some clauses that is present.
+fn refuse<const N: usize>(clauses: [(bool, &str); N]) -> Result<()> {
+    clauses.iter().find(|clause| clause.0).map_or(Ok(()), |clause| Err(Error::unsupported(clause.1)))
+}

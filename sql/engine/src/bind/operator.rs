@@ -1,0 +1,247 @@
+//! Binds operators and predicates, and the subqueries that they test against.
+
+use std::sync::Arc;
+
+use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
+
+use super::{Binder, Bound, Typed, coerce::comparison_type, expr::number};
+use crate::{
+    Comparison, Error, Result, Type, Value,
+    error::excerpt,
+    function::resolve,
+    plan::{Expr, Op, Quantified, Subquery, SubqueryKind, Test},
+};
+
+impl Binder<'_> {
+    pub(super) fn operation(&mut self, expr: &Ast) -> Result<Typed> {
+        match expr {
+            Ast::BinaryOp { op: op @ (BinaryOperator::And | BinaryOperator::Or), .. } => self.chain(expr, op),
+            Ast::BinaryOp { left, op, right } => self.binary(left, &symbol(op)?, right),
+            Ast::UnaryOp { op, expr } => self.unary(op, expr),
+            Ast::IsNull(operand) => Ok(boolean(Op::IsNull, [self.expr(operand)?.expr])),
+            Ast::IsNotNull(operand) => Ok(boolean(Op::IsNotNull, [self.expr(operand)?.expr])),
+            Ast::IsTrue(operand) => Ok(self.is_not(operand, true.into())?.negated_if(true)),
+            Ast::IsFalse(operand) => Ok(self.is_not(operand, false.into())?.negated_if(true)),
+            Ast::IsUnknown(operand) => Ok(self.is_not(operand, Value::Null)?.negated_if(true)),
+            Ast::IsNotTrue(operand) => self.is_not(operand, true.into()),
+            Ast::IsNotFalse(operand) => self.is_not(operand, false.into()),
+            Ast::IsNotUnknown(operand) => self.is_not(operand, Value::Null),
+            Ast::IsDistinctFrom(left, right) | Ast::IsNotDistinctFrom(left, right) => {
+                let (left, right) = (self.expr(left)?, self.expr(right)?);
+                let operands = self.compare(vec![left], Comparison::Equal, vec![right])?.expr.args;
+                Ok(boolean(Op::IsDistinct, operands).negated_if(matches!(expr, Ast::IsNotDistinctFrom(..))))
+            }
+            Ast::Between { expr, negated, low, high } => {
+                let (value, low, high) = (self.operands(expr)?, self.operands(low)?, self.operands(high)?);
+                let copy = value.iter().map(|typed| self.duplicate(typed)).collect::<Result<_>>()?;
+                let above = self.compare(copy, Comparison::GreaterOrEqual, low)?.expr;
+                Ok(boolean(Op::And, [above, self.compare(value, Comparison::LessOrEqual, high)?.expr])
+                    .negated_if(*negated))
+            }
+            Ast::InList { expr, list, negated } => Ok(self.in_list(expr, list)?.negated_if(*negated)),
+            Ast::InSubquery { expr, subquery, negated } => {
+                Ok(self.against_rows(expr, "=", subquery, false)?.negated_if(*negated))
+            }
+            Ast::AnyOp { left, compare_op, right, .. } | Ast::AllOp { left, compare_op, right } => {
+                let (symbol, all) = (symbol(compare_op)?, matches!(expr, Ast::AllOp { .. }));
+                match &**right {
+                    Ast::Subquery(query) => self.against_rows(left, &symbol, query, all),
+                    _ => self.against_array(left, &symbol, right, all),
+                }
+            }
+            Ast::Like { negated, any: false, expr: text, pattern, escape_char }
+            | Ast::ILike { negated, any: false, expr: text, pattern, escape_char }
+            | Ast::SimilarTo { negated, expr: text, pattern, escape_char } => {
+                let (text, mut pattern) =
+                    (self.expr(text)?, self.exprs([pattern].into_iter().chain(escape_char).map(|expr| &**expr))?);
+                let (symbol, pattern) = match expr {
+                    Ast::SimilarTo { .. } => ("~", self.call("similar_to_escape", pattern)?),
+                    _ => {
+                        let pattern =
+                            if escape_char.is_some() { self.call("like_escape", pattern)? } else { pattern.remove(0) };
+                        (if let Ast::Like { .. } = expr { "~~" } else { "~~*" }, pattern)
+                    }
+                };
+                Ok(self.call(symbol, vec![text, pattern])?.negated_if(*negated))
+            }
+            other => Err(Error::unsupported(format_args!("the expression {}", excerpt(other)))),
+        }
+    }
+
+    /// Compares two values, or two rows.
+    pub(super) fn compare(&mut self, left: Vec<Typed>, comparison: Comparison, right: Vec<Typed>) -> Result<Typed> {
+        if left.len() != right.len() {
+            return Err(Error::syntax("unequal number of entries in row expressions"));
+        }
+        let (mut lefts, mut rights) = (Vec::new(), Vec::new());
+        for (left, right) in left.into_iter().zip(right) {
+            let ty = comparison_type(&[left.ty, right.ty], comparison.symbol())?;
+            lefts.push(self.comparable(left, ty)?);
+            rights.push(self.comparable(right, ty)?);
+        }
+        lefts.append(&mut rights);
+        Ok(boolean(Op::Compare(comparison), lefts))
+    }
+
+    /// Binds a subquery that gives one value.
+    pub(super) fn subquery(&mut self, query: &ast::Query, kind: SubqueryKind) -> Result<Typed> {
+        let (bound, captured, volatile) = self.inner_query(query)?;
+        let bound = self.settle_columns(bound)?;
+        let ty = match (&kind, &bound.columns[..]) {
+            (SubqueryKind::Exists, _) => Type::Bool,
+            (SubqueryKind::Array, [column]) => column.ty.array_or_error()?,
+            (_, [column]) => column.ty,
+            _ => return Err(Error::syntax("subquery must return only one column")),
+        };
+        let subquery = Subquery { id: self.count(1)?, plan: bound.plan, kind, tested: 0, volatile };
+        Ok(Typed::new(Expr::new(Op::Subquery(Arc::new(subquery)), captured), ty))
+    }
+
+    /// Returns a subquery, what it captures, and whether it is volatile.
+    fn inner_query(&mut self, query: &ast::Query) -> Result<(Bound, Vec<Expr>, bool)> {
+        let volatile_calls = self.volatile_calls;
+        let (bound, captures) = self.framed(|binder| binder.bind_query(query, None))?;
+        Ok((bound, self.reach_all(captures), self.volatile_calls > volatile_calls))
+    }
+
+    /// Binds a chain of `AND` or of `OR` without recursion, because programs write long ones.
+    fn chain(&mut self, expr: &Ast, chained: &BinaryOperator) -> Result<Typed> {
+        let (mut pending, mut operands, name) = (vec![expr], Vec::new(), chained.to_string());
+        while let Some(expr) = pending.pop() {
+            match expr {
+                Ast::BinaryOp { left, op, right } if op == chained => pending.extend([&**right, &**left]),
+                _ => operands.push(self.condition(expr, &name)?),
+            }
+        }
+        Ok(boolean(if *chained == BinaryOperator::And { Op::And } else { Op::Or }, operands))
+    }
+
+    fn binary(&mut self, left: &Ast, symbol: &str, right: &Ast) -> Result<Typed> {
+        let Some(comparison) = Comparison::from_symbol(symbol) else {
+            return self.exprs([left, right]).and_then(|operands| self.call(symbol, operands));
+        };
+        let (left, right) = (self.operands(left)?, self.operands(right)?);
+        self.compare(left, comparison, right)
+    }
+
+    fn unary(&mut self, op: &UnaryOperator, operand: &Ast) -> Result<Typed> {
+        match (op, operand) {
+            (UnaryOperator::Not, _) => Ok(boolean(Op::Not, [self.condition(operand, "NOT")?])),
+            (UnaryOperator::Minus, Ast::Value(ast::ValueWithSpan { value: ast::Value::Number(digits, false), .. })) => {
+                number(&format!("-{digits}"))
+            }
+            // The parser lets `^` bind tighter than a sign; PostgreSQL does not.
+            (UnaryOperator::Minus, Ast::BinaryOp { left, op: BinaryOperator::PGExp, right }) => {
+                let operands = vec![self.nest(|binder| binder.unary(op, left))?, self.expr(right)?];
+                self.call("^", operands)
+            }
+            _ => self.exprs([operand]).and_then(|operands| self.call(&op.to_string(), operands)),
+        }
+    }
+
+    fn is_not(&mut self, operand: &Ast, truth: Value) -> Result<Typed> {
+        Ok(boolean(Op::IsDistinct, [self.condition(operand, "IS")?, Expr::constant(truth)]))
+    }
+
+    /// Binds the fields of a row that is written out, or else one value.
+    fn operands(&mut self, expr: &Ast) -> Result<Vec<Typed>> {
+        match expr {
+            Ast::Tuple(items) => self.exprs(items),
+            Ast::Function(function) if function.name.to_string().eq_ignore_ascii_case("row") => {
+                self.exprs(super::call::plain_arguments(function)?)
+            }
+            _ => self.exprs([expr]),
+        }
+    }
+
+    fn in_list(&mut self, expr: &Ast, list: &[Ast]) -> Result<Typed> {
+        let mut left = self.operands(expr)?;
+        if left.len() != 1 {
+            let equal = |item| {
+                let (left, right) =
+                    (left.iter().map(|typed| self.duplicate(typed)).collect::<Result<_>>()?, self.operands(item)?);
+                // As a conjunction, each row can be pushed down.
+                let mut args = self.compare(left, Comparison::Equal, right)?.expr.args;
+                let rights = args.split_off(args.len() / 2);
+                let pairs = args
+                    .into_iter()
+                    .zip(rights)
+                    .map(|pair| Expr::new(Op::Compare(Comparison::Equal), <[Expr; 2]>::from(pair)));
+                Ok(Expr::new(Op::And, pairs.collect::<Vec<_>>()))
+            };
+            return Ok(boolean(Op::Or, list.iter().map(equal).collect::<Result<Vec<_>>>()?));
+        }
+        let items = self.exprs(list)?;
+        let ty = comparison_type(&left.iter().chain(&items).map(|typed| typed.ty).collect::<Vec<_>>(), "=")?;
+        let left = self.comparable(left.remove(0), ty)?;
+        let items = items.into_iter().map(|item| self.comparable(item, ty)).collect::<Result<Vec<_>>>()?;
+        Ok(match items.iter().map(|item| item.as_constant().cloned()).collect::<Option<Vec<Value>>>() {
+            Some(mut constants) => {
+                constants.sort_unstable();
+                boolean(Op::In(constants.into()), [left])
+            }
+            None => boolean(Op::Quantified(Quantified::IN), [left, Expr::new(Op::Array, items)]),
+        })
+    }
+
+    /// Returns how a value of one type is tested against values of another, and the types to which both convert.
+    fn test(&self, left: Type, symbol: &str, right: Type) -> Result<(Test, Type, Type)> {
+        if let Some(comparison) = Comparison::from_symbol(symbol) {
+            let ty = comparison_type(&[left, right], symbol)?;
+            let ty = if ty == Type::Bpchar { Type::Text } else { ty };
+            return Ok((Test::Compare(comparison), ty, ty));
+        }
+        let callee = resolve(symbol, &[left, right], self.source)?;
+        Ok((Test::Call(callee.clone()), callee.types[0], callee.types[1]))
+    }
+
+    fn against_array(&mut self, left: &Ast, symbol: &str, array: &Ast, all: bool) -> Result<Typed> {
+        let (left, array) = (self.expr(left)?, self.expr(array)?);
+        let element = array.ty.element().or((array.ty == Type::Unknown).then_some(Type::Unknown));
+        let element =
+            element.ok_or_else(|| Error::new("42809", "ANY and ALL need an array or a subquery on the right side"))?;
+        let (test, left_type, element) = self.test(left.ty, symbol, element)?;
+        let operands = [self.coerce(left, left_type)?, self.coerce(array, element.array_or_error()?)?];
+        Ok(boolean(Op::Quantified(Quantified { test, all }), operands))
+    }
+
+    fn against_rows(&mut self, left: &Ast, symbol: &str, query: &ast::Query, all: bool) -> Result<Typed> {
+        let left = self.operands(left)?;
+        let (bound, captured, volatile) = self.inner_query(query)?;
+        let bound = self.settle_columns(bound)?;
+        let (mut operands, mut types, mut tests) = (Vec::new(), Vec::new(), Vec::new());
+        if left.len() != bound.columns.len()
+            || left.is_empty()
+            || (left.len() > 1 && Comparison::from_symbol(symbol).is_none())
+        {
+            return Err(Error::syntax("the subquery has another number of columns than it is compared with"));
+        }
+        for (left, column) in left.into_iter().zip(&bound.columns) {
+            let (test, left_type, right_type) = self.test(left.ty, symbol, column.ty)?;
+            operands.push(self.coerce(left, left_type)?);
+            types.push(right_type);
+            tests.push(test);
+        }
+        let kind = SubqueryKind::Quantified(Quantified { test: tests.remove(0), all });
+        let plan = self.coerce_columns(bound, &types)?.plan;
+        let subquery = Subquery { id: self.count(1)?, plan, kind, tested: operands.len(), volatile };
+        operands.extend(captured);
+        Ok(boolean(Op::Subquery(Arc::new(subquery)), operands))
+    }
+}
+
+fn boolean(op: Op, args: impl Into<Vec<Expr>>) -> Typed {
+    Typed::new(Expr::new(op, args), Type::Bool)
+}
+
+fn symbol(op: &BinaryOperator) -> Result<String> {
+    match op {
+        BinaryOperator::PGCustomBinaryOperator(path) => match &path[..] {
+            [symbol] => Ok(symbol.clone()),
+            [schema, symbol] if schema.eq_ignore_ascii_case("pg_catalog") => Ok(symbol.clone()),
+            _ => Err(Error::new("42883", format!("operator {} does not exist", excerpt(path.join("."))))),
+        },
+        BinaryOperator::Overlaps => Err(Error::unsupported("OVERLAPS")),
+        _ => Ok(op.to_string()),
+    }
+}

@@ -1,0 +1,303 @@
+//! Binds what stands around a `SELECT`: `WITH`, set operations, `VALUES`, `ORDER BY` and `LIMIT`.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::Relaxed},
+};
+
+use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
+
+use super::{
+    Binder, Bound, Typed,
+    call::sort_key,
+    coerce::matched_type,
+    from::rename,
+    refuse,
+    scope::{Capture, Clause},
+    select::{check_columns, output_position},
+};
+use crate::{
+    Column, Error, Order, Result, Type, deeper, identifier,
+    plan::{Common, Expr, Leaf, Limit, Node, Plan, Recursive},
+};
+
+/// A query of `WITH` that may be referred to.
+pub(super) struct CommonTable {
+    name: String,
+    columns: Vec<Column>,
+    origin: Origin,
+}
+
+enum Origin {
+    /// A bound query, what it captures, and how many subqueries are around its `WITH`.
+    Query(Arc<Common>, Vec<Capture>, usize),
+    /// The query whose recursive step is being bound: the scope whose first slot is the working table.
+    Working(usize),
+}
+
+/// What follows the body of a query.
+#[derive(Default)]
+pub(super) struct Tail<'a> {
+    pub order: &'a [ast::OrderByExpr],
+    pub limit: Option<Limit>,
+}
+
+impl Binder<'_> {
+    pub(super) fn settled_query(&mut self, query: &ast::Query) -> Result<Bound> {
+        self.bind_query(query, None).and_then(|bound| self.settle_columns(bound))
+    }
+
+    /// `targets` are the columns that the rows of a `VALUES` are assigned to.
+    pub(super) fn bind_query(&mut self, query: &ast::Query, targets: Option<&[Column]>) -> Result<Bound> {
+        self.nest(|binder| {
+            let commons = binder.commons.len();
+            query.with.as_ref().map_or(Ok(()), |with| binder.with(with))?;
+            let tail = binder.tail(query)?;
+            let bound = match &*query.body {
+                SetExpr::Select(select) => binder.select(select, tail)?,
+                body => binder.body(body, targets).and_then(|bound| order_result(bound, tail))?,
+            };
+            binder.commons.truncate(commons);
+            Ok(bound)
+        })
+    }
+
+    /// Returns the relation that a name means, if it is that of a query of `WITH`.
+    pub(super) fn common_table(&mut self, name: &str) -> Result<Option<(Leaf, Vec<Column>)>> {
+        let Some(table) = self.commons.iter().rev().find(|table| table.name == name) else { return Ok(None) };
+        let columns = table.columns.clone();
+        let node = match &table.origin {
+            Origin::Working(level) => Node::Working(self.reach((*level, Expr::slot(0)))),
+            Origin::Query(common, captures, frames) => {
+                // A subquery may run any number of times.
+                common.reads.fetch_add(if *frames == self.frames.len() { 1 } else { 2 }, Relaxed);
+                let (plan, captures) = (Node::Common(common.clone()).plan(), captures.clone());
+                Node::Nested(plan, self.reach_all(captures))
+            }
+        };
+        Ok(Some((Leaf::Computed(node.plan(), Default::default()), columns)))
+    }
+
+    fn with(&mut self, with: &ast::With) -> Result<()> {
+        let first = self.commons.len();
+        for cte in &with.cte_tables {
+            let name = identifier(&cte.alias.name);
+            if self.commons[first..].iter().any(|table| table.name == name) {
+                return Err(Error::new("42712", format!("WITH query name \"{name}\" specified more than once")));
+            }
+            let (mut bound, captures) = self.framed(|binder| match with.recursive {
+                true => binder.recursive(cte),
+                false => binder.settled_query(&cte.query),
+            })?;
+            rename(&mut bound.columns, &cte.alias)?;
+            let common = Common {
+                id: self.count(1 + self.commons.len() / 8)?,
+                name: name.clone(),
+                plan: bound.plan,
+                reads: AtomicUsize::new(0),
+            };
+            self.commons.push(CommonTable {
+                name,
+                columns: bound.columns,
+                origin: Origin::Query(Arc::new(common), captures, self.frames.len()),
+            });
+        }
+        Ok(())
+    }
+
+    fn recursive(&mut self, cte: &ast::Cte) -> Result<Bound> {
+        let query = &*cte.query;
+        let is_plain =
+            query.with.is_none() && query.order_by.is_none() && query.limit_clause.is_none() && query.fetch.is_none();
+        let (SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right }, true) =
+            (&*query.body, is_plain)
+        else {
+            return self.settled_query(query);
+        };
+        let first = self.body(left, None)?;
+        let mut anchor = self.settle_columns(first.clone())?;
+        rename(&mut anchor.columns, &cte.alias)?;
+        let level = self.scopes.len();
+        self.commons.push(CommonTable {
+            name: identifier(&cte.alias.name),
+            columns: anchor.columns.clone(),
+            origin: Origin::Working(level),
+        });
+        let (((mut step, recurs), captured), _) = self.scoped(Clause::default(), |binder| {
+            let (step, captures) = binder.framed(|binder| binder.body(right, None))?;
+            Ok(((step, captures.iter().any(|capture| capture.0 == level)), binder.reach_all(captures)))
+        })?;
+        self.commons.pop();
+        step.plan = Node::Nested(step.plan, captured).plan();
+        if !recurs {
+            return self.combine(first, &SetOperator::Union, set_quantifier, step);
+        }
+        let types = column_types(&anchor, &step, "UNION")?;
+        if let Some((column, ty)) = anchor.columns.iter().zip(&types).find(|(column, ty)| column.ty != **ty) {
+            let message = format!(
+                "column \"{}\" has type {} in the non-recursive term but type {ty} overall",
+                column.name, column.ty
+            );
+            return Err(Error::new("42804", message).with_hint("Cast it in the non-recursive term."));
+        }
+        // The working table must reach the step past the conversion of its columns.
+        let Node::Nested(inner, captured) = &*step.plan.clone() else { return Err(Error::mistyped("query")) };
+        let step = self.coerce_columns(Bound { plan: inner.clone(), ..step }, &types)?.plan;
+        let recursive = Recursive {
+            anchor: anchor.plan,
+            step: Node::Nested(step, captured.clone()).plan(),
+            distinct: *set_quantifier != SetQuantifier::All,
+        };
+        Ok(Bound { plan: Node::Recursive(Arc::new(recursive)).plan(), ..anchor })
+    }
+
+    fn body(&mut self, body: &SetExpr, targets: Option<&[Column]>) -> Result<Bound> {
+        deeper(|| match body {
+            SetExpr::Select(select) => self.select(select, Tail::default()),
+            SetExpr::Query(query) => self.bind_query(query, targets),
+            SetExpr::Values(values) => {
+                self.scoped(Clause::plain("VALUES"), |binder| binder.values(values, targets)).map(|bound| bound.0)
+            }
+            SetExpr::SetOperation { left, op, set_quantifier, right } => {
+                let (left, right) = (self.body(left, None)?, self.body(right, None)?);
+                self.combine(left, op, set_quantifier, right)
+            }
+            SetExpr::Table(_) => Err(Error::unsupported("TABLE in this place").with_hint("Use SELECT * FROM.")),
+            _ => Err(Error::unsupported("a write inside a query or after WITH")),
+        })
+    }
+
+    fn combine(&mut self, left: Bound, op: &SetOperator, quantifier: &SetQuantifier, right: Bound) -> Result<Bound> {
+        refuse([(
+            !matches!(quantifier, SetQuantifier::All | SetQuantifier::Distinct | SetQuantifier::None),
+            "BY NAME",
+        )])?;
+        let types = column_types(&left, &right, &op.to_string())?;
+        let (left, right) = (self.coerce_columns(left, &types)?, self.coerce_columns(right, &types)?.plan);
+        let distinct = |plan| {
+            if *quantifier == SetQuantifier::All {
+                plan
+            } else {
+                Node::Distinct(plan, (0..types.len()).collect()).plan()
+            }
+        };
+        let plan = match op {
+            SetOperator::Union => distinct(Node::Append(left.plan, right).plan()),
+            SetOperator::Intersect => Node::Intersect(distinct(left.plan), right).plan(),
+            SetOperator::Except | SetOperator::Minus => Node::Except(distinct(left.plan), right).plan(),
+        };
+        Ok(Bound { plan, ..left })
+    }
+
+    fn values(&mut self, values: &ast::Values, targets: Option<&[Column]>) -> Result<Bound> {
+        let rows = values.rows.iter().map(|row| self.exprs(&row.content)).collect::<Result<Vec<_>>>()?;
+        let width = rows.first().map_or(0, Vec::len);
+        check_columns(width)?;
+        if rows.iter().any(|row| row.len() != width) {
+            return Err(Error::syntax("VALUES lists must all be the same length"));
+        }
+        let column = |at: usize| match targets.and_then(|targets| targets.get(at)) {
+            Some(target) => Ok(target.clone()),
+            None => Ok(Column::new(
+                format!("column{}", at + 1),
+                matched_type(&rows.iter().map(|row| row[at].ty).collect::<Vec<_>>(), "VALUES")?,
+            )),
+        };
+        let columns = (0..width).map(column).collect::<Result<Vec<_>>>()?;
+        let assign = |row: Vec<Typed>| {
+            row.into_iter().zip(&columns).map(|(typed, column)| Ok(self.assign(typed, column)?.expr)).collect()
+        };
+        let plan = Node::Values(rows.into_iter().map(assign).collect::<Result<_>>()?).plan();
+        Ok(Bound { plan, columns, untyped: vec![None; width] })
+    }
+
+    fn tail<'a>(&mut self, query: &'a ast::Query) -> Result<Tail<'a>> {
+        let foreign = query.for_clause.is_some()
+            || query.settings.is_some()
+            || query.format_clause.is_some()
+            || !query.pipe_operators.is_empty();
+        refuse([
+            (foreign, "a clause of another dialect after a query"),
+            (query.locks.iter().any(|lock| lock.nonblock.is_some()), "NOWAIT or SKIP LOCKED"),
+            (query.fetch.as_ref().is_some_and(|fetch| fetch.percent), "FETCH with PERCENT"),
+        ])?;
+        let order = match &query.order_by {
+            None => &[][..],
+            Some(ast::OrderBy { kind: ast::OrderByKind::Expressions(keys), interpolate: None }) => keys,
+            Some(_) => return Err(Error::unsupported("ORDER BY ALL")),
+        };
+        let (count, offset) = match &query.limit_clause {
+            None => (None, None),
+            Some(ast::LimitClause::LimitOffset { limit, offset, limit_by })
+                if limit_by.is_empty() && (limit.is_none() || query.fetch.is_none()) =>
+            {
+                (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
+            }
+            Some(_) => return Err(Error::syntax("a query takes one LIMIT or FETCH, and one OFFSET")),
+        };
+        let mut number = |expr: Option<&ast::Expr>| {
+            let bind = |binder: &mut Self| {
+                expr.map(|expr| binder.expr(expr).and_then(|typed| binder.expect(typed, Type::Int8, "LIMIT")))
+                    .transpose()
+            };
+            self.scoped(Clause::plain("LIMIT"), bind).map(|bound| bound.0)
+        };
+        let limit = Limit {
+            count: match &query.fetch {
+                Some(fetch) => number(fetch.quantity.as_ref())?.or(Some(Expr::constant(1))),
+                None => number(count)?,
+            },
+            offset: number(offset)?,
+            ties: query.fetch.as_ref().is_some_and(|fetch| fetch.with_ties).then(Vec::new),
+        };
+        Ok(Tail { order, limit: (limit.count.is_some() || limit.offset.is_some()).then_some(limit) })
+    }
+}
+
+/// Sorts, keeps the first of the rows that agree in the `distinct` columns, and applies the limit.
+pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usize>>, tail: Tail) -> Result<Plan> {
+    let sorted: Vec<usize> = order.iter().map(|key| key.column).collect();
+    // If the order does not choose among repeats, there are fewer rows to sort without them.
+    let (before, after) = match distinct {
+        Some(columns) if sorted.iter().all(|column| columns.contains(column)) => (Some(columns), None),
+        columns => (None, columns),
+    };
+    let distinct = |plan, columns: Option<Vec<usize>>| {
+        if let Some(columns) = columns { Node::Distinct(plan, columns.into()).plan() } else { plan }
+    };
+    plan = distinct(plan, before);
+    if !order.is_empty() {
+        plan = Node::Sort(plan, order).plan();
+    }
+    plan = distinct(plan, after);
+    match tail.limit {
+        Some(Limit { ties: Some(_), .. }) if sorted.is_empty() => Err(Error::syntax("WITH TIES needs ORDER BY")),
+        Some(limit) => Ok(Node::Limit(plan, Limit { ties: limit.ties.map(|_| sorted), ..limit }).plan()),
+        None => Ok(plan),
+    }
+}
+
+/// Applies the tail of a query that is no plain `SELECT`.
+fn order_result(bound: Bound, tail: Tail) -> Result<Bound> {
+    let outputs: Vec<_> = bound
+        .columns
+        .iter()
+        .enumerate()
+        .map(|(at, column)| (column.name.clone(), Typed::of(Expr::slot(at), column)))
+        .collect();
+    let order = tail.order.iter().map(|key| match (output_position(&key.expr, &outputs, "ORDER BY")?, &key.expr) {
+        (Some(column), _) => sort_key(column, key),
+        (None, ast::Expr::Identifier(name)) => {
+            Err(Error::new("42703", format!("column \"{}\" does not exist", identifier(name))))
+        }
+        (None, _) => Err(Error::unsupported("an expression in the ORDER BY of UNION, INTERSECT, EXCEPT or VALUES")),
+    });
+    Ok(Bound { plan: finish(bound.plan, order.collect::<Result<_>>()?, None, tail)?, ..bound })
+}
+
+fn column_types(left: &Bound, right: &Bound, operation: &str) -> Result<Vec<Type>> {
+    if left.columns.len() != right.columns.len() {
+        return Err(Error::syntax(format!("each {operation} query must have the same number of columns")));
+    }
+    left.columns.iter().zip(&right.columns).map(|(left, right)| matched_type(&[left.ty, right.ty], operation)).collect()
+}

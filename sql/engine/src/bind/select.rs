@@ -1,0 +1,248 @@
+//! Binds one `SELECT`, and stacks its operators in the order in which SQL applies them.
+
+use sqlparser::ast::{self, Expr as Ast, SelectItem};
+
+use super::{
+    Binder, Bound, COLUMNS_MAX, Typed,
+    call::sort_key,
+    group::Grouping,
+    query::{Tail, finish},
+    refuse,
+    scope::{Clause, Scope},
+};
+use crate::{
+    Error, Order, Result, Type, identifier,
+    plan::{Expr, From, Node, Op, plan_joins},
+};
+
+/// The clauses of a `SELECT`, bound.
+struct Clauses {
+    from: From,
+    conditions: Vec<Expr>,
+    grouping: Option<Grouping>,
+    having: Option<Expr>,
+    /// The select list, and after it what only `ORDER BY` and `DISTINCT ON` need.
+    outputs: Vec<(String, Typed)>,
+    visible: usize,
+    order: Vec<Order>,
+    distinct: Option<Vec<usize>>,
+}
+
+impl Binder<'_> {
+    pub(super) fn select(&mut self, select: &ast::Select, tail: Tail) -> Result<Bound> {
+        refuse([
+            (select.into.is_some(), "SELECT INTO"),
+            (select.top.is_some(), "TOP"),
+            (select.qualify.is_some(), "QUALIFY"),
+            (select.prewhere.is_some(), "PREWHERE"),
+            (select.exclude.is_some(), "EXCLUDE"),
+            (!select.lateral_views.is_empty(), "LATERAL VIEW"),
+            (!select.connect_by.is_empty(), "CONNECT BY"),
+            (
+                !(select.cluster_by.is_empty() && select.distribute_by.is_empty() && select.sort_by.is_empty()),
+                "SORT BY",
+            ),
+            (select.select_modifiers.is_some() || select.value_table_mode.is_some(), "a modifier of SELECT"),
+        ])?;
+        let (clauses, scope) = self.scoped(Clause::plain("FROM"), |binder| binder.clauses(select, tail.order))?;
+        stack(clauses, scope, tail)
+    }
+
+    pub(super) fn select_list(&mut self, items: &[SelectItem]) -> Result<Vec<(String, Typed)>> {
+        let mut outputs = Vec::new();
+        for item in items {
+            let is_bare = |options: &ast::WildcardAdditionalOptions| options.to_string().is_empty();
+            match item {
+                SelectItem::UnnamedExpr(expr) => {
+                    outputs.push((column_name(expr).unwrap_or_else(|| "?column?".to_owned()), self.expr(expr)?))
+                }
+                SelectItem::ExprWithAlias { expr, alias } => outputs.push((identifier(alias), self.expr(expr)?)),
+                SelectItem::Wildcard(options) if is_bare(options) => outputs.extend(self.star(&[])?),
+                SelectItem::QualifiedWildcard(ast::SelectItemQualifiedWildcardKind::ObjectName(name), options)
+                    if is_bare(options) =>
+                {
+                    outputs.extend(self.qualified_star(name)?);
+                }
+                _ => return Err(Error::unsupported(format_args!("{} in a select list", crate::error::excerpt(item)))),
+            }
+            check_columns(outputs.len())?;
+        }
+        Ok(outputs)
+    }
+
+    pub(super) fn where_clause(&mut self, condition: Option<&Ast>) -> Result<Vec<Expr>> {
+        let condition = condition
+            .map(|condition| self.in_clause(Clause::plain("WHERE"), |binder| binder.condition(condition, "WHERE")));
+        Ok(condition.transpose()?.map(Expr::conjuncts).unwrap_or_default())
+    }
+
+    fn clauses(&mut self, select: &ast::Select, keys: &[ast::OrderByExpr]) -> Result<Clauses> {
+        let from = self.from(&select.from)?;
+        let conditions = self.where_clause(select.selection.as_ref())?;
+        self.scope().clause = Clause::SELECT;
+        self.named_windows(&select.named_window)?;
+        let mut outputs = self.select_list(&select.projection)?;
+        let visible = outputs.len();
+        let grouping = self.group_by(&select.group_by, &outputs)?;
+        let clause = Clause { aggregates: true, ..Clause::plain("HAVING") };
+        let having = select
+            .having
+            .as_ref()
+            .map(|having| self.in_clause(clause, |binder| binder.condition(having, "HAVING")))
+            .transpose()?;
+        let order = keys
+            .iter()
+            .map(|key| sort_key(self.output(&key.expr, &mut outputs, visible)?, key))
+            .collect::<Result<Vec<_>>>()?;
+        let distinct = match &select.distinct {
+            None | Some(ast::Distinct::All) => None,
+            Some(ast::Distinct::Distinct) if outputs.len() > visible => {
+                return Err(Error::new(
+                    "42P10",
+                    "for SELECT DISTINCT, ORDER BY expressions must appear in select list",
+                ));
+            }
+            Some(ast::Distinct::Distinct) => Some((0..visible).collect()),
+            Some(ast::Distinct::On(exprs)) => {
+                let columns =
+                    exprs.iter().map(|expr| self.output(expr, &mut outputs, visible)).collect::<Result<Vec<_>>>()?;
+                let leading: Vec<usize> =
+                    order.iter().map(|key| key.column).take_while(|column| columns.contains(column)).collect();
+                if leading.len() < order.len() && !columns.iter().all(|column| leading.contains(column)) {
+                    return Err(Error::new(
+                        "42P10",
+                        "SELECT DISTINCT ON expressions must match initial ORDER BY expressions",
+                    ));
+                }
+                Some(columns)
+            }
+        };
+        Ok(Clauses { from, conditions, grouping, having, outputs, visible, order, distinct })
+    }
+
+    /// Returns which output a key of `ORDER BY` or `DISTINCT ON` is, adding one if there is none.
+    fn output(&mut self, expr: &Ast, outputs: &mut Vec<(String, Typed)>, visible: usize) -> Result<usize> {
+        if let Some(at) = output_position(expr, &outputs[..visible], "ORDER BY")? {
+            return Ok(at);
+        }
+        let typed = self.settled(expr)?;
+        check_columns(outputs.len())?;
+        Ok(outputs.iter().position(|output| output.1.expr == typed.expr).unwrap_or_else(|| {
+            outputs.push((String::new(), typed));
+            outputs.len() - 1
+        }))
+    }
+}
+
+fn stack(clauses: Clauses, mut scope: Scope, tail: Tail) -> Result<Bound> {
+    let Clauses { from, conditions, grouping, mut having, outputs, visible, order, distinct } = clauses;
+    let columns = outputs[..visible].iter().map(|(name, typed)| typed.column(name)).collect();
+    let untyped =
+        outputs[..visible].iter().map(|(_, typed)| (typed.ty == Type::Unknown).then(|| typed.expr.clone())).collect();
+    let mut outputs: Vec<Expr> = outputs.into_iter().map(|output| output.1.expr).collect();
+    let is_grouped = grouping.is_some() || having.is_some() || !scope.aggregates.is_empty();
+    let first =
+        order.first().filter(|_| tail.limit.is_some() && !is_grouped).and_then(|key| outputs[key.column].as_slot());
+    let mut plan = plan_joins(from, conditions, &scope.field_slots(), first);
+    if is_grouped || outputs.iter().flat_map(Expr::ops).any(|op| *op == Op::Grouping) {
+        plan =
+            scope.group(plan, grouping, outputs.iter_mut().chain(&mut having))?.filtered(having.into_iter().collect());
+    }
+    if !scope.windows.is_empty() {
+        plan = Node::Window(plan, scope.windows).plan();
+    }
+    if !scope.expansions.is_empty() {
+        plan = Node::Expand(plan, scope.expansions.into()).plan();
+    }
+    let width = outputs.len();
+    plan = Node::Project(plan, scope.width, outputs.into()).plan();
+    plan = finish(plan, order, distinct, tail)?;
+    if width > visible {
+        plan = Node::Project(plan, 0, (0..visible).map(Expr::slot).collect()).plan();
+    }
+    Ok(Bound { plan, columns, untyped })
+}
+
+/// Returns which output a number or a bare name means, if any.
+pub(super) fn output_position(expr: &Ast, outputs: &[(String, Typed)], clause: &str) -> Result<Option<usize>> {
+    match expr {
+        Ast::Identifier(name) => {
+            let name = identifier(name);
+            let mut found = (0..outputs.len()).filter(|at| outputs[*at].0 == name);
+            match found.next() {
+                Some(first) if found.any(|at| outputs[at].1.expr != outputs[first].1.expr) => {
+                    Err(Error::new("42702", format!("{clause} \"{name}\" is ambiguous")))
+                }
+                first => Ok(first),
+            }
+        }
+        Ast::Value(value) => match (&value.value, value.to_string().parse::<usize>()) {
+            (ast::Value::Placeholder(_), _) => Ok(None),
+            (_, Ok(number)) if (1..=outputs.len()).contains(&number) => Ok(Some(number - 1)),
+            (_, Ok(number)) => Err(Error::new("42P10", format!("{clause} position {number} is not in select list"))),
+            _ => Err(Error::syntax(format!("non-integer constant in {clause}"))),
+        },
+        _ => Ok(None),
+    }
+}
+
+pub(super) fn check_columns(count: usize) -> Result<()> {
+    if count > COLUMNS_MAX {
+        Err(Error::new("54011", format!("a result can have at most {COLUMNS_MAX} columns")))
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns the name that PostgreSQL gives a column without an alias.
+fn column_name(mut expr: &Ast) -> Option<String> {
+    // The name of the outermost cast or CASE counts only if nothing inside has one.
+    let mut fallback = None;
+    let type_name = |data_type: &ast::DataType| match Type::from_ast(data_type) {
+        Ok((Type::Array(&ty) | ty, _)) => ty.name(),
+        Err(_) => data_type.to_string().to_lowercase(),
+    };
+    let name = loop {
+        expr = match expr {
+            Ast::Nested(inner) | Ast::Collate { expr: inner, .. } => inner,
+            Ast::Cast { expr, data_type, .. } => {
+                fallback = fallback.or_else(|| Some(type_name(data_type)));
+                expr
+            }
+            Ast::Case { else_result, .. } => {
+                fallback = fallback.or_else(|| Some("case".to_owned()));
+                let Some(otherwise) = else_result else { return fallback };
+                otherwise
+            }
+            Ast::CompoundFieldAccess { root, access_chain } => access_chain
+                .iter()
+                .rev()
+                .find_map(|access| if let ast::AccessExpr::Dot(field) = access { Some(field) } else { None })
+                .unwrap_or(root),
+            Ast::Subquery(query) => match query.body.as_select().and_then(|select| select.projection.first()) {
+                Some(SelectItem::UnnamedExpr(first)) => first,
+                Some(SelectItem::ExprWithAlias { alias, .. }) => return Some(identifier(alias)),
+                _ => return fallback,
+            },
+            Ast::Identifier(name) => return Some(identifier(name)),
+            Ast::CompoundIdentifier(path) => return path.last().map(identifier),
+            Ast::Function(function) => return crate::object_name(&function.name).ok()?.pop(),
+            Ast::TypedString(typed) => return fallback.or_else(|| Some(type_name(&typed.data_type))),
+            Ast::Interval(_) => return fallback.or_else(|| Some("interval".to_owned())),
+            Ast::Exists { negated: false, .. } => break "exists",
+            Ast::Array(_) => break "array",
+            Ast::Tuple(_) => break "row",
+            Ast::Extract { .. } => break "extract",
+            Ast::Ceil { .. } => break "ceil",
+            Ast::Floor { .. } => break "floor",
+            Ast::Position { .. } => break "position",
+            Ast::Substring { shorthand: true, .. } => break "substr",
+            Ast::Substring { .. } => break "substring",
+            Ast::Overlay { .. } => break "overlay",
+            Ast::AtTimeZone { .. } => break "timezone",
+            Ast::Trim { trim_where, .. } => break super::expr::trim_function(trim_where),
+            _ => return fallback,
+        };
+    };
+    Some(name.to_owned())
+}

@@ -1,0 +1,122 @@
+//! What the operators of one statement share: its source, parameters, memory, and what it keeps to use again.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+};
+
+use regex::Regex;
+
+use super::{common::Spool, subquery::Answer};
+use crate::{Error, Result, Row, Source, Value, value::row_size};
+
+/// How many steps pass between two questions whether the statement is cancelled.
+const STEPS_PER_CHECK: usize = 1024;
+
+pub(crate) struct Context {
+    pub source: Arc<dyn Source>,
+    pub parameters: Row,
+    /// `EXPLAIN` computes the values of filters, but runs no subquery for them.
+    pub explaining: bool,
+    pub(super) answers: Mutex<BTreeMap<usize, Arc<Answer>>>,
+    pub(super) spools: Mutex<BTreeMap<usize, Arc<Spool>>>,
+    pub patterns: Mutex<BTreeMap<String, Arc<Regex>>>,
+    memory: Arc<Memory>,
+    steps: AtomicUsize,
+}
+
+/// The context, and what the running subquery has captured.
+#[derive(Clone)]
+pub(crate) struct Env {
+    pub context: Arc<Context>,
+    pub outer: Arc<[Value]>,
+}
+
+struct Memory {
+    bytes: AtomicUsize,
+    bytes_max: usize,
+}
+
+/// A share of the statement's memory, given back when it is dropped.
+pub(crate) struct Reservation {
+    memory: Arc<Memory>,
+    bytes: usize,
+}
+
+impl Context {
+    pub fn new(source: Arc<dyn Source>, parameters: Row, bytes_max: usize) -> Self {
+        Self {
+            source,
+            parameters,
+            explaining: false,
+            answers: Mutex::default(),
+            spools: Mutex::default(),
+            patterns: Mutex::default(),
+            memory: Arc::new(Memory { bytes: AtomicUsize::new(0), bytes_max }),
+            steps: AtomicUsize::new(0),
+        }
+    }
+
+    /// Counts one step of work, and fails if the statement has been cancelled.
+    pub fn step(&self) -> Result<()> {
+        // One thread at a time runs a statement, so the count needs no atomic addition.
+        let steps = self.steps.load(Relaxed);
+        self.steps.store(steps.wrapping_add(1), Relaxed);
+        if steps.is_multiple_of(STEPS_PER_CHECK) { self.source.check() } else { Ok(()) }
+    }
+
+    pub fn reserve(&self) -> Reservation {
+        Reservation { memory: self.memory.clone(), bytes: 0 }
+    }
+
+    /// Drops the unfinished queries of `WITH`, which refer back to the context and would keep it alive.
+    pub fn close(&self) {
+        drop(std::mem::take(&mut *lock(&self.spools)));
+    }
+}
+
+impl Env {
+    pub fn with_outer(&self, outer: &[Value]) -> Self {
+        Self { context: self.context.clone(), outer: outer.into() }
+    }
+}
+
+impl From<Context> for Env {
+    fn from(context: Context) -> Self {
+        Self { context: Arc::new(context), outer: Arc::new([]) }
+    }
+}
+
+impl Reservation {
+    pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        self.bytes += bytes;
+        if self.memory.bytes.fetch_add(bytes, Relaxed) + bytes > self.memory.bytes_max {
+            let message = format!("the statement needs more than {} MiB of memory", self.memory.bytes_max >> 20);
+            return Err(
+                Error::new("53200", message).with_hint("Sort, group or join fewer rows or columns, or add a LIMIT.")
+            );
+        }
+        Ok(())
+    }
+
+    pub fn hold(&mut self, row: &[Value]) -> Result<()> {
+        self.grow(row_size(row))
+    }
+
+    pub fn release(&mut self) {
+        self.memory.bytes.fetch_sub(std::mem::take(&mut self.bytes), Relaxed);
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,195 @@
+//! `EXPLAIN`: the operators as a tree, and at each scan what the source is asked and how it would read.
+
+use std::{collections::BTreeSet, sync::atomic::Ordering::Relaxed};
+
+use super::{Demand, Env};
+use crate::{
+    Filter, Result, Table, Value, deeper,
+    error::excerpt,
+    plan::{Expr, Join, JoinKind, JoinMethod, Node, Op, Plan},
+};
+
+/// Operators below this depth are indented no further.
+const INDENT_MAX: usize = 40;
+
+impl Env {
+    pub fn explain(&self, plan: &Plan) -> Result<Vec<String>> {
+        let mut explainer = Explainer { env: self, lines: Vec::new(), shown: BTreeSet::new(), lookup: false };
+        explainer.node(plan, Demand::default(), 0)?;
+        Ok(explainer.lines)
+    }
+}
+
+struct Explainer<'a> {
+    env: &'a Env,
+    lines: Vec<String>,
+    /// The subqueries and the queries of `WITH` that have been described.
+    shown: BTreeSet<usize>,
+    /// Whether the next scan is that of an index join. Its first filter stands for the keys, which are not known yet.
+    lookup: bool,
+}
+
+impl Explainer<'_> {
+    /// Describes an operator, and returns whether its rows come in the demanded order.
+    fn node(&mut self, plan: &Plan, demand: Demand, depth: usize) -> Result<bool> {
+        self.env.context.step()?;
+        let wants_order = !demand.order.is_empty();
+        let ordered = deeper(|| match &**plan {
+            Node::Scan(table, columns) => self.scan(table, columns, &demand, depth),
+            Node::Nested(input, _) => self.node(input, demand, depth),
+            Node::Place(input, places) => self.node(input, demand.through_place(places), depth),
+            Node::Project(input, _, outputs) => {
+                let ordered = self.node(input, demand.through_project(outputs), depth)?;
+                self.subqueries(outputs, depth + 1).map(|()| ordered)
+            }
+            Node::Filter(input, conditions) => {
+                self.line(depth, "Filter");
+                let fixed = conditions.iter().all(Expr::is_fixed);
+                let demand =
+                    if fixed { demand } else { demand.through_filter(conditions, self.env).unwrap_or_default() };
+                let ordered = self.node(input, demand, depth + 1)?;
+                self.subqueries(conditions, depth + 1).map(|()| ordered)
+            }
+            Node::Join(join) => self.join(join, &demand, depth),
+            Node::Sort(input, order) => {
+                let at = self.lines.len();
+                self.line(depth, "Sort");
+                if self.node(input, demand.through_sort(order), depth + 1)? {
+                    self.lines[at] += " (skipped: the rows come in order)";
+                }
+                Ok(false)
+            }
+            Node::Limit(input, limit) => {
+                self.parent("Limit", &[input], self.env.bounds(limit).map(|bounds| bounds.2).unwrap_or_default(), depth)
+            }
+            Node::Common(common) if common.reads.load(Relaxed) < 2 => self.node(&common.plan, demand, depth),
+            Node::Common(common) => {
+                let inputs = if self.shown.insert(common.id) { &[&common.plan][..] } else { &[] };
+                self.parent(&format!("CTE Scan on {}", common.name), inputs, Demand::default(), depth)
+            }
+            Node::Append(first, second) => self.parent("Append", &[first, second], demand.unordered(), depth),
+            other => {
+                let (name, inputs) = describe(other);
+                self.parent(name, &inputs, Demand::default(), depth)
+            }
+        })?;
+        Ok(ordered && wants_order)
+    }
+
+    fn parent(&mut self, name: &str, inputs: &[&Plan], demand: Demand, depth: usize) -> Result<bool> {
+        self.line(depth, name);
+        inputs.iter().try_for_each(|input| self.node(input, demand.clone(), depth + 1).map(drop)).map(|()| false)
+    }
+
+    fn join(&mut self, join: &Join, demand: &Demand, depth: usize) -> Result<bool> {
+        let (left, mut right) = demand.through_join(join);
+        let method = match join.method {
+            JoinMethod::Lateral => "Lateral",
+            JoinMethod::Hash if join.left_keys.is_empty() => "Nested Loop",
+            JoinMethod::Hash => "Hash",
+            JoinMethod::Index { slot, .. } => {
+                right.filters.insert(0, Filter::IsNotNull(slot));
+                "Index"
+            }
+        };
+        let kind = if join.kind == JoinKind::Inner { String::new() } else { format!(" {:?}", join.kind) };
+        self.line(depth, &format!("{method}{kind} Join"));
+        let ordered = self.node(&join.left, left, depth + 1)?;
+        self.lookup = method == "Index";
+        self.node(&join.right, right, depth + 1)?;
+        self.subqueries(&join.conditions, depth + 1).map(|()| ordered)
+    }
+
+    fn scan(&mut self, table: &Table, columns: &[usize], demand: &Demand, depth: usize) -> Result<bool> {
+        if let (true, Some(Filter::IsNotNull(at))) = (std::mem::take(&mut self.lookup), demand.filters.first()) {
+            self.line(depth, &format!("Lookup on {} by {}", table.name, table.columns[columns[*at]].name));
+            return Ok(false);
+        }
+        let scan = demand.scan(table, columns);
+        let explained = self.env.context.source.explain(table, &scan)?;
+        self.line(depth, &format!("Scan on {}: {}", table.name, explained.description));
+        let keys = scan
+            .order
+            .iter()
+            .map(|key| format!("{}{}", table.columns[key.column].name, if key.descending { " DESC" } else { "" }));
+        let details = [
+            scan.filter.as_ref().map(|filter| format!("Pushed filter: {}", self.filter(filter, table))),
+            explained
+                .ordered
+                .then(|| keys.collect::<Vec<_>>().join(", "))
+                .filter(|keys| !keys.is_empty())
+                .map(|keys| format!("Pushed order: {keys}")),
+            scan.limit
+                .filter(|_| explained.ordered || scan.order.is_empty())
+                .map(|limit| format!("Pushed limit: {limit}")),
+        ];
+        self.lines.extend(details.into_iter().flatten().map(|detail| format!("{}  {detail}", indent(depth))));
+        Ok(explained.ordered)
+    }
+
+    fn filter(&self, filter: &Filter, table: &Table) -> String {
+        let name = |column: &usize| &table.columns[*column].name;
+        let text = |column: &usize, value: &Value| {
+            let text = excerpt(value.to_text(table.columns[*column].ty, &*self.env.context.source).unwrap_or_default());
+            if table.columns[*column].ty.is_number() { text } else { format!("'{}'", text.replace('\'', "''")) }
+        };
+        let all = |filters: &[Filter], word| {
+            format!("({})", filters.iter().map(|filter| self.filter(filter, table)).collect::<Vec<_>>().join(word))
+        };
+        match filter {
+            Filter::Compare(column, comparison, value) => {
+                format!("{} {} {}", name(column), comparison.symbol(), text(column, value))
+            }
+            Filter::In(column, values) => {
+                format!(
+                    "{} IN ({})",
+                    name(column),
+                    excerpt(values.iter().map(|value| text(column, value)).collect::<Vec<_>>().join(", "))
+                )
+            }
+            Filter::IsNull(column) => format!("{} IS NULL", name(column)),
+            Filter::IsNotNull(column) => format!("{} IS NOT NULL", name(column)),
+            Filter::Prefix(column, prefix) => format!("{} ^@ {}", name(column), text(column, &prefix.as_str().into())),
+            Filter::And(filters) => all(filters, " AND "),
+            Filter::Or(filters) => all(filters, " OR "),
+        }
+    }
+
+    fn subqueries(&mut self, exprs: &[Expr], depth: usize) -> Result<()> {
+        for op in exprs.iter().flat_map(Expr::ops) {
+            if let Op::Subquery(subquery) = op
+                && self.shown.insert(subquery.id)
+            {
+                self.parent("Subquery", &[&subquery.plan], Demand::default(), depth)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn line(&mut self, depth: usize, text: &str) {
+        let indent = indent(depth);
+        self.lines
+            .push(indent.strip_suffix("    ").map_or_else(|| text.to_owned(), |indent| format!("{indent}->  {text}")));
+    }
+}
+
+fn indent(depth: usize) -> String {
+    " ".repeat(6 * depth.min(INDENT_MAX))
+}
+
+/// Returns the name and the inputs of an operator that passes no demand on.
+fn describe(node: &Node) -> (&'static str, Vec<&Plan>) {
+    match node {
+        Node::Values(_) => ("Values Scan", vec![]),
+        Node::Functions(_) => ("Function Scan", vec![]),
+        Node::Working(_) => ("WorkTable Scan", vec![]),
+        Node::Aggregate(input, _) => ("Aggregate", vec![input]),
+        Node::Window(input, _) => ("Window", vec![input]),
+        Node::Expand(input, _) => ("ProjectSet", vec![input]),
+        Node::Distinct(input, _) => ("Unique", vec![input]),
+        Node::Intersect(first, second) => ("Intersect", vec![first, second]),
+        Node::Except(first, second) => ("Except", vec![first, second]),
+        Node::Recursive(recursive) => ("Recursive Union", vec![&recursive.anchor, &recursive.step]),
+        _ => ("Result", vec![]),
+    }
+}

@@ -1,0 +1,190 @@
+//! Joins. The left side is streamed, and its order kept; the right side is hashed, whole or for a batch of keys.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    sync::Arc,
+};
+
+use super::{Demand, Env, Reservation, Stream, demand::one_of};
+use crate::{
+    Filter, Result, Row, Value,
+    plan::{Join, JoinKind, JoinMethod},
+    value::row_size,
+};
+
+/// An index join begins with few keys, because a `LIMIT` may need no more, and goes on with ever larger batches.
+const BATCH_ROWS_MIN: usize = 32;
+const BATCH_ROWS_MAX: usize = 1000;
+const BATCH_BYTES_MAX: usize = 4 << 20;
+
+impl Env {
+    pub(super) fn join(&self, join: &Arc<Join>, seed: &[Value], demand: &Demand) -> Result<Stream> {
+        let (left, demand) = demand.through_join(join);
+        let (left, env, join) = (self.open(&join.left, seed, left)?, self.clone(), join.clone());
+        if join.method == JoinMethod::Lateral {
+            return Ok(left.expand(move |row| env.lateral(&join, row, demand.clone())));
+        }
+        let (ordered, memory) = (left.ordered, self.context.reserve());
+        let mut state = HashJoin {
+            env,
+            join,
+            seed: seed.to_vec(),
+            demand,
+            left,
+            waiting: VecDeque::new(),
+            batch_rows: BATCH_ROWS_MIN,
+            keys_sent: 0,
+            right: Vec::new(),
+            chains: HashMap::new(),
+            complete: false,
+            memory,
+            probe: None,
+        };
+        let mut stream = Stream::from_fn(move || state.next());
+        stream.ordered = ordered;
+        Ok(stream)
+    }
+
+    fn lateral(&self, join: &Arc<Join>, left: Row, demand: Demand) -> Result<Stream> {
+        let (mut right, env, join) = (self.open(&join.right, &left, demand)?, self.clone(), join.clone());
+        let mut unmatched = (join.kind == JoinKind::Left).then_some(left);
+        Ok(Stream::from_fn(move || {
+            while let Some(row) = right.next().transpose()? {
+                if env.holds(&join.conditions, &row)? {
+                    unmatched = None;
+                    return Ok(Some(row));
+                }
+            }
+            Ok(unmatched.take())
+        }))
+    }
+}
+
+struct HashJoin {
+    env: Env,
+    join: Arc<Join>,
+    seed: Row,
+    /// The demand on the right side.
+    demand: Demand,
+    left: Stream,
+    /// Left rows whose partners are in `right`, with their keys.
+    waiting: VecDeque<(Row, Row)>,
+    batch_rows: usize,
+    keys_sent: u64,
+    right: Vec<Entry>,
+    /// The first and the last entry of each key.
+    chains: HashMap<Row, (usize, usize)>,
+    /// Whether `right` holds the whole right side.
+    complete: bool,
+    memory: Reservation,
+    probe: Option<Probe>,
+}
+
+struct Entry {
+    /// The values of the join's slots.
+    values: Row,
+    /// The next entry with the same key.
+    next: Option<usize>,
+    matched: bool,
+}
+
+/// The left row that is being paired.
+struct Probe {
+    row: Row,
+    next: Option<usize>,
+    matched: bool,
+}
+
+impl HashJoin {
+    fn next(&mut self) -> Result<Option<Row>> {
+        loop {
+            if let Some(row) = self.pair()? {
+                return Ok(Some(row));
+            }
+            if self.waiting.is_empty() {
+                self.read_left()?;
+            }
+            let Some((row, key)) = self.waiting.pop_front() else { return self.unmatched_right() };
+            self.probe = Some(Probe { row, next: self.chains.get(&key).map(|chain| chain.0), matched: false });
+        }
+    }
+
+    fn pair(&mut self) -> Result<Option<Row>> {
+        let Some(mut probe) = self.probe.take() else { return Ok(None) };
+        while let Some(at) = probe.next {
+            self.env.context.step()?;
+            let entry = &mut self.right[at];
+            probe.next = entry.next;
+            self.join.slots.iter().zip(&entry.values).for_each(|(slot, value)| probe.row[*slot] = value.clone());
+            if self.env.holds(&self.join.conditions, &probe.row)? {
+                (probe.matched, entry.matched) = (true, true);
+                return Ok(Some(if probe.next.is_some() { self.probe.insert(probe).row.clone() } else { probe.row }));
+            }
+        }
+        self.join.slots.iter().for_each(|slot| probe.row[*slot] = Value::Null);
+        Ok((!probe.matched && self.join.kind != JoinKind::Inner).then_some(probe.row))
+    }
+
+    /// Reads the next left rows, and the right rows that they need.
+    fn read_left(&mut self) -> Result<()> {
+        let index = Some(self.join.method).filter(|method| !self.complete && *method != JoinMethod::Hash);
+        let (rows_max, mut bytes) = (if index.is_some() { self.batch_rows } else { 1 }, 0);
+        while self.waiting.len() < rows_max && bytes < BATCH_BYTES_MAX {
+            let Some(row) = self.left.next().transpose()? else { break };
+            let key = self.env.evaluate_all(&self.join.left_keys, &row)?;
+            bytes += index.map_or(0, |_| row_size(&row));
+            self.waiting.push_back((row, key));
+        }
+        if self.waiting.is_empty() || self.complete {
+            return Ok(());
+        }
+        let Some(JoinMethod::Index { key, slot, keys_max }) = index else { return self.read_right(None) };
+        self.batch_rows = (self.batch_rows * 4).min(BATCH_ROWS_MAX);
+        let keys: Row = self.waiting.iter().map(|waiting| waiting.1[key].clone()).collect();
+        let Some(Filter::In(slot, keys)) = one_of(slot, &keys) else { return Ok(()) };
+        self.keys_sent += keys.len() as u64;
+        self.read_right((self.keys_sent <= keys_max).then_some((slot, keys)))
+    }
+
+    /// Hashes the right side: all of it, or the rows that have one of some values in a slot.
+    fn read_right(&mut self, wanted: Option<(usize, Row)>) -> Result<()> {
+        self.right.clear();
+        self.chains.clear();
+        self.memory.release();
+        self.complete = wanted.is_none();
+        let mut demand = self.demand.clone();
+        demand.filters.extend(wanted.clone().map(|(slot, keys)| Filter::In(slot, keys)));
+        for row in self.env.open(&self.join.right, &self.seed, demand)? {
+            let mut row = row?;
+            if wanted.as_ref().is_some_and(|(slot, keys)| keys.binary_search(&row[*slot]).is_err()) {
+                continue;
+            }
+            let key = self.env.evaluate_all(&self.join.right_keys, &row)?;
+            let values: Row = self.join.slots.iter().map(|slot| std::mem::take(&mut row[*slot])).collect();
+            self.memory.grow(size_of::<Entry>() + row_size(&key) + row_size(&values))?;
+            let at = self.right.len();
+            if !key.iter().any(Value::is_null) {
+                let chain = self.chains.entry(key).or_insert((at, at));
+                if let Some(last) = self.right.get_mut(std::mem::replace(&mut chain.1, at)) {
+                    last.next = Some(at);
+                }
+            }
+            self.right.push(Entry { values, next: None, matched: false });
+        }
+        Ok(())
+    }
+
+    fn unmatched_right(&mut self) -> Result<Option<Row>> {
+        if self.join.kind != JoinKind::Full {
+            return Ok(None);
+        }
+        if !self.complete {
+            self.read_right(None)?;
+        }
+        Ok(std::iter::from_fn(|| self.right.pop()).find(|entry| !entry.matched).map(|entry| {
+            let mut row = self.seed.clone();
+            self.join.slots.iter().zip(entry.values).for_each(|(slot, value)| row[*slot] = value);
+            row
+        }))
+    }
+}

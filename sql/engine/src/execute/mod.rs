@@ -1,0 +1,246 @@
+//! Runs plans. Opening an operator gives an iterator that pulls from those below it.
+
+mod aggregate;
+mod common;
+mod context;
+mod demand;
+mod evaluate;
+mod explain;
+mod join;
+mod sort;
+mod subquery;
+mod window;
+
+use std::{
+    collections::{HashMap, HashSet},
+    iter,
+    sync::Arc,
+};
+
+pub(crate) use context::{Context, Env, Reservation, lock};
+pub(crate) use demand::Demand;
+
+use crate::{
+    Error, Result, Row, Rows, Table, Value, deeper,
+    plan::{Expr, Invocation, Node, Plan},
+};
+
+/// The rows of an operator.
+pub(crate) struct Stream {
+    rows: Rows,
+    /// Whether they come in the order that was demanded.
+    ordered: bool,
+}
+
+impl Env {
+    /// Opens an operator. `seed` is the row whose slots it fills: empty ones, or those of the left side of a lateral join.
+    pub fn open(&self, plan: &Plan, seed: &[Value], demand: Demand) -> Result<Stream> {
+        self.context.step()?;
+        let (env, wants_order) = (self.clone(), !demand.order.is_empty());
+        let plain = |input: &Plan| self.open(input, seed, Demand::default());
+        let mut stream = deeper(|| match &**plan {
+            Node::Unit => Ok(Stream::new(iter::once(Ok(seed.to_vec())))),
+            Node::Scan(table, columns) => self.scan(table, columns, &demand),
+            Node::Values(rows) => {
+                let rows = rows.clone();
+                Ok(Stream::new((0..rows.len()).map(move |at| env.evaluate_all(&rows[at], &[]))))
+            }
+            Node::Functions(calls) => self.functions(calls, seed),
+            Node::Working(table) => self.working(table, seed),
+            Node::Nested(input, captured) => {
+                self.with_outer(&self.evaluate_all(captured, seed)?).open(input, &[], demand)
+            }
+            Node::Common(common) => self.common(common, demand),
+            Node::Place(input, places) => {
+                let (places, rows, seed) =
+                    (places.clone(), self.open(input, seed, demand.through_place(places))?, seed.to_vec());
+                Ok(rows.select(move |mut row| {
+                    let mut placed = seed.clone();
+                    places.iter().for_each(|(column, slot)| placed[*slot] = std::mem::take(&mut row[*column]));
+                    env.context.step().map(|()| Some(placed))
+                }))
+            }
+            Node::Join(join) => self.join(join, seed, &demand),
+            Node::Filter(input, conditions) => self.filter(input, conditions, seed, demand),
+            Node::Aggregate(input, aggregation) => self.aggregate(plain(input)?, aggregation, seed),
+            Node::Window(input, windows) => self.windows(plain(input)?, windows),
+            Node::Expand(input, calls) => {
+                let calls = calls.clone();
+                Ok(plain(input)?.expand(move |row| env.expand(&calls, row)))
+            }
+            Node::Project(input, width, outputs) => {
+                let (rows, outputs) =
+                    (self.open(input, &vec![Value::Null; *width], demand.through_project(outputs))?, outputs.clone());
+                Ok(rows.select(move |row| env.evaluate_all(&outputs, &row).map(Some)))
+            }
+            Node::Sort(input, order) => self.sort(input, order, &demand),
+            Node::Distinct(input, columns) => Ok(self.distinct(plain(input)?, columns.clone())),
+            Node::Limit(input, limit) => self.limit(input, limit),
+            Node::Append(first, second) => {
+                let (second, demand) = (second.clone(), demand.unordered());
+                let first = self.open(first, &[], demand.clone())?;
+                Ok(Stream::new(first.chain(
+                    Stream::new(iter::once(Ok(Row::new()))).expand(move |_| env.open(&second, &[], demand.clone())),
+                )))
+            }
+            Node::Intersect(first, second) => self.pair_off(plain(first)?, plain(second)?, |paired| paired),
+            Node::Except(first, second) => self.pair_off(plain(first)?, plain(second)?, |paired| !paired),
+            Node::Recursive(recursive) => self.recursive(recursive),
+        })?;
+        stream.ordered &= wants_order;
+        Ok(stream)
+    }
+
+    fn scan(&self, table: &Table, columns: &[usize], demand: &Demand) -> Result<Stream> {
+        let scanned = self.context.source.scan(table, &demand.scan(table, columns))?;
+        let (context, width, mut batches, mut batch) =
+            (self.context.clone(), columns.len(), scanned.batches, Vec::new().into_iter());
+        let mut stream = Stream::from_fn(move || {
+            loop {
+                match batch.next() {
+                    Some(row) if Row::len(&row) == width => return Ok(Some(row)),
+                    Some(_) => {
+                        return Err(Error::new("XX000", "a scan has returned other columns than were asked for"));
+                    }
+                    None => context.source.check()?,
+                }
+                let Some(next) = batches.next() else { return Ok(None) };
+                batch = next?.into_iter();
+            }
+        });
+        stream.ordered = scanned.ordered;
+        Ok(stream)
+    }
+
+    fn filter(&self, input: &Plan, conditions: &Arc<[Expr]>, seed: &[Value], demand: Demand) -> Result<Stream> {
+        let none = || Ok(Stream::new(iter::empty()));
+        if conditions.iter().all(Expr::is_fixed) {
+            return if self.holds(conditions.iter(), seed)? { self.open(input, seed, demand) } else { none() };
+        }
+        let Some(demand) = demand.through_filter(conditions, self) else { return none() };
+        let (env, conditions) = (self.clone(), conditions.clone());
+        Ok(self.open(input, seed, demand)?.select(move |row| Ok(env.holds(conditions.iter(), &row)?.then_some(row))))
+    }
+
+    /// Returns the rows of functions side by side. One that has ended gives nulls.
+    fn side_by_side(
+        &self,
+        calls: &[Invocation],
+        row: &[Value],
+    ) -> Result<impl FnMut() -> Result<Option<Vec<Option<Row>>>> + use<>> {
+        let start =
+            |call: &Invocation| Ok(call.callee.rows(&self.evaluate_all(&call.args, row)?, &self.context)?.fuse());
+        let (mut running, context) = (calls.iter().map(start).collect::<Result<Vec<_>>>()?, self.context.clone());
+        Ok(move || {
+            context.step()?;
+            let rows = running.iter_mut().map(|rows| rows.next().transpose()).collect::<Result<Vec<_>>>()?;
+            Ok(rows.iter().any(Option::is_some).then_some(rows))
+        })
+    }
+
+    fn functions(&self, calls: &[Invocation], seed: &[Value]) -> Result<Stream> {
+        let widths: Vec<usize> = calls.iter().map(|call| call.callee.columns.len()).collect();
+        let (mut next, mut number) = (self.side_by_side(calls, seed)?, 0);
+        Ok(Stream::from_fn(move || {
+            number += 1;
+            Ok(next()?.map(|rows| {
+                let padded = |(row, width): (Option<Row>, &usize)| {
+                    row.into_iter().flatten().chain(iter::repeat(Value::Null)).take(*width)
+                };
+                rows.into_iter().zip(&widths).flat_map(padded).chain([Value::Int(number)]).collect()
+            }))
+        }))
+    }
+
+    fn expand(&self, calls: &Arc<[Invocation]>, row: Row) -> Result<Stream> {
+        let (mut next, calls) = (self.side_by_side(calls, &row)?, calls.clone());
+        Ok(Stream::from_fn(move || {
+            let Some(results) = next()? else { return Ok(None) };
+            let mut row = row.clone();
+            for (call, result) in calls.iter().zip(results) {
+                row[call.slot] = match result {
+                    Some(result) if result.len() > 1 => Value::record(call.callee.columns.clone(), result)?,
+                    result => result.and_then(|mut result| result.pop()).into(),
+                };
+            }
+            Ok(Some(row))
+        }))
+    }
+
+    fn distinct(&self, input: Stream, columns: Arc<[usize]>) -> Stream {
+        let (mut seen, mut memory) = (HashSet::new(), self.context.reserve());
+        input.select(move |row| {
+            let key: Row = columns.iter().map(|column| row[*column].clone()).collect();
+            if seen.contains(&key) {
+                return Ok(None);
+            }
+            memory.hold(&key)?;
+            seen.insert(key);
+            Ok(Some(row))
+        })
+    }
+
+    fn pair_off(&self, first: Stream, second: Stream, keep: fn(bool) -> bool) -> Result<Stream> {
+        let (mut counts, mut memory) = (HashMap::<Row, usize>::new(), self.context.reserve());
+        for row in second {
+            let row = row?;
+            if !counts.contains_key(&row) {
+                memory.hold(&row)?;
+            }
+            *counts.entry(row).or_default() += 1;
+        }
+        Ok(first.holding(memory).select(move |row| {
+            let paired = counts.get_mut(&row).filter(|count| **count > 0).map(|count| *count -= 1).is_some();
+            Ok(keep(paired).then_some(row))
+        }))
+    }
+}
+
+impl Stream {
+    fn new(rows: impl Iterator<Item = Result<Row>> + Send + 'static) -> Self {
+        Self { rows: Box::new(rows), ordered: false }
+    }
+
+    fn from_fn(mut next: impl FnMut() -> Result<Option<Row>> + Send + 'static) -> Self {
+        Self::new(iter::from_fn(move || next().transpose()).fuse())
+    }
+
+    /// Changes or drops each row, and keeps their order.
+    fn select(self, mut select: impl FnMut(Row) -> Result<Option<Row>> + Send + 'static) -> Self {
+        Self {
+            ordered: self.ordered,
+            rows: Box::new(self.filter_map(move |row| row.and_then(&mut select).transpose())),
+        }
+    }
+
+    /// Replaces each row with any number of rows, and keeps their order.
+    fn expand(self, mut expand: impl FnMut(Row) -> Result<Stream> + Send + 'static) -> Self {
+        let ordered = self.ordered;
+        let rows = self
+            .flat_map(move |row| row.and_then(&mut expand).unwrap_or_else(|error| Self::new(iter::once(Err(error)))));
+        Self { ordered, rows: Box::new(rows) }
+    }
+
+    /// Keeps memory reserved for as long as the stream lives.
+    fn holding(self, memory: Reservation) -> Self {
+        self.select(move |row| {
+            let _held = &memory;
+            Ok(Some(row))
+        })
+    }
+}
+
+impl Iterator for Stream {
+    type Item = Result<Row>;
+
+    fn next(&mut self) -> Option<Result<Row>> {
+        deeper(|| self.rows.next())
+    }
+}
+
+impl Drop for Stream {
+    /// Streams nest as deep as their plan.
+    fn drop(&mut self) {
+        deeper(|| self.rows = Box::new(iter::empty()));
+    }
+}

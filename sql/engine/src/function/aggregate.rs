@@ -1,0 +1,232 @@
+//! Aggregates, and the signatures of window functions.
+
+use super::{Body, Body::*, Call, Callee, Definition, WindowFunction as W, float, numeric};
+use crate::{
+    Error, Numeric, Result, Row, Type, Value,
+    execute::{Context, Reservation},
+    value::{
+        cast::{checked_int, convert},
+        check_size, json,
+        text::join,
+    },
+};
+
+pub(super) static FUNCTIONS: &[Definition] = &[
+    ("count(any?) int8", Aggregate(Fold::Count)),
+    ("sum(int2) int8; sum(int4) int8; sum(int8) numeric", Aggregate(Fold::Sum)),
+    ("sum(T) T for numeric float4 float8 interval", Aggregate(Fold::Sum)),
+    ("avg(T) numeric for int2 int4 int8 numeric", Aggregate(Fold::Average)),
+    ("avg(T) T for float8 interval", Aggregate(Fold::Average)),
+    ("min(E) E; bool_and every(bool) bool", Aggregate(Fold::Least)),
+    ("max(E) E; bool_or(bool) bool", Aggregate(Fold::Greatest)),
+    ("bit_and bit_or(T) T for int2 int4 int8", Aggregate(Fold::Rows(bits))),
+    ("array_agg(E) _E", Aggregate(Fold::Rows(|_, rows| Ok(Value::array(rows.iter().map(|row| row[0].clone())))))),
+    ("string_agg(text, text) text", Aggregate(Fold::Rows(string_agg))),
+    ("json_agg(any) json; jsonb_agg(any) jsonb", Aggregate(Fold::Rows(json_agg))),
+    ("json_object_agg(any, any) json; jsonb_object_agg(any, any) jsonb", Aggregate(Fold::Rows(json_agg))),
+    (
+        "variance var_samp var_pop stddev stddev_samp stddev_pop(T) numeric for int2 int4 int8 numeric",
+        Aggregate(Fold::Rows(exact_spread)),
+    ),
+    ("variance var_samp var_pop stddev stddev_samp stddev_pop(float8) float8", Aggregate(Fold::Rows(spread))),
+    ("corr covar_samp covar_pop regr_slope regr_intercept(float8, float8) float8", Aggregate(Fold::Rows(spread))),
+    (
+        "percentile_cont(float8, T) T; percentile_cont(_float8, T) _T for float8 interval",
+        Aggregate(Fold::Rows(percentile)),
+    ),
+    ("percentile_disc(float8, E) E; percentile_disc(_float8, E) _E", Aggregate(Fold::Rows(percentile))),
+    ("mode(E) E", Aggregate(Fold::Rows(mode))),
+    ("row_number() int8", Window(W::RowNumber)),
+    ("rank() int8", Window(W::Rank)),
+    ("dense_rank() int8", Window(W::DenseRank)),
+    ("percent_rank() float8", Window(W::PercentRank)),
+    ("cume_dist() float8", Window(W::CumeDist)),
+    ("ntile(int4) int4", Window(W::Ntile)),
+    ("lag(E, int4?, E?) E", Window(W::Shift(-1))),
+    ("lead(E, int4?, E?) E", Window(W::Shift(1))),
+    ("first_value(E) E", Window(W::First)),
+    ("last_value(E) E", Window(W::Last)),
+    ("nth_value(E, int4) E", Window(W::Nth)),
+];
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fold {
+    Count,
+    Sum,
+    Average,
+    Least,
+    Greatest,
+    /// Keeps the operands of all rows, nulls too. It is not called for no rows, which give null.
+    Rows(fn(&Call, &[Row]) -> Result<Value>),
+}
+
+/// The state of one aggregate in one group.
+#[derive(Default)]
+pub(crate) struct Accumulator {
+    count: i64,
+    /// The sum, if the operands are integers; else `value` is.
+    integers: i128,
+    value: Value,
+    rows: Vec<Row>,
+}
+
+impl Accumulator {
+    pub fn add(&mut self, callee: &Callee, operands: &[Value], memory: &mut Reservation) -> Result<()> {
+        match (fold(callee)?, operands.first()) {
+            (Fold::Rows(_), _) => {
+                memory.hold(operands)?;
+                self.rows.push(operands.to_vec());
+            }
+            (_, Some(Value::Null)) => return Ok(()),
+            (Fold::Count, _) | (_, None) => {}
+            (Fold::Sum | Fold::Average, Some(Value::Int(int))) => self.integers += i128::from(*int),
+            (_, Some(value)) if self.count == 0 => self.keep(value, memory)?,
+            (Fold::Sum | Fold::Average, Some(value)) => self.value = sum(&self.value, value, callee.result)?,
+            (Fold::Least, Some(value)) if *value <= self.value => self.keep(value, memory)?,
+            (Fold::Greatest, Some(value)) if *value >= self.value => self.keep(value, memory)?,
+            _ => {}
+        }
+        self.count += 1;
+        Ok(())
+    }
+
+    pub fn finish(&self, callee: &Callee, context: &Context) -> Result<Value> {
+        let total = || if self.value.is_null() { Ok(Numeric::scaled(self.integers, 0)) } else { numeric(&self.value) };
+        Ok(match (fold(callee)?, &self.value) {
+            (Fold::Count, _) => Value::Int(self.count),
+            _ if self.count == 0 => Value::Null,
+            (Fold::Rows(body), _) => {
+                let value = body(&Call { args: &self.rows[0], callee, context }, &self.rows)?;
+                check_size(value.size()).map(|()| value)?
+            }
+            (Fold::Sum, Value::Null) if callee.result == Type::Int8 => checked_int(self.integers, Type::Int8)?,
+            (Fold::Sum, Value::Null) => total()?.into(),
+            (Fold::Average, Value::Float(sum)) => Value::Float(sum / self.count as f64),
+            (Fold::Average, Value::Interval(sum)) => sum.scaled(|part| part / self.count as f64)?.into(),
+            (Fold::Average, _) => total()?.divide(&self.count.into())?.into(),
+            (_, value) => value.clone(),
+        })
+    }
+
+    fn keep(&mut self, value: &Value, memory: &mut Reservation) -> Result<()> {
+        // Only growth is counted, so the reservation errs on the high side.
+        memory.grow(value.size().saturating_sub(self.value.size()))?;
+        self.value = value.clone();
+        Ok(())
+    }
+}
+
+fn fold(callee: &Callee) -> Result<Fold> {
+    if let Body::Aggregate(fold) = callee.body { Ok(fold) } else { Err(Error::mistyped("aggregate")) }
+}
+
+fn sum(left: &Value, right: &Value, ty: Type) -> Result<Value> {
+    match (left, right) {
+        (Value::Float(left), Value::Float(right))
+            if (left + right).is_infinite() && left.is_finite() && right.is_finite() =>
+        {
+            Err(Error::out_of_range("value"))
+        }
+        (Value::Float(left), Value::Float(right)) => convert(Value::Float(left + right), Type::Float8, ty, &crate::Utc),
+        (Value::Interval(left), Value::Interval(right)) => left.plus(*right).map(Value::Interval),
+        _ => numeric(left)?.plus(&numeric(right)?).map(Value::Numeric),
+    }
+}
+
+/// Returns the last operand of each row, unless it is null.
+fn values(rows: &[Row]) -> impl Iterator<Item = &Value> {
+    rows.iter().filter_map(|row| row.last().filter(|value| !value.is_null()))
+}
+
+fn bits(call: &Call, rows: &[Row]) -> Result<Value> {
+    let ints = values(rows).filter_map(|value| value.as_int().ok());
+    Ok(ints.reduce(|left, right| if call.name() == "bit_and" { left & right } else { left | right }).into())
+}
+
+fn string_agg(_: &Call, rows: &[Row]) -> Result<Value> {
+    let mut pieces = rows.iter().filter(|row| !row[0].is_null()).flat_map(|row| [&row[1], &row[0]]).skip(1).peekable();
+    Ok(pieces
+        .peek()
+        .is_some()
+        .then(|| join(pieces.map(|piece| Ok(piece.as_text().unwrap_or_default())), ""))
+        .transpose()?
+        .into())
+}
+
+fn json_agg(call: &Call, rows: &[Row]) -> Result<Value> {
+    let calls = rows.iter().map(|args| Call { args, ..*call });
+    let json = match call.args.len() {
+        1 => calls.map(|call| Ok(json::Json::clone(&*call.json(0)?))).collect::<Result<_>>()?,
+        _ => json::Json::Object(calls.map(|call| super::json::member(&call, 0)).collect::<Result<_>>()?),
+    };
+    json::to_value(json, call.callee.result)
+}
+
+fn exact_spread(call: &Call, rows: &[Row]) -> Result<Value> {
+    let (mut count, mut sum, mut squares) = (0, Numeric::from(0), Numeric::from(0));
+    for value in values(rows) {
+        let value = numeric(value)?;
+        (count, sum, squares) = (count + 1, sum.plus(&value)?, squares.plus(&value.times(&value)?)?);
+    }
+    let freedom = count - i64::from(!call.name().ends_with("_pop"));
+    let spread = squares.times(&count.into())?.minus(&sum.times(&sum)?)?;
+    if freedom <= 0 || spread.is_zero() {
+        return Ok((freedom > 0).then(|| Numeric::from(0)).into());
+    }
+    let variance = spread.divide(&(count * freedom).into())?;
+    Ok(if call.name().starts_with("var") { variance } else { variance.sqrt(Some(variance.scale())) }.into())
+}
+
+/// Statistics of one or two floats, by the updating formulas of Youngs and Cramer.
+fn spread(call: &Call, rows: &[Row]) -> Result<Value> {
+    let [mut n, mut sx, mut sy, mut sxx, mut syy, mut sxy] = [0.0; 6];
+    for row in rows.iter().filter(|row| !row.iter().any(Value::is_null)) {
+        let (y, x) = (float(&row[0])?, float(&row[row.len() - 1])?);
+        (n, sx, sy) = (n + 1.0, sx + x, sy + y);
+        if n > 1.0 {
+            let (dx, dy, pairs) = (x * n - sx, y * n - sy, n * (n - 1.0));
+            (sxx, syy, sxy) = (sxx + dx * dx / pairs, syy + dy * dy / pairs, sxy + dx * dy / pairs);
+        }
+    }
+    let freedom = if call.name().ends_with("_pop") { n } else { n - 1.0 };
+    let ratio = |dividend: f64, divisor: f64| (divisor > 0.0 || divisor.is_nan()).then(|| dividend / divisor);
+    Ok(Value::from(match call.name() {
+        "corr" => ratio(sxy, (sxx * syy).sqrt()),
+        "regr_slope" => ratio(sxy, sxx),
+        "regr_intercept" => ratio(sy * sxx - sx * sxy, sxx * n),
+        name if name.starts_with("stddev") => ratio(sxx, freedom).map(f64::sqrt),
+        _ => ratio(sxy, freedom),
+    }))
+}
+
+/// The rows come sorted by `WITHIN GROUP`.
+fn percentile(call: &Call, rows: &[Row]) -> Result<Value> {
+    let sorted: Vec<&Value> = values(rows).collect();
+    let at = |fraction: &Value| {
+        let Value::Float(fraction) = *fraction else { return Ok(Value::Null) };
+        if !(0.0..=1.0).contains(&fraction) {
+            return Err(Error::new("22003", format!("percentile value {fraction} is not between 0 and 1")));
+        }
+        if call.name() == "percentile_disc" {
+            return Ok(sorted[((fraction * sorted.len() as f64).ceil() as usize).max(1) - 1].clone());
+        }
+        let position = fraction * (sorted.len() - 1) as f64;
+        match (sorted[position.floor() as usize], sorted[position.ceil() as usize]) {
+            (low, high) if low == high => Ok(low.clone()),
+            (Value::Interval(low), Value::Interval(high)) => {
+                Ok(high.plus(low.negated()?)?.scaled(|part| part * position.fract())?.plus(*low)?.into())
+            }
+            (low, high) => Ok(Value::Float(float(low)? + position.fract() * (float(high)? - float(low)?))),
+        }
+    };
+    match &call.args[0] {
+        _ if sorted.is_empty() => Ok(Value::Null),
+        Value::Array(fractions) => fractions.items.iter().map(at).collect::<Result<Row>>().map(Value::array),
+        fraction => at(fraction),
+    }
+}
+
+fn mode(_: &Call, rows: &[Row]) -> Result<Value> {
+    let runs = rows.chunk_by(|left, right| left == right).filter(|run| !run[0][0].is_null());
+    Ok(runs.rev().max_by_key(|run| run.len()).map(|run| run[0][0].clone()).into())
+}

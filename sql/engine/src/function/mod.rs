@@ -1,0 +1,227 @@
+//! Functions and operators. Each file has a table of signatures and bodies; an operator is a function named by its symbol.
+//! A signature reads `name(type, ...) result`; see [`overload`] for what it may hold.
+
+mod aggregate;
+mod array;
+mod datetime;
+mod format;
+mod json;
+mod number;
+mod overload;
+mod pattern;
+mod string;
+
+use std::sync::Arc;
+
+pub(crate) use aggregate::Accumulator;
+pub(crate) use overload::resolve;
+pub(crate) use pattern::like_prefix;
+pub use string::quote_identifier;
+
+use crate::{
+    Array, Column, Error, Interval, Numeric, Result, Row, Rows, Session, TimeZone, Type, Value,
+    execute::Context,
+    value::{check_size, json::Json},
+};
+
+/// Signatures, separated by `;`, and the body that they share.
+type Definition = (&'static str, Body);
+
+static TABLES: [&[Definition]; 8] = [
+    aggregate::FUNCTIONS,
+    array::FUNCTIONS,
+    datetime::FUNCTIONS,
+    format::FUNCTIONS,
+    json::FUNCTIONS,
+    number::FUNCTIONS,
+    pattern::FUNCTIONS,
+    string::FUNCTIONS,
+];
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Body {
+    /// Gives null for a null argument without being called.
+    Strict(fn(&Call) -> Result<Value>),
+    /// Is called with nulls too.
+    Lax(fn(&Call) -> Result<Value>),
+    Volatile(fn(&Call) -> Result<Value>),
+    /// Gives no rows for a null argument without being called.
+    Set(fn(&Call) -> Result<Rows>),
+    Aggregate(aggregate::Fold),
+    Window(WindowFunction),
+    Host {
+        volatile: bool,
+    },
+    HostSet,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum WindowFunction {
+    RowNumber,
+    Rank,
+    DenseRank,
+    PercentRank,
+    CumeDist,
+    Ntile,
+    /// `lag` with -1, `lead` with 1.
+    Shift(i64),
+    First,
+    Last,
+    Nth,
+}
+
+/// A function with the types that one call gives it.
+#[derive(Debug)]
+pub(crate) struct Callee {
+    pub name: String,
+    pub body: Body,
+    pub types: Vec<Type>,
+    pub result: Type,
+    /// Its columns in `FROM`. A single one without a name takes that of the relation.
+    pub columns: Arc<[Column]>,
+}
+
+/// What a body is given.
+pub(crate) struct Call<'a> {
+    args: &'a [Value],
+    callee: &'a Callee,
+    context: &'a Context,
+}
+
+impl Callee {
+    pub fn call(&self, args: &[Value], context: &Context) -> Result<Value> {
+        let value = match self.body {
+            Body::Strict(_) if args.iter().any(Value::is_null) => Value::Null,
+            Body::Strict(body) | Body::Lax(body) | Body::Volatile(body) => body(&Call { args, callee: self, context })?,
+            Body::Host { .. } => context.source.call(&self.name, args)?,
+            _ => return Err(Error::unsupported(format_args!("{} in this place", self.name))),
+        };
+        let bytes = value.size();
+        // A large value took long enough to make that the statement may have been cancelled meanwhile.
+        if bytes > 1 << 16 {
+            check_size(bytes).and_then(|()| context.source.check())?;
+        }
+        Ok(value)
+    }
+
+    pub fn rows(&self, args: &[Value], context: &Context) -> Result<Rows> {
+        Ok(match self.body {
+            Body::Set(_) if args.iter().any(Value::is_null) => column(Vec::new()),
+            Body::Set(body) => body(&Call { args, callee: self, context })?,
+            Body::HostSet => Box::new(context.source.call_rows(&self.name, args)?.into_iter().map(Ok)),
+            _ => column(vec![self.call(args, context)?]),
+        })
+    }
+
+    pub fn is_volatile(&self) -> bool {
+        matches!(self.body, Body::Volatile(_) | Body::Host { volatile: true })
+    }
+
+    pub fn returns_rows(&self) -> bool {
+        matches!(self.body, Body::Set(_) | Body::HostSet)
+    }
+}
+
+impl PartialEq for Callee {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name && self.types == other.types
+    }
+}
+
+impl<'a> Call<'a> {
+    fn name(&self) -> &str {
+        &self.callee.name
+    }
+
+    fn session(&self) -> &dyn Session {
+        &*self.context.source
+    }
+
+    fn int(&self, at: usize) -> Result<i64> {
+        self.args[at].as_int()
+    }
+
+    fn int_or(&self, at: usize, default: i64) -> Result<i64> {
+        self.args.get(at).map_or(Ok(default), Value::as_int)
+    }
+
+    fn float(&self, at: usize) -> Result<f64> {
+        float(&self.args[at])
+    }
+
+    fn numeric(&self, at: usize) -> Result<Numeric> {
+        numeric(&self.args[at])
+    }
+
+    fn text(&self, at: usize) -> Result<&'a str> {
+        self.args[at].as_text()
+    }
+
+    fn text_or(&self, at: usize, default: &'a str) -> Result<&'a str> {
+        self.args.get(at).map_or(Ok(default), Value::as_text)
+    }
+
+    /// Returns the text form of an argument of any type.
+    fn shown(&self, at: usize) -> Result<String> {
+        self.args[at].to_text(self.callee.types[at], self.session())
+    }
+
+    fn bytes(&self, at: usize) -> Result<&'a [u8]> {
+        if let Value::Bytes(bytes) = &self.args[at] { Ok(bytes) } else { self.text(at).map(str::as_bytes) }
+    }
+
+    fn array(&self, at: usize) -> Result<&'a Array> {
+        self.args[at].as_array()
+    }
+
+    /// Returns the count of a date, a time or a timestamp.
+    fn count(&self, at: usize) -> Result<i64> {
+        match self.args[at] {
+            Value::Date(days) => Ok(days.into()),
+            Value::Time(micros) | Value::Timestamp(micros) => Ok(micros),
+            _ => Err(Error::mistyped("timestamp")),
+        }
+    }
+
+    fn interval(&self, at: usize) -> Result<Interval> {
+        if let Value::Interval(interval) = self.args[at] { Ok(interval) } else { Err(Error::mistyped("interval")) }
+    }
+
+    /// Returns the zone on whose wall clock an argument is read: the session's for a `timestamptz`.
+    fn zone(&self, at: usize) -> TimeZone {
+        if self.callee.types[at] == Type::TimestampTz { self.session().time_zone() } else { TimeZone::UTC }
+    }
+
+    fn json(&self, at: usize) -> Result<Arc<Json>> {
+        match &self.args[at] {
+            Value::Jsonb(json) => Ok(json.clone()),
+            other => crate::value::json::from_value(other, self.callee.types[at], self.session()).map(Arc::new),
+        }
+    }
+}
+
+fn float(value: &Value) -> Result<f64> {
+    match value {
+        Value::Float(float) => Ok(*float),
+        other => numeric(other).map(|number| number.to_f64()),
+    }
+}
+
+fn numeric(value: &Value) -> Result<Numeric> {
+    if let Value::Numeric(number) = value { Ok(number.clone()) } else { value.as_int().map(Numeric::from) }
+}
+
+/// Returns rows of one column.
+fn column(values: Vec<Value>) -> Rows {
+    Box::new(values.into_iter().map(|value| Ok(Row::from([value]))))
+}
+
+/// Collects the elements of an array, and stops as soon as it is too large.
+fn bounded(items: impl Iterator<Item = Value>) -> Result<Vec<Value>> {
+    let mut bytes = 0;
+    let checked = |item: Value| {
+        bytes += item.size();
+        check_size(bytes).map(|()| item)
+    };
+    items.map(checked).collect()
+}

@@ -1,0 +1,188 @@
+//! Arithmetic and mathematical functions. Overflow is an error, never a wrapped or an infinite result.
+
+use super::{Body::*, Call, Definition};
+use crate::{
+    Error, Numeric, Result, Rows, Type, Value,
+    value::cast::{checked_int, convert},
+};
+
+pub(super) static FUNCTIONS: &[Definition] = &[
+    ("+ - * / % mod & | #(T, T) T; << >>(T, int4) T for int2 int4 int8", Strict(integers)),
+    ("gcd lcm(T, T) T for int4 int8", Strict(integers)),
+    ("+ - * / % mod div(numeric, numeric) numeric", Strict(numerics)),
+    ("+ - * /(float8, T) float8; + - * /(T, float8) float8; + - * /(T, T) T for float4 float8", Strict(floats)),
+    ("+ - @ abs(T) T for int2 int4 int8 numeric float4 float8", Strict(signed)),
+    ("~(T) T for int2 int4 int8", Strict(|call| Ok(Value::Int(!call.int(0)?)))),
+    ("round trunc(numeric, int4?) numeric; floor ceil ceiling sign trim_scale(numeric) numeric", Strict(rounded)),
+    ("scale(numeric) int4", Strict(|call| Ok(call.numeric(0)?.scale().into()))),
+    ("^ power pow(T, T) T for float8 numeric", Strict(power)),
+    ("sqrt |/ exp ln log log10(T) T for float8 numeric", Strict(real)),
+    ("log(numeric, numeric) numeric; atan2(float8, float8) float8; pi() float8", Strict(real)),
+    ("round trunc floor ceil ceiling sign cbrt ||/ degrees radians(float8) float8", Strict(real)),
+    ("sin cos tan cot asin acos atan sinh cosh tanh(float8) float8", Strict(real)),
+    ("width_bucket(T, T, T, int4) int4 for float8 numeric", Strict(width_bucket)),
+    (
+        "random() float8",
+        Volatile(|call| Ok(Value::Float((call.context.source.random() >> 11) as f64 / (1u64 << 53) as f64))),
+    ),
+    ("generate_series(T, T, T?) T for int4 int8 numeric", Set(series)),
+];
+
+fn integers(call: &Call) -> Result<Value> {
+    let (left, right, ty) = (i128::from(call.int(0)?), i128::from(call.int(1)?), call.callee.result);
+    let bits = i128::from(ty.length()) * 8;
+    let gcd = || {
+        std::iter::successors(Some((left.abs(), right.abs())), |(a, b)| Some((*b, a.checked_rem(*b)?)))
+            .last()
+            .map_or(0, |pair| pair.0)
+    };
+    let result = match call.name() {
+        "+" => left + right,
+        "-" => left - right,
+        "*" => left * right,
+        "/" => left.checked_div(right).ok_or_else(Error::division_by_zero)?,
+        "&" => left & right,
+        "|" => left | right,
+        "#" => left ^ right,
+        "<<" => left << (right & (bits.max(32) - 1)) << (128 - bits) >> (128 - bits),
+        ">>" => left >> (right & (bits.max(32) - 1)),
+        "gcd" => gcd(),
+        "lcm" => (left * right).abs().checked_div(gcd()).unwrap_or(0),
+        _ => left.checked_rem(right).ok_or_else(Error::division_by_zero)?,
+    };
+    checked_int(result, ty)
+}
+
+fn numerics(call: &Call) -> Result<Value> {
+    let operation = match call.name() {
+        "+" => Numeric::plus,
+        "-" => Numeric::minus,
+        "*" => Numeric::times,
+        "/" => Numeric::divide,
+        "div" => Numeric::divide_whole,
+        _ => Numeric::remainder,
+    };
+    operation(&call.numeric(0)?, &call.numeric(1)?).map(Value::Numeric)
+}
+
+fn floats(call: &Call) -> Result<Value> {
+    let (left, right) = (call.float(0)?, call.float(1)?);
+    let result = match call.name() {
+        "+" => left + right,
+        "-" => left - right,
+        "*" => left * right,
+        _ if right == 0.0 && !left.is_nan() => return Err(Error::division_by_zero()),
+        _ => left / right,
+    };
+    if result == 0.0 && left != 0.0 && right != 0.0 && right.is_finite() && matches!(call.name(), "*" | "/") {
+        return Err(Error::out_of_range("value"));
+    }
+    finite(result, call)
+}
+
+/// Returns a float as the call's result, unless it has overflowed.
+fn finite(result: f64, call: &Call) -> Result<Value> {
+    if result.is_infinite() && !call.args.iter().any(|arg| matches!(arg, Value::Float(float) if float.is_infinite())) {
+        return Err(Error::out_of_range("value"));
+    }
+    convert(Value::Float(result), Type::Float8, call.callee.result, call.session())
+}
+
+fn signed(call: &Call) -> Result<Value> {
+    let is_negative = |value: &Value| super::float(value).is_ok_and(f64::is_sign_negative);
+    match &call.args[0] {
+        value if call.name() == "+" || (call.name() != "-" && !is_negative(value)) => Ok(value.clone()),
+        Value::Int(int) => checked_int(-i128::from(*int), call.callee.result),
+        Value::Float(float) => Ok(Value::Float(-float)),
+        _ => Ok(call.numeric(0)?.negated().into()),
+    }
+}
+
+fn rounded(call: &Call) -> Result<Value> {
+    let (number, places) = (call.numeric(0)?, call.int_or(1, 0)?);
+    Ok(Value::Numeric(match call.name() {
+        "round" => number.round(places),
+        "trunc" => number.truncate(places),
+        "floor" => number.floor(),
+        "sign" => number.signum().into(),
+        "trim_scale" => number.trimmed(),
+        _ => number.negated().floor().negated(),
+    }))
+}
+
+fn power(call: &Call) -> Result<Value> {
+    let (base, exponent) = (call.float(0)?, call.float(1)?);
+    if (base == 0.0 && exponent < 0.0) || (base < 0.0 && exponent.fract().abs() > 0.0) {
+        return Err(Error::new("2201F", "the power is undefined"));
+    }
+    match &call.args[0] {
+        Value::Numeric(base) if exponent.fract() == 0.0 && exponent.abs() < 1e9 => {
+            Ok(base.power(exponent as i32)?.into())
+        }
+        _ => finite(base.powf(exponent), call),
+    }
+}
+
+/// The functions that are computed in floating point, also for a `numeric`, but for its square root.
+fn real(call: &Call) -> Result<Value> {
+    let x = if call.args.is_empty() { 0.0 } else { call.float(0)? };
+    let y = if call.args.len() < 2 { 1.0 } else { call.float(1)? };
+    let result = match (call.name(), call.args) {
+        ("sqrt" | "|/", _) if x < 0.0 => {
+            return Err(Error::new("2201F", "cannot take square root of a negative number"));
+        }
+        ("sqrt" | "|/", [Value::Numeric(number)]) => return Ok(number.sqrt(None).into()),
+        ("sqrt" | "|/", _) => x.sqrt(),
+        ("ln" | "log" | "log10", _) if x <= 0.0 || y <= 0.0 => {
+            return Err(Error::new("2201E", "cannot take logarithm of zero or a negative number"));
+        }
+        ("log", [_, _]) if x == 1.0 => return Err(Error::division_by_zero()),
+        ("log", [_, _]) => y.log(x),
+        ("asin" | "acos", _) if x.abs() > 1.0 => return Err(Error::out_of_range("input is")),
+        (name, _) => match name {
+            "ln" => x.ln(),
+            "log" | "log10" => x.log10(),
+            "exp" => x.exp(),
+            "cbrt" | "||/" => x.cbrt(),
+            "round" => x.round_ties_even(),
+            "trunc" => x.trunc(),
+            "floor" => x.floor(),
+            "ceil" | "ceiling" => x.ceil(),
+            "sign" => f64::from(i8::from(x > 0.0) - i8::from(x < 0.0)),
+            "degrees" => x.to_degrees(),
+            "radians" => x.to_radians(),
+            "sin" => x.sin(),
+            "cos" => x.cos(),
+            "tan" => x.tan(),
+            "cot" => x.tan().recip(),
+            "asin" => x.asin(),
+            "acos" => x.acos(),
+            "atan" => x.atan(),
+            "atan2" => x.atan2(y),
+            "sinh" => x.sinh(),
+            "cosh" => x.cosh(),
+            "tanh" => x.tanh(),
+            _ => std::f64::consts::PI,
+        },
+    };
+    finite(result, call)
+}
+
+fn width_bucket(call: &Call) -> Result<Value> {
+    let exact = |at| if let Value::Float(float) = call.args[at] { Numeric::from_f64(float) } else { call.numeric(at) };
+    let (offset, width, count) = (exact(0)?.minus(&exact(1)?)?, exact(2)?.minus(&exact(1)?)?, call.int(3)?);
+    if count <= 0 || width.is_zero() {
+        return Err(Error::new("2201G", "width_bucket needs two different bounds and a count greater than zero"));
+    }
+    let bucket = offset.times(&count.into())?.divide_whole(&width)?.to_i64().unwrap_or(count).min(count);
+    checked_int(if offset.signum() * width.signum() < 0 { 0 } else { i128::from(bucket) + 1 }, Type::Int4)
+}
+
+fn series(call: &Call) -> Result<Rows> {
+    let step = if call.args.len() > 2 { call.numeric(2)? } else { 1.into() };
+    let (sign, int_step) = (step.signum(), step.to_i64().unwrap_or(0));
+    super::array::series(call, sign, move |value| match value {
+        Value::Int(int) => Ok(int.checked_add(int_step).map(Value::Int)),
+        other => Ok(Some(super::numeric(other)?.plus(&step)?.into())),
+    })
+}

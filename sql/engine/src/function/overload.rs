@@ -1,0 +1,168 @@
+//! Chooses among the overloads of a name, by PostgreSQL's rules.
+//!
+//! Besides names of `pg_type`, a signature may hold `T`, for each of the types after `for`; `any`; `shown`, anything but
+//! an array, cast to text; and `E` and `_E`, one common type and its arrays. `?` marks an optional argument and `*` a
+//! repeated one. The result may be several columns, `name:type`.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
+
+use super::{Body, Callee, TABLES};
+use crate::{
+    Column, Error, Result, Returns, Signature, Source, Type,
+    bind::common_type,
+    value::cast::{Coercion, coercion},
+};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Pattern {
+    Is(Type),
+    Any,
+    Shown,
+    Element,
+    Array,
+}
+
+#[derive(Clone)]
+struct Overload {
+    parameters: Vec<Pattern>,
+    required: usize,
+    repeats: bool,
+    results: Vec<(String, Pattern)>,
+    body: Body,
+}
+
+static OVERLOADS: LazyLock<BTreeMap<&'static str, Vec<Overload>>> = LazyLock::new(|| {
+    let mut overloads = BTreeMap::<_, Vec<_>>::new();
+    for (signatures, body) in TABLES.iter().copied().flatten() {
+        let (signatures, types) = signatures.split_once(" for ").unwrap_or((signatures, "void"));
+        for (ty, signature) in
+            types.split(' ').flat_map(|ty| signatures.split(';').map(move |signature| (ty, signature)))
+        {
+            let (names, rest) = signature.split_once('(').expect("a signature has parameters");
+            names
+                .split_whitespace()
+                .for_each(|name| overloads.entry(name).or_default().push(Overload::parse(rest, ty, *body)));
+        }
+    }
+    overloads
+});
+
+/// Returns the overload that arguments of these types call.
+pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn Source) -> Result<Arc<Callee>> {
+    let is_operator = !name.starts_with(|c: char| c.is_alphabetic() || c == '_');
+    let hosted: Vec<Overload> =
+        if is_operator { Vec::new() } else { source.functions(name).into_iter().map(Overload::from).collect() };
+    let candidates = hosted.iter().chain(OVERLOADS.get(name).into_iter().flatten());
+    let fitting = candidates.filter_map(|overload| Some((overload, overload.instantiate(name, types)?)));
+    // The first of equals wins.
+    let best = fitting.min_by_key(|(overload, _)| std::cmp::Reverse(overload.score(types, is_operator)));
+    let untyped = is_operator && types.iter().all(|ty| *ty == Type::Unknown);
+    let names: Vec<String> = types.iter().map(Type::to_string).collect();
+    let call = match &names[..] {
+        [left, right] if is_operator => format!("operator {left} {name} {right}"),
+        _ => format!("{} {name}({})", if is_operator { "operator" } else { "function" }, names.join(", ")),
+    };
+    match best {
+        Some((_, callee)) if untyped && !callee.types[0].is_string() => {
+            Err(Error::new("42725", format!("{call} is not unique")).with_hint("Cast one of the operands."))
+        }
+        Some((_, callee)) => Ok(Arc::new(callee)),
+        None => Err(Error::new("42883", format!("{call} does not exist"))
+            .with_hint("Cast the arguments, or see the SQL reference for the functions that Vivarium has.")),
+    }
+}
+
+impl Overload {
+    /// Reads what follows the opening parenthesis.
+    fn parse(text: &str, each: &str, body: Body) -> Self {
+        let pattern = |word: &str| match word.trim_end_matches(['?', '*']) {
+            "any" => Pattern::Any,
+            "shown" => Pattern::Shown,
+            "E" => Pattern::Element,
+            "_E" => Pattern::Array,
+            name => Pattern::Is(Type::from_name(&name.replace('T', each)).expect("signatures name types")),
+        };
+        let (parameters, results) = text.split_once(") ").expect("a signature has a result");
+        let parameters: Vec<&str> = parameters.split(", ").filter(|word| !word.is_empty()).collect();
+        let results = results.split(' ').map(|result| result.split_once(':').unwrap_or(("", result)));
+        Self {
+            required: parameters.iter().filter(|word| !word.ends_with(['?', '*'])).count(),
+            repeats: parameters.last().is_some_and(|word| word.ends_with('*')),
+            parameters: parameters.into_iter().map(pattern).collect(),
+            results: results.map(|(name, ty)| (name.to_owned(), pattern(ty))).collect(),
+            body,
+        }
+    }
+
+    fn pairs<'a>(&'a self, types: &'a [Type]) -> impl Iterator<Item = (Pattern, Type)> + 'a {
+        types.iter().enumerate().map(|(at, ty)| (self.parameters[at.min(self.parameters.len() - 1)], *ty))
+    }
+
+    fn instantiate(&self, name: &str, types: &[Type]) -> Option<Callee> {
+        if types.len() < self.required || (types.len() > self.parameters.len() && !self.repeats) {
+            return None;
+        }
+        let elements =
+            self.pairs(types).filter(|pair| pair.1 != Type::Unknown).filter_map(|(pattern, ty)| match pattern {
+                Pattern::Element => Some(Some(ty)),
+                Pattern::Array => Some(ty.element()),
+                _ => None,
+            });
+        let element = common_type(&elements.collect::<Option<Vec<Type>>>()?)?;
+        let concrete = |(pattern, given): (Pattern, Type)| match pattern {
+            Pattern::Is(ty) => (coercion(given, ty) == Some(Coercion::Implicit)).then_some(ty),
+            Pattern::Any => Some(if given == Type::Unknown { Type::Text } else { given }),
+            Pattern::Shown => given.element().is_none().then_some(Type::Text),
+            Pattern::Element => Some(element),
+            Pattern::Array => element.array(),
+        };
+        let types: Vec<Type> = self.pairs(types).map(concrete).collect::<Option<_>>()?;
+        let columns =
+            self.results.iter().map(|(name, pattern)| Some(Column::new(name, concrete((*pattern, Type::Unknown))?)));
+        let columns: Arc<[Column]> = columns.collect::<Option<_>>()?;
+        let result = match &columns[..] {
+            [only] => only.ty,
+            [x, _] if x.name == "x" => Type::Numbered(types.first()?.static_element()?),
+            _ => Type::Record,
+        };
+        Some(Callee { name: name.to_owned(), body: self.body, types, result, columns })
+    }
+
+    /// Prefers exact matches, then the preferred type of each category, and text for an untyped argument.
+    fn score(&self, types: &[Type], is_operator: bool) -> [usize; 5] {
+        let is_preferred = |ty| matches!(ty, Type::Float8 | Type::Text | Type::TimestampTz | Type::Interval);
+        let count = |test: &dyn Fn(Type, Type) -> bool| {
+            self.pairs(types).filter(|(pattern, given)| matches!(pattern, Pattern::Is(ty) if test(*ty, *given))).count()
+        };
+        // An operator's untyped operand is first tried as of the other's type.
+        let alike = is_operator
+            && types.iter().any(|given| self.parameters == [Pattern::Is(*given); 2])
+            && types.contains(&Type::Unknown);
+        [
+            usize::from(alike),
+            count(&|ty, given| ty == given),
+            count(&|ty, given| ty == given || (is_preferred(ty) && ty.category() == given.category())),
+            count(&|ty, given| given == Type::Unknown && ty.is_string()),
+            count(&|ty, given| given == Type::Unknown && is_preferred(ty)),
+        ]
+    }
+}
+
+impl From<Signature> for Overload {
+    fn from(signature: Signature) -> Self {
+        let (columns, body) = match signature.returns {
+            Returns::Value(ty) => (vec![Column::new("", ty)], Body::Host { volatile: signature.volatile }),
+            Returns::Rows(columns) => (columns, Body::HostSet),
+        };
+        Self {
+            required: signature.arguments.len(),
+            repeats: false,
+            parameters: signature.arguments.into_iter().map(Pattern::Is).collect(),
+            results: columns.into_iter().map(|column| (column.name, Pattern::Is(column.ty))).collect(),
+            body,
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! `LIKE`, `SIMILAR TO` and regular expressions. All are run by the `regex` crate, in time linear in the text.
+
+use std::sync::Arc;
+
+use regex::{Captures, Regex, RegexBuilder};
+
+use super::{Body::*, Call, Definition, bounded, column};
+use crate::{Error, Result, Rows, Value, error::excerpt, execute::lock, value::check_size};
+
+/// How many compiled patterns a statement keeps, and how large each may be.
+const PATTERNS_MAX: usize = 16;
+const PATTERN_BYTES_MAX: usize = 2 << 20;
+
+pub(super) static FUNCTIONS: &[Definition] = &[
+    ("~~ !~~ ~~* !~~*(text, text) bool", Strict(|call| matches(call, &like(call.text(1)?)?))),
+    ("~ !~ ~* !~*(text, text) bool", Strict(|call| matches(call, &translate(call.text(1)?)))),
+    ("like_escape(text, text) text", Strict(like_escape)),
+    ("similar_to_escape(text, text?) text", Strict(similar)),
+    ("regexp_like(text, text, text?) bool", Strict(|call| Ok(flagged(call, 2)?.0.is_match(call.text(0)?).into()))),
+    (
+        "regexp_count(text, text) int4",
+        Strict(|call| Ok(Value::Int(flagged(call, 2)?.0.find_iter(call.text(0)?).count() as i64))),
+    ),
+    (
+        "substring(text, text) text",
+        Strict(|call| Ok(flagged(call, 2)?.0.captures(call.text(0)?).and_then(|found| groups(&found).next()).into())),
+    ),
+    (
+        "regexp_substr(text, text) text",
+        Strict(|call| Ok(flagged(call, 2)?.0.find(call.text(0)?).map(|found| found.as_str()).into())),
+    ),
+    (
+        "regexp_match(text, text, text?) _text",
+        Strict(|call| Ok(flagged(call, 2)?.0.captures(call.text(0)?).map(|found| Value::array(groups(&found))).into())),
+    ),
+    ("regexp_matches(text, text, text?) _text", Set(all_matches)),
+    ("regexp_replace(text, text, text, text?) text", Strict(replace)),
+    ("regexp_split_to_array(text, text, text?) _text", Strict(|call| split(call).map(Value::array))),
+    ("regexp_split_to_table(text, text, text?) text", Set(|call| split(call).map(column))),
+];
+
+/// Returns the text with which all matches of a `LIKE` pattern begin, and whether all such texts match.
+pub(crate) fn like_prefix(pattern: &str) -> Option<(String, bool)> {
+    let (mut prefix, mut characters) = (String::new(), pattern.chars());
+    let exact = loop {
+        match characters.next() {
+            Some('%') => break characters.all(|c| c == '%'),
+            Some('_') | None => break false,
+            Some('\\') => prefix.push(characters.next()?),
+            Some(c) => prefix.push(c),
+        }
+    };
+    (!prefix.is_empty()).then_some((prefix, exact))
+}
+
+fn matches(call: &Call, pattern: &str) -> Result<Value> {
+    let regex = compile(call, format!("(?s{}){pattern}", if call.name().ends_with('*') { "i" } else { "" }))?;
+    Ok((regex.is_match(call.text(0)?) != call.name().starts_with('!')).into())
+}
+
+fn compile(call: &Call, pattern: String) -> Result<Arc<Regex>> {
+    let mut patterns = lock(&call.context.patterns);
+    if let Some(regex) = patterns.get(&pattern) {
+        return Ok(regex.clone());
+    }
+    call.context.source.check()?;
+    let invalid = |reason: &str| Error::new("2201B", format!("invalid regular expression: {}", excerpt(reason)));
+    if pattern.len() > PATTERN_BYTES_MAX / 64 {
+        return Err(invalid("it is too long"));
+    }
+    let regex =
+        RegexBuilder::new(&pattern).size_limit(PATTERN_BYTES_MAX).nest_limit(50).build().map_err(
+            |error| match error.to_string().lines().last().unwrap_or_default().trim_start_matches("error: ") {
+                reason if reason.contains("not supported") => {
+                    Error::unsupported("a back reference or look-around in a pattern")
+                }
+                reason => invalid(reason),
+            },
+        )?;
+    if patterns.len() == PATTERNS_MAX {
+        patterns.pop_last();
+    }
+    Ok(patterns.entry(pattern).or_insert(Arc::new(regex)).clone())
+}
+
+/// Compiles the second argument with the flags in another, and returns how many matches they ask for.
+fn flagged(call: &Call, at: usize) -> Result<(Arc<Regex>, usize)> {
+    let (mut pattern, mut count) = ("(?s)".to_owned(), 1);
+    for flag in call.text_or(at, "")?.chars() {
+        match flag {
+            'g' => count = usize::MAX,
+            'i' => pattern += "(?i)",
+            'c' => pattern += "(?-i)",
+            'n' | 'm' => pattern += "(?m-s)",
+            's' => pattern += "(?s-m)",
+            'x' => pattern += "(?x)",
+            _ => return Err(Error::invalid_argument(format!("invalid regular expression option: \"{flag}\""))),
+        }
+    }
+    Ok((compile(call, pattern + &translate(call.text(1)?))?, count))
+}
+
+/// Rewrites what PostgreSQL's regular expressions spell differently.
+fn translate(pattern: &str) -> String {
+    let (mut out, mut characters, mut in_class) = (String::new(), pattern.chars(), false);
+    while let Some(c) = characters.next() {
+        let rest = characters.as_str();
+        match c {
+            '\\' => match characters.next() {
+                Some('m') => out += r"\b{start}",
+                Some('M') => out += r"\b{end}",
+                Some('y') => out += r"\b",
+                Some('Y') => out += r"\B",
+                Some('Z') => out += r"\z",
+                Some('b') => out += r"\x08",
+                Some(c @ ('<' | '>')) => out.push(c),
+                escaped => out.extend(['\\'].into_iter().chain(escaped)),
+            },
+            '[' if in_class && rest.starts_with(':') => {
+                out.extend(['['].into_iter().chain(characters.by_ref().take_while(|c| *c != ']')).chain([']']));
+            }
+            '[' | '&' | '~' if in_class => out.extend(['\\', c]),
+            '{' if !rest.starts_with(|c: char| c.is_ascii_digit()) => out += r"\{",
+            _ => {
+                in_class = c == '['
+                    || (in_class && (c != ']' || out.ends_with("[^") || (out.ends_with('[') && !out.ends_with("\\["))));
+                out.push(c);
+            }
+        }
+    }
+    out
+}
+
+fn like(pattern: &str) -> Result<String> {
+    let (mut out, mut characters) = ("^".to_owned(), pattern.chars());
+    while let Some(c) = characters.next() {
+        match c {
+            '%' => out += ".*",
+            '_' => out += ".",
+            '\\' => push_literal(&mut out, characters.next().ok_or_else(dangling_escape)?),
+            _ => push_literal(&mut out, c),
+        }
+    }
+    Ok(out + "$")
+}
+
+fn push_literal(pattern: &mut String, c: char) {
+    if r"\.+*?()|[]{}^$".contains(c) {
+        pattern.push('\\');
+    }
+    pattern.push(c);
+}
+
+fn dangling_escape() -> Error {
+    Error::new("22025", "a pattern must not end with its escape character")
+}
+
+fn escape_character(call: &Call) -> Result<Option<char>> {
+    let mut characters = call.text_or(1, "\\")?.chars();
+    match (characters.next(), characters.next()) {
+        (escape, None) => Ok(escape),
+        _ => Err(Error::new("22025", "an escape string must be empty or one character")),
+    }
+}
+
+/// Rewrites a `LIKE` pattern to have the backslash as its escape character.
+fn like_escape(call: &Call) -> Result<Value> {
+    let (mut out, mut characters, escape) = (String::new(), call.text(0)?.chars(), escape_character(call)?);
+    while let Some(c) = characters.next() {
+        match c {
+            _ if Some(c) == escape => out.extend(['\\', characters.next().ok_or_else(dangling_escape)?]),
+            '\\' => out += "\\\\",
+            _ => out.push(c),
+        }
+    }
+    Ok(out.into())
+}
+
+/// Rewrites a pattern of `SIMILAR TO` as a regular expression.
+fn similar(call: &Call) -> Result<Value> {
+    let (mut out, mut characters, escape, mut in_class) =
+        ("^(?:".to_owned(), call.text(0)?.chars(), escape_character(call)?, false);
+    while let Some(c) = characters.next() {
+        match c {
+            _ if Some(c) == escape => out.extend(['\\', characters.next().ok_or_else(dangling_escape)?]),
+            '%' if !in_class => out += ".*",
+            '_' if !in_class => out += ".",
+            '.' | '^' | '$' | '\\' if !in_class => push_literal(&mut out, c),
+            _ => {
+                in_class = c == '[' || (in_class && c != ']');
+                out.push(c);
+            }
+        }
+    }
+    Ok((out + ")$").into())
+}
+
+/// Returns the groups of a match, or the match itself if the pattern has none.
+fn groups<'a>(found: &'a Captures) -> impl Iterator<Item = Value> + 'a {
+    found.iter().skip(usize::from(found.len() > 1)).map(|group| group.map(|group| group.as_str()).into())
+}
+
+fn all_matches(call: &Call) -> Result<Rows> {
+    let (regex, count) = flagged(call, 2)?;
+    let found = regex.captures_iter(call.text(0)?).take(count).take_while(|_| call.context.step().is_ok());
+    let arrays = bounded(found.map(|found| Value::array(groups(&found))))?;
+    call.context.source.check().map(|()| column(arrays))
+}
+
+fn replace(call: &Call) -> Result<Value> {
+    let (text, (regex, count)) = (call.text(0)?, flagged(call, 3)?);
+    let (mut out, mut end) = (String::new(), 0);
+    for found in regex.captures_iter(text).take(count) {
+        call.context.step()?;
+        out += &text[end..found.get_match().start()];
+        end = found.get_match().end();
+        let mut characters = call.text(2)?.chars();
+        while let Some(c) = characters.next() {
+            match (c, if c == '\\' { characters.next() } else { None }) {
+                (_, Some('&')) => out += &found[0],
+                (_, Some(digit @ '1'..='9')) => {
+                    out += found.get(digit as usize - '0' as usize).map_or("", |group| group.as_str())
+                }
+                (_, Some('\\') | None) => out.push(c),
+                (_, Some(other)) => out.extend([c, other]),
+            }
+            check_size(out.len())?;
+        }
+    }
+    Ok((out + &text[end..]).into())
+}
+
+fn split(call: &Call) -> Result<Vec<Value>> {
+    let (text, regex, mut end) = (call.text(0)?, flagged(call, 2)?.0, 0);
+    // An empty match separates nothing at either end, or right after another match.
+    let parts = regex.find_iter(text).take_while(|_| call.context.step().is_ok()).filter_map(|found| {
+        let separates = !found.is_empty() || (found.start() > end && found.end() < text.len());
+        separates.then(|| text[std::mem::replace(&mut end, found.end())..found.start()].into())
+    });
+    let mut parts = bounded(parts)?;
+    parts.push(text[end..].into());
+    call.context.source.check().map(|()| parts)
+}

@@ -1,0 +1,172 @@
+//! Bound expressions: names are slots of a row, and the operands of each operation have the types that it takes.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use super::Plan;
+use crate::{Column, Comparison, Type, Value, deeper, function::Callee, value::cast::Coercion};
+
+/// An operation and its operands.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Expr {
+    pub op: Op,
+    pub args: Vec<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Op {
+    Constant(Constant),
+    /// A value of the current row.
+    Slot(usize),
+    /// A value that the subquery has captured from the query around it.
+    Outer(usize),
+    Parameter(usize),
+    And,
+    Or,
+    Not,
+    IsNull,
+    IsNotNull,
+    IsDistinct,
+    /// Compares the first half of the operands with the second: two values, or two rows.
+    Compare(Comparison),
+    /// `IN` with constants, which are sorted.
+    In(Arc<[Value]>),
+    /// Tests a value against the elements of an array.
+    Quantified(Quantified),
+    Cast(Type, Type),
+    /// Applies a type's modifier.
+    Fit(Type, i32, Coercion),
+    /// Pairs of a condition and its result, then the `ELSE`.
+    Case,
+    /// A value, pairs of what it may equal and the result, then the `ELSE`.
+    Switch,
+    Coalesce,
+    Array,
+    Record(Arc<[Column]>),
+    Field(usize),
+    Call(Arc<Callee>),
+    /// The operands are the values to test, if any, and then what the subquery captures.
+    Subquery(Arc<Subquery>),
+    /// `GROUPING(...)`, until the binder has seen the grouping sets.
+    Grouping,
+}
+
+/// A value that equals only what is written the same.
+#[derive(Clone, Debug)]
+pub(crate) struct Constant(pub Value);
+
+/// `ANY` or `ALL`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Quantified {
+    pub test: Test,
+    pub all: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Test {
+    Compare(Comparison),
+    Call(Arc<Callee>),
+}
+
+#[derive(Debug)]
+pub(crate) struct Subquery {
+    /// Names its last answer among those that an execution keeps.
+    pub id: usize,
+    pub plan: Plan,
+    pub kind: SubqueryKind,
+    /// How many operands are tested against its rows.
+    pub tested: usize,
+    pub volatile: bool,
+}
+
+#[derive(Debug, PartialEq)]
+pub(crate) enum SubqueryKind {
+    Scalar,
+    Exists,
+    Array,
+    Quantified(Quantified),
+}
+
+impl Expr {
+    pub fn new(op: Op, args: impl Into<Vec<Expr>>) -> Self {
+        Self { op, args: args.into() }
+    }
+
+    pub fn constant(value: impl Into<Value>) -> Self {
+        Self::new(Op::Constant(Constant(value.into())), [])
+    }
+
+    pub fn slot(slot: usize) -> Self {
+        Self::new(Op::Slot(slot), [])
+    }
+
+    pub fn not(self) -> Self {
+        Self::new(Op::Not, [self])
+    }
+
+    pub fn as_constant(&self) -> Option<&Value> {
+        if let Op::Constant(Constant(value)) = &self.op { Some(value) } else { None }
+    }
+
+    pub fn as_slot(&self) -> Option<usize> {
+        if let Op::Slot(slot) = self.op { Some(slot) } else { None }
+    }
+
+    /// Returns its operations, itself first.
+    pub fn ops(&self) -> impl Iterator<Item = &Op> {
+        let mut pending = vec![self];
+        std::iter::from_fn(move || {
+            let expr = pending.pop()?;
+            pending.extend(&expr.args);
+            Some(&expr.op)
+        })
+    }
+
+    pub fn slots(&self) -> BTreeSet<usize> {
+        self.ops().filter_map(|op| if let Op::Slot(slot) = op { Some(*slot) } else { None }).collect()
+    }
+
+    pub fn is_volatile(&self) -> bool {
+        self.ops().any(|op| match op {
+            Op::Call(callee) => callee.is_volatile(),
+            Op::Subquery(subquery) => subquery.volatile,
+            _ => false,
+        })
+    }
+
+    /// Whether it has the same value for every row.
+    pub fn is_fixed(&self) -> bool {
+        !self.ops().any(|op| matches!(op, Op::Slot(_))) && !self.is_volatile()
+    }
+
+    /// Returns the conditions that `AND` joins.
+    pub fn conjuncts(self) -> Vec<Expr> {
+        let (mut pending, mut conjuncts) = (vec![self], Vec::new());
+        while let Some(expr) = pending.pop() {
+            if expr.op == Op::And { pending.extend(expr.args.into_iter().rev()) } else { conjuncts.push(expr) }
+        }
+        conjuncts
+    }
+}
+
+impl Clone for Expr {
+    fn clone(&self) -> Self {
+        deeper(|| Self { op: self.op.clone(), args: self.args.clone() })
+    }
+}
+
+impl PartialEq for Constant {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.is_identical(&other.0)
+    }
+}
+
+impl PartialEq for Subquery {
+    fn eq(&self, other: &Self) -> bool {
+        self.id == other.id
+    }
+}
+
+impl Quantified {
+    /// `= ANY`, which `IN` is.
+    pub const IN: Self = Self { test: Test::Compare(Comparison::Equal), all: false };
+}

@@ -1,0 +1,198 @@
+//! Plans: trees of operators, each of which turns rows into rows.
+//! Within one `SELECT`, below its `Project`, all rows have the same slots: one for each column that the query mentions
+//! and for each value that an operator computes. An operator fills its own, so joins can be taken in any order.
+
+mod expr;
+mod joins;
+
+use std::{
+    ops::Deref,
+    sync::{Arc, atomic::AtomicUsize},
+};
+
+pub(crate) use expr::{Constant, Expr, Op, Quantified, Subquery, SubqueryKind, Test};
+pub(crate) use joins::{From, Leaf, plan_joins};
+
+use crate::{Order, Table, deeper, function::Callee};
+
+/// A shared operator.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan(Option<Arc<Node>>);
+
+#[derive(Debug)]
+pub(crate) enum Node {
+    /// The one row of a `SELECT` without `FROM`.
+    Unit,
+    /// These columns of a table.
+    Scan(Arc<Table>, Vec<usize>),
+    Values(Arc<[Vec<Expr>]>),
+    /// The rows of functions side by side, each with its number at the end.
+    Functions(Vec<Invocation>),
+    /// The rows that the last step of a recursive query has found, which come as an array of arrays.
+    Working(Expr),
+    /// A query with the values that it captures.
+    Nested(Plan, Vec<Expr>),
+    Common(Arc<Common>),
+    /// Moves columns of its input to slots.
+    Place(Plan, Arc<[(usize, usize)]>),
+    Join(Arc<Join>),
+    Filter(Plan, Arc<[Expr]>),
+    Aggregate(Plan, Aggregation),
+    Window(Plan, Vec<Window>),
+    /// Repeats each row for the rows of the functions in a select list.
+    Expand(Plan, Arc<[Invocation]>),
+    /// Computes columns from input that has so many slots.
+    Project(Plan, usize, Arc<[Expr]>),
+    Sort(Plan, Vec<Order>),
+    /// Keeps the first of the rows that agree in these columns.
+    Distinct(Plan, Arc<[usize]>),
+    Limit(Plan, Limit),
+    Append(Plan, Plan),
+    /// Keeps the rows of the first input that pair off with one of the second.
+    Intersect(Plan, Plan),
+    /// Keeps those that do not.
+    Except(Plan, Plan),
+    Recursive(Arc<Recursive>),
+}
+
+/// A query of `WITH`.
+#[derive(Debug)]
+pub(crate) struct Common {
+    pub id: usize,
+    pub name: String,
+    pub plan: Plan,
+    /// How often it may be read. If more than once, the executor keeps its rows.
+    pub reads: AtomicUsize,
+}
+
+#[derive(Debug)]
+pub(crate) struct Join {
+    pub left: Plan,
+    pub right: Plan,
+    pub kind: JoinKind,
+    /// The slots that `right` fills.
+    pub slots: Vec<usize>,
+    /// Expressions over the left row that must equal `right_keys`.
+    pub left_keys: Vec<Expr>,
+    pub right_keys: Vec<Expr>,
+    /// What else a pair must meet.
+    pub conditions: Vec<Expr>,
+    pub method: JoinMethod,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum JoinKind {
+    Inner,
+    Left,
+    Full,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum JoinMethod {
+    /// Reads the right side once, into a hash table.
+    Hash,
+    /// Asks the right side for the values of one key, in batches. Beyond `keys_max` of them a hash join costs less.
+    Index { key: usize, slot: usize, keys_max: u64 },
+    /// Runs the right side for each left row.
+    Lateral,
+}
+
+/// A call whose result goes to a slot.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Invocation {
+    pub callee: Arc<Callee>,
+    pub args: Vec<Expr>,
+    pub slot: usize,
+}
+
+/// A group's row is its first input row, with the keys and the aggregates in their slots.
+#[derive(Debug)]
+pub(crate) struct Aggregation {
+    pub keys: Vec<Expr>,
+    /// The grouping sets, as positions in `keys`. A plain `GROUP BY` has one.
+    pub sets: Vec<Vec<usize>>,
+    /// The slot of the set's number. Those of the keys follow it.
+    pub slot: usize,
+    pub aggregates: Vec<Aggregate>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Aggregate {
+    /// Its operands are followed by the keys of `order`.
+    pub call: Invocation,
+    pub distinct: bool,
+    pub order: Vec<Order>,
+    pub filter: Option<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Window {
+    pub function: Aggregate,
+    /// The keys of `PARTITION BY`, then those of `ORDER BY`.
+    pub keys: Vec<Expr>,
+    pub partition_keys: usize,
+    /// How all of `keys` sort.
+    pub order: Vec<Order>,
+    pub unit: FrameUnit,
+    pub start: FrameBound,
+    pub end: FrameBound,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum FrameUnit {
+    Rows,
+    Range,
+    Groups,
+}
+
+/// An offset counts rows or groups. For `RANGE` it is the key's value at the bound, computed from the current row.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum FrameBound {
+    Unbounded,
+    Current,
+    Preceding(Expr),
+    Following(Expr),
+}
+
+#[derive(Debug)]
+pub(crate) struct Limit {
+    pub count: Option<Expr>,
+    pub offset: Option<Expr>,
+    /// For `WITH TIES`: the columns in which further rows must equal the last.
+    pub ties: Option<Vec<usize>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Recursive {
+    pub anchor: Plan,
+    /// Runs on a row whose one slot is the working table.
+    pub step: Plan,
+    pub distinct: bool,
+}
+
+impl Node {
+    pub fn plan(self) -> Plan {
+        Plan(Some(Arc::new(self)))
+    }
+}
+
+impl Plan {
+    pub fn filtered(self, conditions: Vec<Expr>) -> Plan {
+        if conditions.is_empty() { self } else { Node::Filter(self, conditions.into()).plan() }
+    }
+}
+
+impl Deref for Plan {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        self.0.as_ref().expect("only dropping empties a plan")
+    }
+}
+
+impl Drop for Plan {
+    /// A long `WITH` or `UNION` makes a tree that is deeper than a thread's stack.
+    fn drop(&mut self) {
+        deeper(|| drop(self.0.take()));
+    }
+}
