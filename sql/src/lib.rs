@@ -1,4 +1,5 @@
 //! Collections as tables: their mapping, PostgreSQL's protocol and catalogs, and readers of its dumps.
 
+pub mod catalog;
 pub mod ddl;
 pub mod tables;

@@ -86,7 +86,10 @@ impl Schema {
             Outline::parse(&catalog.sdl).map_err(|errors| Error { code: "XX000", ..invalid_schema(&errors) })?;
         // A collection that nobody may list has no table, but its name and its references count.
         let mut listed = catalog.clone();
-        listed.collections.iter_mut().for_each(|collection| collection.operations.list = true);
+        for collection in &mut listed.collections {
+            collection.operations.list = true;
+            collection.indexes.iter_mut().for_each(|index| index.ready = true);
+        }
         let Tables { tables, enums } = Tables::of(&listed);
         let enum_name = |each: &tables::Enum| Some((each.name.clone(), catalog.enum_type(each.id)?.name.clone()));
         Ok(Schema {

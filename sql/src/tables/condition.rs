@@ -31,7 +31,13 @@ pub(super) fn checks(catalog: &Catalog, table: &Table) -> Vec<Check> {
         let column_names = Vec::from_iter(columns.iter().map(|at| table.columns[*at].sql.name.as_str()));
         let given = check.message.as_deref().and_then(names::check_name);
         let name = scope.take_check(&given.map_or_else(|| names::check(&table.name, &column_names), str::to_owned));
-        checks.push(Check { name, columns, condition, declared: position });
+        checks.push(Check {
+            name,
+            columns,
+            condition: condition.full(),
+            pretty: condition.pretty(),
+            declared: position,
+        });
     }
     checks
 }
@@ -62,27 +68,31 @@ struct Printer<'a> {
 
 impl Printer<'_> {
     /// A `Where` of the record, or of the embedded value at `path`. `None` if SQL has no form for some part.
-    fn predicate(&mut self, path: &[String], input: &Input) -> Option<String> {
+    fn predicate(&mut self, path: &[String], input: &Input) -> Option<Condition> {
         let Input::Object(members) = input else { return None };
         let parts = members.iter().map(|(name, value)| match (name.as_str(), value) {
             ("and" | "or", Input::List(parts)) => {
-                joined(parts.iter().map(|part| self.predicate(path, part)), &name.to_uppercase())
+                joined(parts.iter().map(|part| self.predicate(path, part)), if name == "and" { "AND" } else { "OR" })
             }
             ("and" | "or", part) => self.predicate(path, part),
-            ("not", part) => Some(format!("(NOT {})", self.predicate(path, part)?)),
+            ("not", part) => Some(Condition::Not(Box::new(self.predicate(path, part)?))),
             _ => self.member(&[path, std::slice::from_ref(name)].concat(), value),
         });
         joined(parts, "AND")
     }
 
-    fn member(&mut self, path: &[String], filter: &Input) -> Option<String> {
+    fn member(&mut self, path: &[String], filter: &Input) -> Option<Condition> {
         let is_at_path = |column: &Column| matches!(column.start, Start::Field(_)) && column.filter_path == path;
         let Some(at) = self.table.columns.iter().position(is_at_path) else { return self.predicate(path, filter) };
         self.columns.push(at);
         let Input::Object(operators) = filter else { return None };
         let folds = filter.field("ignoreCase") == Some(&Input::Bool(true));
         let operators = operators.iter().filter(|(name, _)| name != "ignoreCase");
-        joined(operators.map(|(name, operand)| self.test(&self.table.columns[at], name, operand, folds)), "AND")
+        joined(
+            operators
+                .map(|(name, operand)| self.test(&self.table.columns[at], name, operand, folds).map(Condition::Test)),
+            "AND",
+        )
     }
 
     fn test(&self, column: &Column, operator: &str, operand: &Input, folds: bool) -> Option<String> {
@@ -101,8 +111,8 @@ impl Printer<'_> {
             ("endsWith", Input::String(text)) => pattern("%", text, ""),
             ("contains", Input::String(text)) => pattern("%", text, "%"),
             ("regex", Input::String(text)) => match length_bounds(text) {
-                Some((least, None)) => return Some(format!("(length({name}) >= {least})")),
-                Some((least, Some(most))) => return Some(format!("(length({name}) BETWEEN {least} AND {most})")),
+                Some((least, None)) => return Some(format!("length({name}) >= {least}")),
+                Some((least, Some(most))) => return Some(format!("length({name}) BETWEEN {least} AND {most}")),
                 None => format!("{matches} {}", literal(text)),
             },
             _ if folds => return None,
@@ -115,7 +125,7 @@ impl Printer<'_> {
                 format!("{symbol} {}", column.literal(self.catalog, operand)?)
             }
         };
-        Some(format!("({name} {test})"))
+        Some(format!("{name} {test}"))
     }
 }
 
@@ -130,7 +140,33 @@ fn length_bounds(pattern: &str) -> Option<(u32, Option<u32>)> {
     Some((least.parse().ok()?, if most.is_empty() { None } else { Some(most.parse().ok()?) }))
 }
 
-fn joined(parts: impl Iterator<Item = Option<String>>, word: &str) -> Option<String> {
-    let mut parts: Vec<String> = parts.collect::<Option<_>>()?;
-    if parts.len() < 2 { parts.pop() } else { Some(format!("({})", parts.join(&format!(" {word} ")))) }
+fn joined(parts: impl Iterator<Item = Option<Condition>>, word: &'static str) -> Option<Condition> {
+    let mut parts: Vec<Condition> = parts.collect::<Option<_>>()?;
+    if parts.len() < 2 { parts.pop() } else { Some(Condition::Joined(word, parts)) }
+}
+
+enum Condition {
+    Test(String),
+    Not(Box<Condition>),
+    Joined(&'static str, Vec<Condition>),
+}
+
+impl Condition {
+    /// With every part in parentheses.
+    fn full(&self) -> String {
+        format!("({})", self.text(Condition::full))
+    }
+
+    /// With only the joined parts in parentheses.
+    fn pretty(&self) -> String {
+        self.text(|part| if let Condition::Joined(..) = part { format!("({})", part.pretty()) } else { part.pretty() })
+    }
+
+    fn text(&self, part: fn(&Condition) -> String) -> String {
+        match self {
+            Condition::Test(text) => text.clone(),
+            Condition::Not(inner) => format!("NOT {}", part(inner)),
+            Condition::Joined(word, parts) => Vec::from_iter(parts.iter().map(part)).join(&format!(" {word} ")),
+        }
+    }
 }

@@ -188,6 +188,8 @@ pub struct Check {
     pub columns: Vec<usize>,
     /// Its condition in SQL, in parentheses.
     pub condition: String,
+    /// The same with fewer parentheses, and none around it.
+    pub pretty: String,
     /// Its position among the collection's checks; `None` if it is one of an embedded type.
     pub declared: Option<usize>,
 }

@@ -1,28 +1,8 @@
 //! Names in SQL: how they are derived, kept apart and quoted.
 
 use super::IndexKind;
-use std::borrow::Cow;
 use std::collections::BTreeSet;
-
-/// The words that PostgreSQL does not take as the name of a column or a table, or not in every place.
-const RESERVED: &str = "all analyse analyze and any array as asc asymmetric authorization between bigint binary bit \
-    boolean both case cast char character check coalesce collate collation column concurrently constraint create cross \
-    current_catalog current_date current_role current_schema current_time current_timestamp current_user dec decimal \
-    default deferrable desc distinct do else end except exists extract false fetch float for foreign freeze from full \
-    grant greatest group grouping having ilike in initially inner inout int integer intersect interval into is isnull \
-    join lateral leading least left like limit localtime localtimestamp national natural nchar none normalize not \
-    notnull null nullif numeric offset on only or order out outer overlaps overlay placing position precision primary \
-    real references returning right row select session_user setof similar smallint some substring symmetric table \
-    tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic verbose \
-    when where window with";
-
-/// A name as a statement writes it: in double quotes unless it reads the same without them.
-pub fn quote(name: &str) -> Cow<'_, str> {
-    let is_plain = name.starts_with(|first: char| first.is_ascii_lowercase() || first == '_')
-        && name.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_')
-        && !RESERVED.split(' ').any(|word| word == name);
-    if is_plain { name.into() } else { format!("\"{}\"", name.replace('"', "\"\"")).into() }
-}
+pub use vivarium_sql_engine::quote_identifier as quote;
 
 /// A text as a literal of SQL.
 pub(crate) fn literal(text: &str) -> String {

@@ -297,7 +297,8 @@ fn field_json(catalog: &Catalog, field: &Field, stored: ValueRef<'_>) -> Json {
             let members = catalog.embedded(id).into_iter().flat_map(|each| &each.fields).filter(|each| !each.hidden);
             members.map(|member| (member.name.clone(), field_json(catalog, member, record.field(member.id)))).collect()
         }
-        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) => {
+        // Rules may hide the target, which only a lookup could tell.
+        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) if !field.restrictions.nullable => {
             GlobalId { collection: target, document }.to_string().into()
         }
         _ => Json::Null,

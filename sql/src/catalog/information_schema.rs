@@ -1,0 +1,153 @@
+//! The rows of `information_schema`. Its views of routines, triggers and the sequences that users create are empty.
+
+use super::SystemCatalog;
+use super::layout::Rows;
+use super::objects::{Attribute, Constraint, Kind, NAMESPACES, Namespace, PUBLIC, Relation, Rule, sequence_max};
+use vivarium_schema::catalog::OnDelete;
+use vivarium_sql_engine::Type;
+
+/// What PostgreSQL adds to every modifier of a length or a precision.
+const MODIFIER_OFFSET: i32 = 4;
+
+pub(super) fn fill(catalog: &SystemCatalog, view: &str, rows: &mut Rows) {
+    let (objects, asker) = (catalog.objects(), &catalog.asker);
+    let mut writer = Writer { catalog, rows };
+    match view {
+        "schemata" => NAMESPACES.iter().for_each(|namespace| {
+            let row = writer.rows.add().set("catalog_name", &*asker.database);
+            row.set("schema_name", namespace.name).set("schema_owner", &*asker.user);
+        }),
+        "tables" => objects.tables().for_each(|table| writer.table(table)),
+        "columns" => objects.tables().for_each(|table| table.columns().for_each(|it| writer.column(table, it))),
+        "table_privileges" => objects.tables().for_each(|table| writer.privileges(table)),
+        _ => objects.constraints.values().for_each(|constraint| writer.constraint(view, constraint)),
+    }
+}
+
+struct Writer<'a> {
+    catalog: &'a SystemCatalog,
+    rows: &'a mut Rows,
+}
+
+impl Writer<'_> {
+    /// Sets `PREFIX_catalog`, `PREFIX_schema` and `PREFIX_name`.
+    fn name(&mut self, prefix: &str, namespace: Namespace, name: &str) -> &mut Rows {
+        self.rows.set(&format!("{prefix}_catalog"), &*self.catalog.asker.database);
+        self.rows.set(&format!("{prefix}_schema"), namespace.name).set(&format!("{prefix}_name"), name)
+    }
+
+    fn add_for(&mut self, table: &Relation) -> &mut Rows {
+        self.rows.add();
+        self.name("table", table.namespace, &table.name)
+    }
+
+    fn table(&mut self, table: &Relation) {
+        let kind = if let Kind::SystemView = table.kind { "VIEW" } else { "BASE TABLE" };
+        let inserts = yes(self.catalog.allows(table, "INSERT"));
+        self.add_for(table).set("table_type", kind).set("is_insertable_into", inserts);
+    }
+
+    fn privileges(&mut self, table: &Relation) {
+        let (catalog, user) = (self.catalog, &*self.catalog.asker.user);
+        for privilege in ["SELECT", "INSERT", "UPDATE", "DELETE"].into_iter().filter(|it| catalog.allows(table, it)) {
+            let row = self.add_for(table).set("grantor", user).set("grantee", user).set("privilege_type", privilege);
+            row.set("is_grantable", "NO").set("with_hierarchy", yes(privilege == "SELECT"));
+        }
+    }
+
+    fn column(&mut self, table: &Relation, attribute: &Attribute) {
+        let (catalog, ty) = (self.catalog, attribute.sql.ty);
+        let row =
+            self.add_for(table).set("column_name", &*attribute.sql.name).set("ordinal_position", attribute.number);
+        row.set("dtd_identifier", attribute.number.to_string()).set("column_default", attribute.default.as_deref());
+        row.set("is_nullable", yes(!attribute.not_null)).set("is_updatable", yes(catalog.allows(table, "UPDATE")));
+        row.set("data_type", if ty.element().is_some() { "ARRAY".to_owned() } else { ty.to_string() });
+        row.set("udt_catalog", &*catalog.asker.database).set("udt_name", ty.name());
+        row.set("is_identity", yes(attribute.identity.is_some()));
+        if let Some(start) = attribute.identity {
+            row.set("identity_generation", "BY DEFAULT").set("identity_start", start.to_string());
+            row.set("identity_increment", "1").set("identity_minimum", start.min(1).to_string());
+            row.set("identity_maximum", sequence_max(ty).to_string());
+        }
+        let modifier = Some(attribute.sql.modifier - MODIFIER_OFFSET).filter(|modifier| *modifier >= 0);
+        let (precision, radix, scale) = match ty {
+            Type::Int2 | Type::Int4 | Type::Int8 => (Some(8 * i32::from(ty.length())), Some(2), Some(0)),
+            Type::Float4 => (Some(24), Some(2), None),
+            Type::Float8 => (Some(53), Some(2), None),
+            Type::Numeric => (modifier.map(|it| it >> 16), Some(10), modifier.map(|it| it & 0xffff)),
+            _ => (None, None, None),
+        };
+        row.set("numeric_precision", precision).set("numeric_precision_radix", radix).set("numeric_scale", scale);
+        match ty {
+            Type::Text | Type::Varchar => {
+                let octets = modifier.map_or(1 << 30, |length| length.saturating_mul(4));
+                row.set("character_maximum_length", modifier).set("character_octet_length", octets);
+            }
+            Type::Date => _ = row.set("datetime_precision", 0),
+            Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval => _ = row.set("datetime_precision", 6),
+            _ => {}
+        }
+    }
+
+    fn constraint(&mut self, view: &str, constraint: &Constraint) {
+        let (relations, name) = (&self.catalog.objects().relations, &*constraint.name);
+        let table = &relations[&constraint.table];
+        let column_name = |table: &Relation, number: &i16| table.attribute(*number).map(|it| it.sql.name.clone());
+        match (view, &constraint.rule) {
+            ("table_constraints", rule) => {
+                let (kind, nulls_distinct) = match rule {
+                    Rule::Key { is_primary: true, .. } => ("PRIMARY KEY", None),
+                    Rule::Key { .. } => ("UNIQUE", Some("YES")),
+                    Rule::Reference { .. } => ("FOREIGN KEY", None),
+                    Rule::Check { .. } => ("CHECK", None),
+                };
+                self.add_for(table).set("constraint_type", kind).set("nulls_distinct", nulls_distinct);
+                self.name("constraint", PUBLIC, name);
+            }
+            ("key_column_usage", Rule::Key { .. } | Rule::Reference { .. }) => {
+                for (at, (position, number)) in (1..).zip(&constraint.columns).enumerate() {
+                    let there = self.position_in_key(&constraint.rule, at);
+                    let row = self.add_for(table).set("column_name", column_name(table, number));
+                    row.set("ordinal_position", position).set("position_in_unique_constraint", there);
+                    self.name("constraint", PUBLIC, name);
+                }
+            }
+            ("constraint_column_usage", rule) => {
+                let (table, columns) = match rule {
+                    Rule::Reference { target, columns, .. } => (&relations[target], columns),
+                    _ => (table, &constraint.columns),
+                };
+                for number in columns {
+                    self.add_for(table).set("column_name", column_name(table, number));
+                    self.name("constraint", PUBLIC, name);
+                }
+            }
+            ("referential_constraints", Rule::Reference { index, on_delete, .. }) => {
+                let on_delete = match on_delete {
+                    OnDelete::Restrict => "NO ACTION",
+                    OnDelete::Cascade => "CASCADE",
+                    OnDelete::SetNull => "SET NULL",
+                };
+                self.rows.add().set("update_rule", "NO ACTION").set("delete_rule", on_delete);
+                self.name("constraint", PUBLIC, name);
+                self.name("unique_constraint", PUBLIC, &relations[index].name);
+            }
+            ("check_constraints", Rule::Check { condition, .. }) => {
+                self.rows.add().set("check_clause", format!("({condition})"));
+                self.name("constraint", PUBLIC, name);
+            }
+            _ => {}
+        }
+    }
+
+    /// Where the column that column `at` of a foreign key refers to stands in the target's key, from 1.
+    fn position_in_key(&self, rule: &Rule, at: usize) -> Option<i32> {
+        let Rule::Reference { columns, index, .. } = rule else { return None };
+        let Kind::Index { columns: key, .. } = &self.catalog.objects().relations[index].kind else { return None };
+        (1..).zip(key).find(|(_, number)| **number == columns[at]).map(|(position, _)| position)
+    }
+}
+
+fn yes(holds: bool) -> &'static str {
+    if holds { "YES" } else { "NO" }
+}

@@ -1,0 +1,82 @@
+//! The columns of the catalogs' tables, from `layouts.txt`, and rows that are filled by the names of columns.
+
+use std::sync::LazyLock;
+use vivarium_sql_engine::{self as engine, Column, Row, Type, Utc, Value};
+
+/// A table of the catalogs.
+pub(super) struct Layout {
+    pub(super) table: engine::Table,
+    pub(super) oid: u32,
+    pub(super) is_view: bool,
+    /// What a row has where it sets nothing.
+    blank: Row,
+}
+
+/// The rows of one table while they are made.
+pub(super) struct Rows {
+    layout: &'static Layout,
+    rows: Vec<Row>,
+}
+
+impl Layout {
+    /// Ascending by schema and name.
+    pub(super) fn all() -> &'static [Layout] {
+        static ALL: LazyLock<Vec<Layout>> = LazyLock::new(|| read(include_str!("layouts.txt")));
+        &ALL
+    }
+
+    pub(super) fn position(schema: &str, name: &str) -> Option<usize> {
+        Layout::all()
+            .binary_search_by(|it| (it.table.schema.as_str(), it.table.name.as_str()).cmp(&(schema, name)))
+            .ok()
+    }
+}
+
+impl Rows {
+    pub(super) fn new(layout: &'static Layout) -> Rows {
+        Rows { layout, rows: Vec::new() }
+    }
+
+    /// Begins a row.
+    pub(super) fn add(&mut self) -> &mut Rows {
+        self.rows.push(self.layout.blank.clone());
+        self
+    }
+
+    /// Sets a column of the last row.
+    pub(super) fn set(&mut self, column: &str, value: impl Into<Value>) -> &mut Rows {
+        let at = self.layout.table.columns.iter().position(|each| each.name == column);
+        let row = self.rows.last_mut().expect("a row was begun");
+        row[at.unwrap_or_else(|| panic!("{} has no column {column}", self.layout.table.name))] = value.into();
+        self
+    }
+
+    pub(super) fn finish(self) -> Vec<Row> {
+        self.rows
+    }
+}
+
+fn read(text: &str) -> Vec<Layout> {
+    let mut layouts: Vec<Layout> = Vec::new();
+    for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        if let ([schema, name, oid, kind], false) = (&Vec::from_iter(line.split([' ', '.']))[..], line.starts_with(' '))
+        {
+            let table = engine::Table { schema: (*schema).into(), name: (*name).into(), ..engine::Table::default() };
+            let oid = oid.parse().expect("a table has an OID");
+            layouts.push(Layout { table, oid, is_view: *kind == "view", blank: Vec::new() });
+            continue;
+        }
+        let layout = layouts.last_mut().expect("columns follow their table");
+        for word in line.split_whitespace() {
+            let (column, blank) = word.split_once('=').map_or((word, None), |(column, blank)| (column, Some(blank)));
+            let (name, ty) = column.split_once(':').expect("a column has a type");
+            let ty = Type::from_name(ty).expect("the engine has the types of the catalogs");
+            let zero = if matches!(ty.category(), 'B' | 'N') { "0" } else { "" };
+            let parse = |text: &str| Value::from_text(if text.is_empty() { zero } else { text }, ty, &Utc);
+            layout.blank.push(blank.map_or(Value::Null, |text| parse(text).expect("a default has its column's type")));
+            layout.table.columns.push(Column::new(name, ty));
+        }
+    }
+    layouts.sort_by(|one, other| (&one.table.schema, &one.table.name).cmp(&(&other.table.schema, &other.table.name)));
+    layouts
+}

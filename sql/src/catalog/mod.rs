@@ -1,0 +1,83 @@
+//! `pg_catalog` and `information_schema`, and the functions that describe their objects.
+//!
+//! Invariant: everything here is made of one role's [`Tables`], so nothing is listed that the role may not read.
+
+mod functions;
+mod information_schema;
+mod layout;
+mod objects;
+mod pg_catalog;
+
+use crate::tables::Tables;
+use layout::{Layout, Rows};
+use objects::Objects;
+use std::sync::{Arc, OnceLock};
+use vivarium_sql_engine::{self as engine, Row, Scan, Scanned};
+
+/// Who asks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Asker {
+    /// The session's database, which is the only one that is listed.
+    pub database: String,
+    /// The session's user, who is the only role, and is shown as the owner of everything.
+    pub user: String,
+    /// Whether no access rule applies to it.
+    pub is_admin: bool,
+}
+
+/// The system catalogs of one session and one version of the schema. Each part is made when it is first read.
+pub struct SystemCatalog {
+    tables: Arc<Tables>,
+    asker: Asker,
+    objects: OnceLock<Objects>,
+    /// One for each of [`Layout::all`].
+    rows: Vec<OnceLock<Vec<Row>>>,
+}
+
+impl SystemCatalog {
+    /// The catalogs of a role's tables.
+    pub fn new(tables: Arc<Tables>, asker: Asker) -> SystemCatalog {
+        let rows = Layout::all().iter().map(|_| OnceLock::new()).collect();
+        SystemCatalog { tables, asker, objects: OnceLock::new(), rows }
+    }
+
+    /// A table of the catalogs. Without a schema it is one of `pg_catalog`, which comes first in every search path.
+    pub fn table(&self, schema: Option<&str>, name: &str) -> Option<engine::Table> {
+        let at = Layout::position(schema.unwrap_or(objects::PG_CATALOG.name), name)?;
+        let rows = u64::try_from(self.rows(at).len()).ok();
+        Some(engine::Table { rows, ..Layout::all()[at].table.clone() })
+    }
+
+    /// Reads a table that [`SystemCatalog::table`] has returned; `None` for any other. `settings` gives the names and
+    /// values of `pg_settings`.
+    pub fn scan(
+        &self,
+        table: &engine::Table,
+        scan: &Scan,
+        settings: impl FnOnce() -> Vec<(String, String)>,
+    ) -> Option<Scanned> {
+        let at = Layout::position(&table.schema, &table.name)?;
+        let current = (table.name == "pg_settings").then(|| pg_catalog::settings(&Layout::all()[at], settings()));
+        let matches = |row: &&Row| scan.filter.as_ref().is_none_or(|filter| filter.matches(&|column| &row[column]));
+        let rows = current.as_deref().unwrap_or_else(|| self.rows(at)).iter().filter(matches);
+        let batch = rows.map(|row| scan.columns.iter().map(|column| row[*column].clone()).collect()).collect();
+        Some(Scanned { ordered: scan.order.is_empty(), batches: Box::new([Ok(batch)].into_iter()) })
+    }
+
+    fn objects(&self) -> &Objects {
+        self.objects.get_or_init(|| Objects::new(&self.tables))
+    }
+
+    fn rows(&self, at: usize) -> &[Row] {
+        self.rows[at].get_or_init(|| {
+            let layout = &Layout::all()[at];
+            let mut rows = Rows::new(layout);
+            if layout.table.schema == objects::PG_CATALOG.name {
+                pg_catalog::fill(self, &layout.table.name, &mut rows);
+            } else {
+                information_schema::fill(self, &layout.table.name, &mut rows);
+            }
+            rows.finish()
+        })
+    }
+}
