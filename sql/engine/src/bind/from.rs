@@ -162,9 +162,9 @@ impl Binder<'_> {
                 self.functions("unnest", args, *with_ordinality, alias.as_ref())
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
-                let visible = if *lateral { self.scope().visible.clone() } else { Vec::new() };
+                let bind = |binder: &mut Self| binder.settled_query(subquery);
                 let (bound, captures) =
-                    self.seeing(visible, |binder| binder.framed(|binder| binder.settled_query(subquery)))?;
+                    if *lateral { self.looped(bind)? } else { self.seeing(Vec::new(), |binder| binder.framed(bind))? };
                 let captured = self.reach_all(captures);
                 let needs = captured.iter().flat_map(Expr::slots).collect();
                 self.leaf(

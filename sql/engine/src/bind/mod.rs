@@ -38,6 +38,8 @@ pub struct Binder<'a> {
     /// What each subquery around it has captured. The statement itself is the first.
     frames: Vec<Vec<Capture>>,
     commons: Vec<CommonTable>,
+    /// How many of the subqueries around it may run more than once.
+    loops: usize,
     depth: usize,
     nodes: usize,
     /// How many calls of volatile functions have been bound.
@@ -65,7 +67,17 @@ impl<'a> Binder<'a> {
     /// Begins a statement; `declared` is as for [`prepare`](crate::prepare).
     pub fn new(source: &'a dyn Source, declared: &[Type]) -> Self {
         let (scopes, frames, commons) = (Vec::new(), vec![Vec::new()], Vec::new());
-        Self { source, parameters: declared.to_vec(), scopes, frames, commons, depth: 0, nodes: 0, volatile_calls: 0 }
+        Self {
+            source,
+            parameters: declared.to_vec(),
+            scopes,
+            frames,
+            commons,
+            loops: 0,
+            depth: 0,
+            nodes: 0,
+            volatile_calls: 0,
+        }
     }
 
     /// Returns the types of the parameters, once all parts are bound. One that nothing gave a type is `text`.

@@ -100,7 +100,7 @@ impl Binder<'_> {
     /// Returns a subquery, what it captures, and whether it is volatile.
     fn inner_query(&mut self, query: &ast::Query) -> Result<(Bound, Vec<Expr>, bool)> {
         let volatile_calls = self.volatile_calls;
-        let (bound, captures) = self.framed(|binder| binder.bind_query(query, None))?;
+        let (bound, captures) = self.looped(|binder| binder.bind_query(query, None))?;
         Ok((bound, self.reach_all(captures), self.volatile_calls > volatile_calls))
     }
 

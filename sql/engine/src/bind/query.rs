@@ -29,7 +29,7 @@ pub(super) struct CommonTable {
 }
 
 enum Origin {
-    /// A bound query, what it captures, and how many subqueries are around its `WITH`.
+    /// A bound query, what it captures, and how many loops are around its `WITH`.
     Query(Arc<Common>, Vec<Capture>, usize),
     /// The query whose recursive step is being bound: the scope whose first slot is the working table.
     Working(usize),
@@ -68,9 +68,8 @@ impl Binder<'_> {
         let columns = table.columns.clone();
         let node = match &table.origin {
             Origin::Working(level) => Node::Working(self.reach((*level, Expr::slot(0)))),
-            Origin::Query(common, captures, frames) => {
-                // A subquery may run any number of times.
-                common.reads.fetch_add(if *frames == self.frames.len() { 1 } else { 2 }, Relaxed);
+            Origin::Query(common, captures, loops) => {
+                common.reads.fetch_add(if *loops == self.loops { 1 } else { 2 }, Relaxed);
                 let (plan, captures) = (Node::Common(common.clone()).plan(), captures.clone());
                 Node::Nested(plan, self.reach_all(captures))
             }
@@ -99,7 +98,7 @@ impl Binder<'_> {
             self.commons.push(CommonTable {
                 name,
                 columns: bound.columns,
-                origin: Origin::Query(Arc::new(common), captures, self.frames.len()),
+                origin: Origin::Query(Arc::new(common), captures, self.loops),
             });
         }
         Ok(())
@@ -123,14 +122,14 @@ impl Binder<'_> {
             columns: anchor.columns.clone(),
             origin: Origin::Working(level),
         });
-        let (((mut step, recurs), captured), _) = self.scoped(Clause::default(), |binder| {
-            let (step, captures) = binder.framed(|binder| binder.body(right, None))?;
+        let (((step, recurs), captured), _) = self.scoped(Clause::default(), |binder| {
+            let (step, captures) = binder.looped(|binder| binder.body(right, None))?;
             Ok(((step, captures.iter().any(|capture| capture.0 == level)), binder.reach_all(captures)))
         })?;
         self.commons.pop();
-        step.plan = Node::Nested(step.plan, captured).plan();
         if !recurs {
-            return self.combine(first, &SetOperator::Union, set_quantifier, step);
+            let second = Bound { plan: Node::Nested(step.plan, captured).plan(), ..step };
+            return self.combine(first, &SetOperator::Union, set_quantifier, second);
         }
         let types = column_types(&anchor, &step, "UNION")?;
         if let Some((column, ty)) = anchor.columns.iter().zip(&types).find(|(column, ty)| column.ty != **ty) {
@@ -140,12 +139,10 @@ impl Binder<'_> {
             );
             return Err(Error::new("42804", message).with_hint("Cast it in the non-recursive term."));
         }
-        // The working table must reach the step past the conversion of its columns.
-        let Node::Nested(inner, captured) = &*step.plan.clone() else { return Err(Error::mistyped("query")) };
-        let step = self.coerce_columns(Bound { plan: inner.clone(), ..step }, &types)?.plan;
+        let step = self.coerce_columns(step, &types)?.plan;
         let recursive = Recursive {
             anchor: anchor.plan,
-            step: Node::Nested(step, captured.clone()).plan(),
+            step: Node::Nested(step, captured).plan(),
             distinct: *set_quantifier != SetQuantifier::All,
         };
         Ok(Bound { plan: Node::Recursive(Arc::new(recursive)).plan(), ..anchor })

@@ -147,6 +147,14 @@ impl Binder<'_> {
         bound.map(|bound| (bound, captures))
     }
 
+    /// Binds a subquery that may run more than once.
+    pub(super) fn looped<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, Vec<Capture>)> {
+        self.loops += 1;
+        let bound = self.framed(bind);
+        self.loops -= 1;
+        bound
+    }
+
     pub(super) fn in_clause<T>(&mut self, clause: Clause, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let outer = std::mem::replace(&mut self.scope().clause, clause);
         let bound = bind(self);

@@ -10,7 +10,7 @@ use std::{
 
 use regex::Regex;
 
-use super::{common::Spool, subquery::Answer};
+use super::{common::Spool, scan::Searches, subquery::Answer};
 use crate::{Error, Result, Row, Source, Value, value::row_size};
 
 /// How many steps pass between two questions whether the statement is cancelled.
@@ -23,6 +23,7 @@ pub(crate) struct Context {
     pub explaining: bool,
     pub(super) answers: Mutex<BTreeMap<usize, Arc<Answer>>>,
     pub(super) spools: Mutex<BTreeMap<usize, Arc<Spool>>>,
+    pub(super) searches: Mutex<BTreeMap<(usize, usize), Searches>>,
     pub patterns: Mutex<BTreeMap<String, Arc<Regex>>>,
     memory: Arc<Memory>,
     steps: AtomicUsize,
@@ -54,6 +55,7 @@ impl Context {
             explaining: false,
             answers: Mutex::default(),
             spools: Mutex::default(),
+            searches: Mutex::default(),
             patterns: Mutex::default(),
             memory: Arc::new(Memory { bytes: AtomicUsize::new(0), bytes_max }),
             steps: AtomicUsize::new(0),
@@ -66,6 +68,10 @@ impl Context {
         let steps = self.steps.load(Relaxed);
         self.steps.store(steps.wrapping_add(1), Relaxed);
         if steps.is_multiple_of(STEPS_PER_CHECK) { self.source.check() } else { Ok(()) }
+    }
+
+    pub fn bytes_left(&self) -> usize {
+        self.memory.bytes_max.saturating_sub(self.memory.bytes.load(Relaxed))
     }
 
     pub fn reserve(&self) -> Reservation {

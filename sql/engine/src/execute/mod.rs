@@ -7,6 +7,7 @@ mod demand;
 mod evaluate;
 mod explain;
 mod join;
+mod scan;
 mod sort;
 mod subquery;
 mod window;
@@ -21,7 +22,7 @@ pub(crate) use context::{Context, Env, Reservation, lock};
 pub(crate) use demand::Demand;
 
 use crate::{
-    Error, Result, Row, Rows, Table, Value, deeper,
+    Result, Row, Rows, Value, deeper,
     plan::{Expr, Invocation, Node, Plan},
 };
 
@@ -88,27 +89,6 @@ impl Env {
             Node::Recursive(recursive) => self.recursive(recursive),
         })?;
         stream.ordered &= wants_order;
-        Ok(stream)
-    }
-
-    fn scan(&self, table: &Table, columns: &[usize], demand: &Demand) -> Result<Stream> {
-        let scanned = self.context.source.scan(table, &demand.scan(table, columns))?;
-        let (context, width, mut batches, mut batch) =
-            (self.context.clone(), columns.len(), scanned.batches, Vec::new().into_iter());
-        let mut stream = Stream::from_fn(move || {
-            loop {
-                match batch.next() {
-                    Some(row) if Row::len(&row) == width => return Ok(Some(row)),
-                    Some(_) => {
-                        return Err(Error::new("XX000", "a scan has returned other columns than were asked for"));
-                    }
-                    None => context.source.check()?,
-                }
-                let Some(next) = batches.next() else { return Ok(None) };
-                batch = next?.into_iter();
-            }
-        });
-        stream.ordered = scanned.ordered;
         Ok(stream)
     }
 

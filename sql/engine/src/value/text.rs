@@ -47,7 +47,10 @@ impl Value {
             _ => Value::from(match text.parse::<u32>() {
                 Ok(oid) => oid,
                 Err(_) if text == "-" => 0,
-                Err(_) if ty == Type::RegType => parse_type(text)?.0.oid(),
+                Err(_) if ty == Type::RegType => match parse_type(text) {
+                    Ok((known, _)) => known.oid(),
+                    Err(error) => session.object_id(ty, text).map_err(|_| error)?,
+                },
                 Err(_) => session.object_id(ty, text)?,
             }),
         })

@@ -1,9 +1,12 @@
 //! From text to `sqlparser`'s syntax trees, within bounds, and the folding of names.
 //! A tree may be a thousand levels deep, and `Clone` recurses unguarded: share a tree, do not clone it.
 
+mod dialect;
+mod respell;
+
 use sqlparser::{
     ast::{Ident, ObjectName, Statement},
-    dialect::{Dialect, GenericDialect, MySqlDialect, PostgreSqlDialect},
+    dialect::{Dialect, GenericDialect, MySqlDialect},
     keywords::Keyword,
     parser::{Parser, ParserError},
     tokenizer::{Token, TokenWithSpan, Tokenizer},
@@ -17,6 +20,12 @@ pub const TEXT_BYTES_MAX: usize = 16 << 20;
 const TOKENS_MAX: usize = 500_000;
 /// How deep the parser may recurse, which parentheses and subqueries make it do.
 const RECURSION_MAX: usize = 100;
+/// The same in another dialect, where only this bounds how often the parser goes back.
+const FOREIGN_RECURSION_MAX: usize = 8;
+/// The stack that one level of the parser may take. Its own guard is too small for an unoptimised build.
+const LEVEL_BYTES_MAX: usize = if cfg!(debug_assertions) { 512 << 10 } else { 32 << 10 };
+/// How often, on average, the parser may begin an operand at each token.
+const READINGS_MAX: usize = 8;
 /// How many operators may be chained, counted through all open parentheses. Each is a level of the tree.
 const CHAIN_MAX: usize = 2000;
 
@@ -25,16 +34,13 @@ const CHAIN_MAX: usize = 2000;
 /// # Errors
 /// 42601 for bad syntax, 54000 for a text that is too long, 54001 for one that nests too deep.
 pub fn parse(text: &str) -> Result<Vec<Statement>> {
-    let read = |dialect: &dyn Dialect| parser(dialect, text)?.parse_statements().map_err(from_parser);
-    read(&PostgreSqlDialect {}).or_else(|error| {
-        let defines = |statement: &Statement| {
-            use Statement::*;
-            matches!(statement, CreateTable(_) | CreateIndex(_) | AlterTable(_) | Drop { .. })
-        };
-        let second = (error.code == "42601")
-            .then(|| read(&GenericDialect {}).or_else(|_| read(&MySqlDialect {})).ok())
-            .flatten();
-        second.filter(|statements| statements.iter().any(defines)).ok_or(error)
+    read(text, |parser| parser.parse_statements()).or_else(|error| {
+        let dialects: [&dyn Dialect; 2] = [&GenericDialect {}, &MySqlDialect {}];
+        dialects
+            .into_iter()
+            .filter(|_| error.code == "42601")
+            .find_map(|dialect| definitions(dialect, text))
+            .ok_or(error)
     })
 }
 
@@ -43,10 +49,9 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
 /// # Errors
 /// Those of [`parse`] and [`Type::from_ast`].
 pub fn parse_type(text: &str) -> Result<(Type, i32)> {
-    let mut parser = parser(&PostgreSqlDialect {}, text)?;
-    let data_type = parser.parse_data_type().map_err(from_parser)?;
-    parser.expect_token(&Token::EOF).map_err(from_parser)?;
-    Type::from_ast(&data_type)
+    let whole =
+        |parser: &mut Parser| parser.parse_data_type().and_then(|read| parser.expect_token(&Token::EOF).map(|_| read));
+    Type::from_ast(&read(text, whole)?)
 }
 
 /// Returns the name that an identifier means: in lower case unless it is quoted.
@@ -63,7 +68,45 @@ pub fn object_name(name: &ObjectName) -> Result<Vec<String>> {
     parts.collect::<Option<_>>().ok_or_else(|| Error::syntax(format!("invalid name {}", excerpt(name))))
 }
 
-fn parser<'a>(dialect: &'a dyn Dialect, text: &str) -> Result<Parser<'a>> {
+/// Reads a text in PostgreSQL's dialect.
+fn read<T>(text: &str, read: impl FnOnce(&mut Parser) -> Result<T, ParserError>) -> Result<T> {
+    let dialect = dialect::Bounded::default();
+    let tokens = tokenize(&dialect, text)?;
+    // The dialect would drop the word and go on.
+    if mentions(&tokens, &[Keyword::TABLE]) && mentions(&tokens, &[Keyword::AUTO_INCREMENT, Keyword::AUTOINCREMENT]) {
+        return Err(Error::syntax("syntax error in a definition with AUTO_INCREMENT"));
+    }
+    dialect.operands.set((tokens.len() + 1000) * READINGS_MAX);
+    run(&dialect, tokens, RECURSION_MAX, read)
+}
+
+/// Reads a text in another dialect, if it defines tables.
+fn definitions(dialect: &dyn Dialect, text: &str) -> Option<Vec<Statement>> {
+    use Statement::*;
+    let tokens = tokenize(dialect, text).ok().filter(|tokens| mentions(tokens, &[Keyword::TABLE, Keyword::INDEX]))?;
+    let defines =
+        |statement: &Statement| matches!(statement, CreateTable(_) | CreateIndex(_) | AlterTable(_) | Drop { .. });
+    run(dialect, tokens, FOREIGN_RECURSION_MAX, |parser| parser.parse_statements())
+        .ok()
+        .filter(|read| read.iter().any(defines))
+}
+
+fn run<T>(
+    dialect: &dyn Dialect,
+    tokens: Vec<TokenWithSpan>,
+    depth: usize,
+    read: impl FnOnce(&mut Parser) -> Result<T, ParserError>,
+) -> Result<T> {
+    let bytes = (tokens.len().min(depth) + 2) * LEVEL_BYTES_MAX;
+    let mut parser = Parser::new(dialect).with_recursion_limit(depth).with_tokens_with_locations(tokens);
+    stacker::maybe_grow(bytes, bytes, || read(&mut parser)).map_err(from_parser)
+}
+
+fn mentions(tokens: &[TokenWithSpan], keywords: &[Keyword]) -> bool {
+    tokens.iter().any(|token| matches!(&token.token, Token::Word(word) if keywords.contains(&word.keyword)))
+}
+
+fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
     let too_long = || {
         let limits = format!("{} MiB or {TOKENS_MAX} tokens", TEXT_BYTES_MAX >> 20);
         Error::new("54000", format!("the statement is longer than {limits}"))
@@ -79,51 +122,7 @@ fn parser<'a>(dialect: &'a dyn Dialect, text: &str) -> Result<Parser<'a>> {
         return Err(too_long());
     }
     check_chains(&tokens)?;
-    let counts = |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if matches!(word.keyword, Keyword::AUTO_INCREMENT | Keyword::AUTOINCREMENT));
-    let defines = |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if word.keyword == Keyword::TABLE);
-    // PostgreSQL's dialect would drop the word and go on.
-    if dialect.is::<PostgreSqlDialect>() && tokens.iter().any(defines) && tokens.iter().any(counts) {
-        return Err(Error::syntax("syntax error in a definition with AUTO_INCREMENT"));
-    }
-    Ok(Parser::new(dialect).with_recursion_limit(RECURSION_MAX).with_tokens_with_locations(respell(tokens)))
-}
-
-/// Replaces what the parser reads wrongly or not at all with what means the same.
-fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let is = |token: Option<&TokenWithSpan>, words: &[&str]| {
-        matches!(token.map(|token| &token.token), Some(Token::Word(word))
-            if word.quote_style.is_none() && words.iter().any(|known| word.value.eq_ignore_ascii_case(known)))
-    };
-    let (mut out, mut tokens) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter().peekable());
-    while let Some(token) = tokens.next() {
-        let (previous, this, next) = (out.last(), Some(&token), tokens.peek());
-        let word = Token::make_keyword;
-        let opens = previous.is_none_or(|previous| matches!(previous.token, Token::SemiColon | Token::LParen));
-        let is_name = is(previous, &["as"]) || previous.is_some_and(|previous| previous.token == Token::Period);
-        let replacement = if opens && is(this, &["table"]) {
-            vec![word("SELECT"), Token::Mul, word("FROM")]
-        } else if is(this, &["isnull"]) && !is_name {
-            vec![word("IS"), word("NULL")]
-        } else if (is(this, &["only"]) && is(previous, &["from", "join", "update"]))
-            || (is(this, &["from"]) && is(previous, &["both", "leading", "trailing"]))
-        {
-            Vec::new()
-        } else if is(this, &["like", "ilike"]) && is(next, &["any", "some", "all"]) {
-            let operators = [
-                Token::DoubleTilde,
-                Token::DoubleTildeAsterisk,
-                Token::ExclamationMarkDoubleTilde,
-                Token::ExclamationMarkDoubleTildeAsterisk,
-            ];
-            let negated = is(previous, &["not"]) && out.pop().is_some();
-            vec![operators[2 * usize::from(negated) + usize::from(is(this, &["ilike"]))].clone()]
-        } else {
-            out.push(token);
-            continue;
-        };
-        out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
-    }
-    out
+    Ok(respell::respell(tokens))
 }
 
 /// The parser reads `a + b + c` in a loop, so its own limit does not bound the tree, which is dropped by recursion.
@@ -148,8 +147,11 @@ fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
             Token::SemiColon if outer.is_empty() => level = Level::default(),
             Token::Comma => (level.operators, level.inner) = (0, 0),
             Token::Word(word) => match word.keyword {
-                Keyword::UNION | Keyword::EXCEPT | Keyword::INTERSECT | Keyword::MINUS => level.sets += 1,
-                Keyword::NoKeyword => {}
+                Keyword::UNION | Keyword::EXCEPT | Keyword::INTERSECT | Keyword::MINUS => {
+                    (level.sets, level.operators, level.inner) = (level.sets + 1, 0, 0);
+                }
+                // A branch of CASE is no operand of the one before, and the parser's own limit bounds CASE in CASE.
+                Keyword::NoKeyword | Keyword::WHEN | Keyword::THEN => {}
                 _ => level.operators += 1,
             },
             Token::Number(..) | Token::SingleQuotedString(_) | Token::Placeholder(_) | Token::Period => {}

@@ -1,0 +1,64 @@
+//! PostgreSQL's dialect with a bound on the parser's work. The parser tries one reading and goes back for another,
+//! which takes exponential time for some nestings, and it cannot be cancelled.
+//! This forwards all that `PostgreSqlDialect` overrides: compare the two when `sqlparser` is upgraded.
+
+use std::{any::TypeId, cell::Cell};
+
+use sqlparser::{
+    ast::Expr,
+    dialect::{Dialect, PostgreSqlDialect, Precedence},
+    keywords::Keyword,
+    parser::{Parser, ParserError},
+};
+
+#[derive(Debug, Default)]
+pub(super) struct Bounded {
+    /// How many more operands the parser may begin to read.
+    pub operands: Cell<usize>,
+}
+
+macro_rules! forward {
+    ($($name:ident($($argument:ident: $ty:ty),*) -> $result:ty;)*) => {$(
+        fn $name(&self, $($argument: $ty),*) -> $result {
+            PostgreSqlDialect {}.$name($($argument),*)
+        }
+    )*};
+    ($($flag:ident)*) => {
+        forward! { $($flag() -> bool;)* }
+    };
+}
+
+impl Dialect for Bounded {
+    fn parse_prefix(&self, _: &mut Parser) -> Option<Result<Expr, ParserError>> {
+        self.operands.set(self.operands.get().saturating_sub(1));
+        (self.operands.get() == 0).then_some(Err(ParserError::RecursionLimitExceeded))
+    }
+
+    forward! {
+        dialect() -> TypeId;
+        identifier_quote_style(identifier: &str) -> Option<char>;
+        is_delimited_identifier_start(character: char) -> bool;
+        is_identifier_start(character: char) -> bool;
+        is_identifier_part(character: char) -> bool;
+        is_custom_operator_part(character: char) -> bool;
+        is_reserved_for_identifier(keyword: Keyword) -> bool;
+        is_table_alias(keyword: &Keyword, parser: &mut Parser) -> bool;
+        get_next_precedence(parser: &Parser) -> Option<Result<u8, ParserError>>;
+        prec_value(precedence: Precedence) -> u8;
+    }
+
+    forward! {
+        supports_unicode_string_literal supports_filter_during_aggregation supports_group_by_expr
+        supports_alter_user_as_alter_role allow_extract_custom allow_extract_single_quotes
+        supports_create_index_with_clause supports_explain_with_utility_options supports_listen_notify
+        supports_exclude_constraint supports_factorial_operator supports_bitwise_shift_operators supports_comment_on
+        supports_load_extension supports_named_fn_args_with_colon_operator supports_named_fn_args_with_expr_name
+        supports_empty_projections supports_nested_comments supports_string_escape_constant
+        supports_numeric_literal_underscores supports_array_typedef_with_brackets supports_geometric_types
+        supports_order_by_using_operator supports_set_names supports_alter_column_type_using
+        supports_left_associative_joins_without_parens supports_notnull_operator supports_interval_options
+        supports_insert_table_alias supports_create_table_like_parenthesized supports_select_wildcard_with_alias
+        supports_comma_separated_trim supports_xml_expressions supports_aliased_function_args
+        supports_comment_optimizer_hint
+    }
+}
