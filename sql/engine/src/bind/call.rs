@@ -1,4 +1,4 @@
-//! Binds calls. An aggregate, a window function or a function that returns rows becomes a slot, which an operator fills.
+//! Binds calls. One of an aggregate, a window function or a function that returns rows becomes a slot.
 
 use sqlparser::ast::{self, Expr as Ast, FunctionArg, FunctionArgExpr, FunctionArguments};
 
@@ -94,7 +94,8 @@ impl Binder<'_> {
             ("array", FunctionArguments::Subquery(query)) => self.subquery(query, SubqueryKind::Array)?,
             ("row", _) => self.row(args()?)?,
             ("coalesce", _) => {
-                let (args, ty) = self.exprs(args()?).and_then(|args| self.unify(args, "COALESCE"))?;
+                let (args, ty) =
+                    self.conditional(|binder| binder.exprs(args()?)).and_then(|args| self.unify(args, "COALESCE"))?;
                 Typed::new(Expr::new(Op::Coalesce, args), ty)
             }
             ("grouping", _) if self.scope().clause.aggregates => {
@@ -134,9 +135,7 @@ impl Binder<'_> {
 
     pub(super) fn argument(&mut self, arg: &FunctionArg) -> Result<Typed> {
         match arg {
-            FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => {
-                self.qualified_star(name).map(super::scope::record)
-            }
+            FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(name)) => self.whole_row(&object_name(name)?),
             _ => self.expr(plain_argument(arg)?),
         }
     }

@@ -2,7 +2,12 @@
 
 use sqlparser::ast::{self, AccessExpr, Expr as Ast};
 
-use super::{Binder, Typed, coerce::comparison_type, refuse, scope::record};
+use super::{
+    Binder, Typed,
+    coerce::comparison_type,
+    refuse,
+    scope::{Clause, record},
+};
 use crate::{
     Error, NO_MODIFIER, Numeric, Result, Type, Value,
     error::excerpt,
@@ -43,7 +48,7 @@ impl Binder<'_> {
             },
             Ast::CompoundIdentifier(path) => self.column(&path.iter().map(identifier).collect::<Vec<_>>()),
             Ast::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
-            Ast::QualifiedWildcard(name, _) => self.qualified_star(name).map(record),
+            Ast::QualifiedWildcard(name, _) => self.whole_row(&object_name(name)?),
             Ast::Value(value) => self.literal(&value.value),
             Ast::TypedString(typed) => {
                 self.literal(&typed.value.value).and_then(|text| self.cast_to(text, &typed.data_type))
@@ -66,7 +71,7 @@ impl Binder<'_> {
             Ast::Array(array) => self.array(array, None),
             Ast::Tuple(items) => self.row(items),
             Ast::Case { operand, conditions, else_result, .. } => {
-                self.case(operand.as_deref(), conditions, else_result.as_deref())
+                self.conditional(|binder| binder.case(operand.as_deref(), conditions, else_result.as_deref()))
             }
             Ast::Subquery(query) => self.subquery(query, SubqueryKind::Scalar),
             Ast::Exists { subquery, negated } => {
@@ -197,6 +202,15 @@ impl Binder<'_> {
     pub(super) fn row<'e>(&mut self, items: impl IntoIterator<Item = &'e Ast>) -> Result<Typed> {
         let fields = items.into_iter().zip(1..).map(|(item, number)| Ok((format!("f{number}"), self.settled(item)?)));
         fields.collect::<Result<_>>().map(record)
+    }
+
+    /// Binds `CASE` or `COALESCE`, whose branches would not be skipped if they returned rows.
+    pub(super) fn conditional<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let clause = self.scope().clause;
+        self.in_clause(
+            if clause.sets { Clause { name: "CASE or COALESCE", sets: false, ..clause } } else { clause },
+            bind,
+        )
     }
 
     fn case(&mut self, operand: Option<&Ast>, branches: &[ast::CaseWhen], otherwise: Option<&Ast>) -> Result<Typed> {

@@ -183,6 +183,7 @@ impl Binder<'_> {
                         name: identifier(&alias.name),
                         fields: names.fields.clone(),
                         scalar: false,
+                        present: None,
                     }];
                 }
                 Ok((from, names))
@@ -264,7 +265,10 @@ impl Binder<'_> {
             return Err(Error::too_complex(format!("a query joins more than {RELATIONS_MAX} relations")));
         }
         let (first, key) = (scope.fields.len(), if let Leaf::Table(table) = &leaf { &table.key[..] } else { &[] });
-        let names = scope.add(alias.map_or(name.to_owned(), |alias| identifier(&alias.name)), columns, key);
+        columns.push(Column::new("*", Type::Bool));
+        let mut names = scope.add(alias.map_or(name.to_owned(), |alias| identifier(&alias.name)), columns, key);
+        names.relations[0].fields.pop();
+        names.relations[0].present = names.fields.pop();
         Ok((From::Leaf(leaf, first..scope.fields.len()), names))
     }
 }

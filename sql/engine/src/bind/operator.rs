@@ -130,11 +130,6 @@ impl Binder<'_> {
             (UnaryOperator::Minus, Ast::Value(ast::ValueWithSpan { value: ast::Value::Number(digits, false), .. })) => {
                 number(&format!("-{digits}"))
             }
-            // The parser lets `^` bind tighter than a sign; PostgreSQL does not.
-            (UnaryOperator::Minus, Ast::BinaryOp { left, op: BinaryOperator::PGExp, right }) => {
-                let operands = vec![self.nest(|binder| binder.unary(op, left))?, self.expr(right)?];
-                self.call("^", operands)
-            }
             _ => self.exprs([operand]).and_then(|operands| self.call(&op.to_string(), operands)),
         }
     }

@@ -1,7 +1,5 @@
 //! What names mean inside one `SELECT`. A column gets its slot when it is first mentioned, so a scan reads no others.
 
-use sqlparser::ast;
-
 use super::{Binder, Typed};
 use crate::{
     Column, Error, Result, Type,
@@ -53,6 +51,8 @@ pub(super) struct Named {
     pub fields: Vec<usize>,
     /// Whether it is a function of one column, for which the relation's name stands too.
     pub scalar: bool,
+    /// The field that is true in its rows, and null where an outer join has found none.
+    pub present: Option<usize>,
 }
 
 /// The clause that is being bound, and which kinds of function it allows.
@@ -89,7 +89,10 @@ impl Scope {
             key: key.clone(),
         }));
         let fields: Vec<usize> = (first..self.fields.len()).collect();
-        Namespace { relations: vec![Named { schema: None, name, fields: fields.clone(), scalar: false }], fields }
+        Namespace {
+            relations: vec![Named { schema: None, name, fields: fields.clone(), scalar: false, present: None }],
+            fields,
+        }
     }
 
     /// Returns the one of some fields that has a name.
@@ -204,7 +207,7 @@ impl Binder<'_> {
         }
         match self.relation(path).map_err(|_| missing())? {
             (level, Named { scalar: true, fields, .. }) => self.field(level, fields[0]),
-            _ => self.star(path).map(record),
+            _ => self.whole_row(path),
         }
     }
 
@@ -227,8 +230,12 @@ impl Binder<'_> {
             .collect()
     }
 
-    pub(super) fn qualified_star(&mut self, name: &ast::ObjectName) -> Result<Vec<(String, Typed)>> {
-        self.star(&crate::object_name(name)?)
+    pub(super) fn whole_row(&mut self, path: &[String]) -> Result<Typed> {
+        let mut row = record(self.star(path)?);
+        if let (level, Named { present: Some(field), .. }) = self.relation(path)? {
+            row.expr.args.push(self.field(level, field)?.expr);
+        }
+        Ok(row)
     }
 
     fn relation(&self, path: &[String]) -> Result<(usize, Named)> {

@@ -56,12 +56,15 @@ impl Binder<'_> {
                 SelectItem::UnnamedExpr(expr) => {
                     outputs.push((column_name(expr).unwrap_or_else(|| "?column?".to_owned()), self.expr(expr)?))
                 }
+                SelectItem::ExprWithAlias { alias, .. } if alias.quote_style == Some('\'') => {
+                    return Err(Error::syntax("a string cannot be an alias"));
+                }
                 SelectItem::ExprWithAlias { expr, alias } => outputs.push((identifier(alias), self.expr(expr)?)),
                 SelectItem::Wildcard(options) if is_bare(options) => outputs.extend(self.star(&[])?),
                 SelectItem::QualifiedWildcard(ast::SelectItemQualifiedWildcardKind::ObjectName(name), options)
                     if is_bare(options) =>
                 {
-                    outputs.extend(self.qualified_star(name)?);
+                    outputs.extend(self.star(&crate::object_name(name)?)?);
                 }
                 _ => return Err(Error::unsupported(format_args!("{} in a select list", crate::error::excerpt(item)))),
             }

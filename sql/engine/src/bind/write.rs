@@ -4,7 +4,7 @@ use sqlparser::ast;
 
 use super::{Binder, Typed, scope::Clause};
 use crate::{
-    Column, Error, Expression, Query, Relation, Result,
+    Column, Error, Expression, Query, Relation, Result, identifier,
     plan::{Node, plan_joins},
 };
 
@@ -92,7 +92,7 @@ impl Binder<'_> {
 
 /// Whether an expression is the keyword `DEFAULT`.
 pub fn is_default(expr: &ast::Expr) -> bool {
-    matches!(expr, ast::Expr::Identifier(ident) if ident.quote_style.is_none() && ident.value.eq_ignore_ascii_case("default"))
+    matches!(expr, ast::Expr::Identifier(ident) if ident.quote_style.is_none() && identifier(ident) == "default")
 }
 
 fn named(name: &str, typed: Typed) -> Expression {

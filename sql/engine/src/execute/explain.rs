@@ -37,7 +37,7 @@ impl Explainer<'_> {
         let ordered = deeper(|| match &**plan {
             Node::Scan(table, columns) => self.scan(table, columns, &demand, depth),
             Node::Nested(input, _) => self.node(input, demand, depth),
-            Node::Place(input, places) => self.node(input, demand.through_place(places), depth),
+            Node::Place(input, places, _) => self.node(input, demand.through_place(places), depth),
             Node::Project(input, _, outputs) => {
                 let ordered = self.node(input, demand.through_project(outputs), depth)?;
                 self.subqueries(outputs, depth + 1).map(|()| ordered)

@@ -34,7 +34,7 @@ pub(crate) struct Stream {
 }
 
 impl Env {
-    /// Opens an operator. `seed` is the row whose slots it fills: empty ones, or those of the left side of a lateral join.
+    /// Opens an operator. It fills slots of `seed`, which holds nulls, or the left row of a lateral join.
     pub fn open(&self, plan: &Plan, seed: &[Value], demand: Demand) -> Result<Stream> {
         self.context.step()?;
         let (env, wants_order) = (self.clone(), !demand.order.is_empty());
@@ -52,14 +52,10 @@ impl Env {
                 self.with_outer(&self.evaluate_all(captured, seed)?).open(input, &[], demand)
             }
             Node::Common(common) => self.common(common, demand),
-            Node::Place(input, places) => {
-                let (places, rows, seed) =
-                    (places.clone(), self.open(input, seed, demand.through_place(places))?, seed.to_vec());
-                Ok(rows.select(move |mut row| {
-                    let mut placed = seed.clone();
-                    places.iter().for_each(|(column, slot)| placed[*slot] = std::mem::take(&mut row[*column]));
-                    env.context.step().map(|()| Some(placed))
-                }))
+            Node::Place(input, places, present) => {
+                let mut filled = seed.to_vec();
+                present.iter().for_each(|slot| filled[*slot] = Value::Bool(true));
+                Ok(self.place(self.open(input, seed, demand.through_place(places))?, places.clone(), filled))
             }
             Node::Join(join) => self.join(join, seed, &demand),
             Node::Filter(input, conditions) => self.filter(input, conditions, seed, demand),
@@ -90,6 +86,15 @@ impl Env {
         })?;
         stream.ordered &= wants_order;
         Ok(stream)
+    }
+
+    fn place(&self, input: Stream, places: Arc<[(usize, usize)]>, seed: Row) -> Stream {
+        let context = self.context.clone();
+        input.select(move |mut row| {
+            let mut placed = seed.clone();
+            places.iter().for_each(|(column, slot)| placed[*slot] = std::mem::take(&mut row[*column]));
+            context.step().map(|()| Some(placed))
+        })
     }
 
     fn filter(&self, input: &Plan, conditions: &Arc<[Expr]>, seed: &[Value], demand: Demand) -> Result<Stream> {

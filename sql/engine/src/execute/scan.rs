@@ -21,7 +21,12 @@ pub(super) struct Searches {
 
 impl Env {
     pub(super) fn scan(&self, table: &Arc<Table>, columns: &[usize], demand: &Demand) -> Result<Stream> {
-        let is_indexed = |filter: &Filter| matches!(filter, Filter::Compare(at, ..) | Filter::In(at, _) | Filter::Prefix(at, _) if table.indexed.contains(&columns[*at]));
+        let is_indexed = |filter: &Filter| match filter {
+            Filter::Compare(at, ..) | Filter::In(at, _) | Filter::Prefix(at, _) => {
+                table.indexed.contains(&columns[*at])
+            }
+            _ => false,
+        };
         if !self.outer.is_empty()
             && !demand.filters.iter().any(is_indexed)
             && let Some(Filter::Compare(at, _, value)) =

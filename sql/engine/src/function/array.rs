@@ -25,8 +25,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("array_position(_E, E) int4; array_positions(_E, E) _int4", Lax(positions)),
     ("array_remove(_E, E) _E; array_replace(_E, E, E) _E", Lax(replace)),
     ("array_to_string(_E, text, text?) text", Lax(to_string)),
-    ("string_to_array(text, text, text?) _text", Lax(|call| Ok(split(call)?.map(Value::array).into()))),
-    ("string_to_table(text, text, text?) text", Set(|call| Ok(column(split(call)?.unwrap_or_default())))),
+    ("string_to_array(text, text, text?) _text", Lax(split)),
     ("unnest(_E) E", Set(|call| Ok(column(call.array(0)?.items.clone())))),
     ("generate_subscripts(_E, int4, bool?) int4", Set(subscripts)),
     (
@@ -135,10 +134,10 @@ fn to_string(call: &Call) -> Result<Value> {
     Ok(join(items.filter(|item| !item.is_null()).map(|item| item.to_text(element, call.session())), separator)?.into())
 }
 
-fn split(call: &Call) -> Result<Option<Vec<Value>>> {
-    let Value::Text(text) = &call.args[0] else { return Ok(None) };
+fn split(call: &Call) -> Result<Value> {
+    let Value::Text(text) = &call.args[0] else { return Ok(Value::Null) };
     let item = |part: &str| Some(Value::from(part)).filter(|item| Some(item) != call.args.get(2)).into();
-    Ok(Some(match &call.args[1] {
+    Ok(Value::array(match &call.args[1] {
         _ if text.is_empty() => Vec::new(),
         Value::Text(separator) if separator.is_empty() => vec![item(text)],
         Value::Text(separator) => bounded(text.split(&**separator).map(item))?,

@@ -2,11 +2,11 @@
 
 use super::{Body::*, Call, Definition};
 use crate::{
-    Error, Interval, Numeric, Result, Rows, TimeZone, Type, Value, time_zone,
+    Error, Interval, Numeric, Result, Rows, TimeZone, Type, Value,
     value::{
         datetime::{
             DAY, HOUR, MINUTE, SECOND, add, checked, checked_date, date_of, from_civil, from_local, from_parts,
-            is_infinite, midnight, offset_at, overflow, to_civil, to_local,
+            is_infinite, midnight, offset_at, overflow, to_civil, to_local, written_zone,
         },
         interval::unit_name,
     },
@@ -102,7 +102,7 @@ fn scale(call: &Call) -> Result<Value> {
 }
 
 fn at_time_zone(call: &Call) -> Result<Value> {
-    let (zone, micros) = (time_zone(call.text(0)?)?, call.count(1)?);
+    let (zone, micros) = (written_zone(call.text(0)?)?, call.count(1)?);
     Ok(Value::Timestamp(if call.callee.result == Type::Timestamp {
         to_local(micros, &zone)
     } else {
@@ -128,7 +128,7 @@ fn clock_unit(unit: &str) -> Option<i64> {
 
 fn truncate(call: &Call) -> Result<Value> {
     let (unit, micros) = (unit(call)?, call.count(1)?);
-    let zone = if call.args.len() > 2 { time_zone(call.text(2)?)? } else { call.zone(1) };
+    let zone = if call.args.len() > 2 { written_zone(call.text(2)?)? } else { call.zone(1) };
     if is_infinite(micros) {
         return Ok(Value::Timestamp(micros));
     }
@@ -157,9 +157,18 @@ fn truncate_interval(call: &Call) -> Result<Value> {
     Ok(Value::Interval(match (clock_unit(&unit), unit.as_str()) {
         (Some(length), _) => Interval { months, days, micros: micros / length * length },
         (_, "day") => Interval { months, days, micros: 0 },
-        (_, "month") => Interval { months, days: 0, micros: 0 },
-        (_, "year") => Interval { months: months / 12 * 12, days: 0, micros: 0 },
-        _ => return Err(unknown_unit(call)),
+        _ => {
+            let units = [
+                ("month", 1),
+                ("quarter", 3),
+                ("year", 12),
+                ("decade", 120),
+                ("century", 1200),
+                ("millennium", 12_000),
+            ];
+            let length = units.iter().find(|known| known.0 == unit).ok_or_else(|| unknown_unit(call))?.1;
+            Interval { months: months / length * length, days: 0, micros: 0 }
+        }
     }))
 }
 
@@ -179,7 +188,7 @@ fn extract(call: &Call) -> Result<Value> {
         Value::Time(micros) if unit == "epoch" => Some(Numeric::scaled(micros.into(), 6)),
         Value::Time(micros) => clock_field(&unit, micros),
         _ if is_infinite(micros(call, 1)?) => return Err(Error::unsupported("a field of an infinite date")),
-        Value::Date(_) if clock_unit(&unit).is_some() => {
+        Value::Date(_) if call.name() == "extract" && clock_unit(&unit).is_some() => {
             return Err(Error::unsupported(format_args!("the {unit} of a date")));
         }
         Value::Date(days) if unit == "epoch" => Some((midnight(days) / SECOND).into()),
@@ -279,7 +288,7 @@ fn make(call: &Call) -> Result<Value> {
         Type::Time => Value::Time(clock(0)?),
         Type::Timestamp => Value::Timestamp(checked((date()? + clock(3)?).into())?),
         _ => {
-            let zone = if call.args.len() > 6 { time_zone(call.text(6)?)? } else { call.session().time_zone() };
+            let zone = if call.args.len() > 6 { written_zone(call.text(6)?)? } else { call.session().time_zone() };
             Value::Timestamp(from_local(date()? + clock(3)?, &zone)?)
         }
     })

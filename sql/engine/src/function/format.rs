@@ -2,7 +2,7 @@
 
 use super::{Body::*, Call, Definition};
 use crate::{
-    Error, Numeric, Result, Type, Value,
+    Error, Result, Type, Value,
     value::datetime::{
         DAY, HOUR, MINUTE, MONTHS, SECOND, date_of, from_local, from_parts, is_infinite, offset_at, offset_text,
         overflow, to_civil, to_instant, to_local,
@@ -17,8 +17,9 @@ pub(super) static FUNCTIONS: &[Definition] = &[
 ];
 
 /// Where one begins with another, the longer comes first.
-const PATTERNS: &str = "HH24 HH12 HH MI SSSSS SSSS SS MS US FF1 FF2 FF3 FF4 FF5 FF6 AM PM A.M. P.M. Y,YYY YYYY YYY YY Y IYYY IYY \
-    IY IW IDDD ID I MONTH MON MM DAY DY DDD DD D WW W CC Q J RM TZH TZM TZ OF BC AD B.C. A.D. FX TM";
+const PATTERNS: &str = "HH24 HH12 HH MI SSSSS SSSS SS MS US FF1 FF2 FF3 FF4 FF5 FF6 AM PM A.M. P.M. Y,YYY \
+    YYYY YYY YY Y IYYY IYY IY IW IDDD ID I MONTH MON MM DAY DY DDD DD D WW W CC Q J RM TZH TZM TZ OF BC AD B.C. A.D. \
+    FX TM";
 const WEEKDAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const TEMPLATE_BYTES_MAX: usize = 1000;
 
@@ -163,7 +164,7 @@ fn word(call: &Call, pattern: &str) -> Result<String> {
 }
 
 fn read_time(call: &Call) -> Result<Value> {
-    let (mut rest, [mut year, mut month, mut day], mut clock, mut afternoon) = (call.text(0)?, [1; 3], 0, None);
+    let (mut rest, [mut year, mut month, mut day], mut clock, mut afternoon) = (call.text(0)?, [0, 1, 1], 0, None);
     for piece in pieces(template(call)?) {
         let name = match piece {
             Piece::Pattern { name, .. } => name,
@@ -216,7 +217,6 @@ fn read_time(call: &Call) -> Result<Value> {
 
 /// Knows `9`, `0`, a point, commas, `FM`, and literal text before and after them.
 fn write_number(call: &Call) -> Result<Value> {
-    let number = if let Value::Float(float) = call.args[0] { Numeric::from_f64(float)? } else { call.numeric(0)? };
     let mut template = template(call)?;
     let bare = take(&mut template, "FM").is_some();
     let is_digit = |c: char| matches!(c, '9' | '0' | '.' | ',' | 'D' | 'G');
@@ -224,13 +224,16 @@ fn write_number(call: &Call) -> Result<Value> {
     let (digits, suffix) = rest.split_at(rest.find(|c| !is_digit(c)).unwrap_or(rest.len()));
     let digits = digits.replace('D', ".").replace('G', ",");
     let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
-    if digits.is_empty()
+    if whole.is_empty()
         || fraction.contains(['.', ','])
         || [prefix, suffix].concat().contains(|c: char| c.is_alphanumeric() || c == '"')
     {
         return Err(unsupported(template));
     }
-    let rounded = number.round(fraction.len() as i64);
+    let rounded = match call.args[0] {
+        Value::Float(float) => format!("{float:.*}", fraction.len()).parse()?,
+        _ => call.numeric(0)?.round(fraction.len() as i64),
+    };
     let text = rounded.abs().to_string();
     let (given, places) = text.split_once('.').unwrap_or((&text, ""));
     let given = if given == "0" && !fraction.is_empty() { "" } else { given };

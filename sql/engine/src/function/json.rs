@@ -8,7 +8,8 @@ use crate::{
 
 pub(super) static FUNCTIONS: &[Definition] = &[
     (
-        "->(T, text) T; ->(T, int4) T; ->>(T, text) text; ->>(T, int4) text; #>(T, _text) T; #>>(T, _text) text for jsonb json",
+        "->(T, text) T; ->(T, int4) T; ->>(T, text) text; ->>(T, int4) text; \
+        #>(T, _text) T; #>>(T, _text) text for jsonb json",
         Strict(extract),
     ),
     ("jsonb_extract_path(jsonb, text*) jsonb; jsonb_extract_path_text(jsonb, text*) text", Strict(extract)),
@@ -42,7 +43,8 @@ pub(super) static FUNCTIONS: &[Definition] = &[
         Set(members),
     ),
     (
-        "jsonb_each(jsonb) key:text value:jsonb; jsonb_each_text(jsonb) key:text value:text; jsonb_object_keys(jsonb) text",
+        "jsonb_each(jsonb) key:text value:jsonb; jsonb_each_text(jsonb) key:text value:text; \
+        jsonb_object_keys(jsonb) text",
         Set(members),
     ),
 ];

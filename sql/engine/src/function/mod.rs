@@ -1,4 +1,4 @@
-//! Functions and operators. Each file has a table of signatures and bodies; an operator is a function named by its symbol.
+//! Functions, and operators under their symbols. Each file has a table of signatures and bodies.
 //! A signature reads `name(type, ...) result`; see [`overload`] for what it may hold.
 
 mod aggregate;

@@ -16,9 +16,9 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("round trunc(numeric, int4?) numeric; floor ceil ceiling sign trim_scale(numeric) numeric", Strict(rounded)),
     ("scale(numeric) int4", Strict(|call| Ok(call.numeric(0)?.scale().into()))),
     ("^ power pow(T, T) T for float8 numeric", Strict(power)),
-    ("sqrt |/ exp ln log log10(T) T for float8 numeric", Strict(real)),
+    ("sqrt exp ln log log10(T) T for float8 numeric", Strict(real)),
     ("log(numeric, numeric) numeric; atan2(float8, float8) float8; pi() float8", Strict(real)),
-    ("round trunc floor ceil ceiling sign cbrt ||/ degrees radians(float8) float8", Strict(real)),
+    ("round trunc floor ceil ceiling sign |/ cbrt ||/ degrees radians(float8) float8", Strict(real)),
     ("sin cos tan cot asin acos atan sinh cosh tanh(float8) float8", Strict(real)),
     ("width_bucket(T, T, T, int4) int4 for float8 numeric", Strict(width_bucket)),
     (
@@ -119,6 +119,9 @@ fn power(call: &Call) -> Result<Value> {
         Value::Numeric(base) if exponent.fract() == 0.0 && exponent.abs() < 1e9 => {
             Ok(base.power(exponent as i32)?.into())
         }
+        Value::Float(_) if base.powf(exponent) == 0.0 && base.is_normal() && exponent.is_finite() => {
+            Err(Error::out_of_range("value"))
+        }
         _ => finite(base.powf(exponent), call),
     }
 }
@@ -131,7 +134,7 @@ fn real(call: &Call) -> Result<Value> {
         ("sqrt" | "|/", _) if x < 0.0 => {
             return Err(Error::new("2201F", "cannot take square root of a negative number"));
         }
-        ("sqrt" | "|/", [Value::Numeric(number)]) => return Ok(number.sqrt(None).into()),
+        ("sqrt", [Value::Numeric(number)]) => return Ok(number.sqrt(None).into()),
         ("sqrt" | "|/", _) => x.sqrt(),
         ("ln" | "log" | "log10", _) if x <= 0.0 || y <= 0.0 => {
             return Err(Error::new("2201E", "cannot take logarithm of zero or a negative number"));

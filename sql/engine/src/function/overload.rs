@@ -1,8 +1,8 @@
 //! Chooses among the overloads of a name, by PostgreSQL's rules.
 //!
-//! Besides names of `pg_type`, a signature may hold `T`, for each of the types after `for`; `any`; `shown`, anything but
-//! an array, cast to text; and `E` and `_E`, one common type and its arrays. `?` marks an optional argument and `*` a
-//! repeated one. The result may be several columns, `name:type`.
+//! Besides names of `pg_type`, a signature may hold `T`, for each of the types after `for`; `any`; `shown`, anything
+//! but an array, cast to text; and `E` and `_E`, one common type and its arrays. `?` marks an optional argument and
+//! `*` a repeated one. The result may be several columns, `name:type`.
 
 use std::{
     collections::BTreeMap,
@@ -184,7 +184,8 @@ mod tests {
             Type::Date | Type::Timestamp | Type::TimestampTz => "0001-01-02|9999-12-31 12:00|infinity|-infinity",
             Type::Time => "00:00|24:00",
             Type::Interval => {
-                "0|-1 us|2147483647 mons 2147483647 days 9223372036854775807 us|-2147483648 mons -2147483648 days -9223372036854775808 us"
+                "0|-1 us|2147483647 mons 2147483647 days 9223372036854775807 us|\
+                -2147483648 mons -2147483648 days -9223372036854775808 us"
             }
             Type::Json | Type::Jsonb => "null|[]|[1, [\"é\"]]|{\"é\": {\"0\": -1e2}}",
             Type::Array(Type::Text) => "{}|{é,0}|{-9223372036854775808,NULL}",
@@ -233,6 +234,16 @@ mod tests {
 
         fn check(&self) -> Result<()> {
             Ok(())
+        }
+    }
+
+    #[test]
+    fn the_reference_lists_every_function() {
+        let reference =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/sql-reference.md")).unwrap();
+        let listed: Vec<&str> = reference.split([' ', '`']).collect();
+        for name in OVERLOADS.keys().filter(|name| name.contains(char::is_alphabetic)) {
+            assert!(listed.contains(name) || listed.contains(&name.replace("json_", "jsonb_").as_str()), "{name}");
         }
     }
 

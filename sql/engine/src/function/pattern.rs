@@ -1,4 +1,4 @@
-//! `LIKE`, `SIMILAR TO` and regular expressions. All are run by the `regex` crate, in time linear in the text.
+//! `LIKE`, `SIMILAR TO` and regular expressions. The `regex` crate runs the last two, without backtracking.
 
 use std::sync::Arc;
 
@@ -12,15 +12,12 @@ const PATTERNS_MAX: usize = 16;
 const PATTERN_BYTES_MAX: usize = 2 << 20;
 
 pub(super) static FUNCTIONS: &[Definition] = &[
-    ("~~ !~~ ~~* !~~*(text, text) bool", Strict(|call| matches(call, &like(call.text(1)?)?))),
-    ("~ !~ ~* !~*(text, text) bool", Strict(|call| matches(call, &translate(call.text(1)?)))),
+    ("~~ !~~ ~~* !~~*(T, text) bool for text bpchar", Strict(like)),
+    ("~ !~ ~* !~*(T, text) bool for text bpchar", Strict(matches)),
     ("like_escape(text, text) text", Strict(like_escape)),
     ("similar_to_escape(text, text?) text", Strict(similar)),
     ("regexp_like(text, text, text?) bool", Strict(|call| Ok(flagged(call, 2)?.0.is_match(call.text(0)?).into()))),
-    (
-        "regexp_count(text, text) int4",
-        Strict(|call| Ok(Value::Int(flagged(call, 2)?.0.find_iter(call.text(0)?).count() as i64))),
-    ),
+    ("regexp_count(text, text) int4", Strict(count)),
     (
         "substring(text, text) text",
         Strict(|call| Ok(flagged(call, 2)?.0.captures(call.text(0)?).and_then(|found| groups(&found).next()).into())),
@@ -53,7 +50,8 @@ pub(crate) fn like_prefix(pattern: &str) -> Option<(String, bool)> {
     (!prefix.is_empty()).then_some((prefix, exact))
 }
 
-fn matches(call: &Call, pattern: &str) -> Result<Value> {
+fn matches(call: &Call) -> Result<Value> {
+    let pattern = translate(call.text(1)?);
     let regex = compile(call, format!("(?s{}){pattern}", if call.name().ends_with('*') { "i" } else { "" }))?;
     Ok((regex.is_match(call.text(0)?) != call.name().starts_with('!')).into())
 }
@@ -88,7 +86,7 @@ fn flagged(call: &Call, at: usize) -> Result<(Arc<Regex>, usize)> {
     let (mut pattern, mut count) = ("(?s)".to_owned(), 1);
     for flag in call.text_or(at, "")?.chars() {
         match flag {
-            'g' => count = usize::MAX,
+            'g' if matches!(call.name(), "regexp_matches" | "regexp_replace") => count = usize::MAX,
             'i' => pattern += "(?i)",
             'c' => pattern += "(?-i)",
             'n' | 'm' => pattern += "(?m-s)",
@@ -131,24 +129,40 @@ fn translate(pattern: &str) -> String {
     out
 }
 
-fn like(pattern: &str) -> Result<String> {
-    let (mut out, mut characters) = ("^".to_owned(), pattern.chars());
-    while let Some(c) = characters.next() {
-        match c {
-            '%' => out += ".*",
-            '_' => out += ".",
-            '\\' => push_literal(&mut out, characters.next().ok_or_else(dangling_escape)?),
-            _ => push_literal(&mut out, c),
-        }
-    }
-    Ok(out + "$")
+fn like(call: &Call) -> Result<Value> {
+    let (text, pattern) = (call.text(0)?, call.text(1)?);
+    let found = match call.name().ends_with('*') {
+        true => is_like(&text.to_lowercase(), &pattern.to_lowercase(), call)?,
+        false => is_like(text, pattern, call)?,
+    };
+    Ok((found != call.name().starts_with('!')).into())
 }
 
-fn push_literal(pattern: &mut String, c: char) {
-    if r"\.+*?()|[]{}^$".contains(c) {
-        pattern.push('\\');
+/// At a mismatch, the last `%` takes one more character.
+fn is_like(text: &str, pattern: &str, call: &Call) -> Result<bool> {
+    let (mut text, mut pattern, mut retry) = (text.chars(), pattern.chars(), None);
+    loop {
+        let fits = match pattern.next() {
+            None if text.as_str().is_empty() => return Ok(true),
+            None => false,
+            Some('%') if pattern.as_str().is_empty() => return Ok(true),
+            Some('%') => {
+                retry = Some((text.clone(), pattern.clone()));
+                true
+            }
+            Some('_') => text.next().is_some(),
+            Some('\\') => text.next() == Some(pattern.next().ok_or_else(dangling_escape)?),
+            literal => text.next() == literal,
+        };
+        if !fits {
+            call.context.step()?;
+            let Some((skipped, after)) = retry.as_mut().filter(|retry| !retry.0.as_str().is_empty()) else {
+                return Ok(false);
+            };
+            skipped.next();
+            (text, pattern) = (skipped.clone(), after.clone());
+        }
     }
-    pattern.push(c);
 }
 
 fn dangling_escape() -> Error {
@@ -185,7 +199,7 @@ fn similar(call: &Call) -> Result<Value> {
             _ if Some(c) == escape => out.extend(['\\', characters.next().ok_or_else(dangling_escape)?]),
             '%' if !in_class => out += ".*",
             '_' if !in_class => out += ".",
-            '.' | '^' | '$' | '\\' if !in_class => push_literal(&mut out, c),
+            '.' | '^' | '$' | '\\' if !in_class => out.extend(['\\', c]),
             _ => {
                 in_class = c == '[' || (in_class && c != ']');
                 out.push(c);
@@ -200,9 +214,24 @@ fn groups<'a>(found: &'a Captures) -> impl Iterator<Item = Value> + 'a {
     found.iter().skip(usize::from(found.len() > 1)).map(|group| group.map(|group| group.as_str()).into())
 }
 
+/// Returns the matches in a text. As in PostgreSQL, an empty one may follow right after another.
+fn each_match<'a>(regex: &'a Regex, text: &'a str, call: &'a Call) -> impl Iterator<Item = Result<Captures<'a>>> {
+    let after = |last: &Captures| {
+        let next = text.ceil_char_boundary(last.get_match().end() + usize::from(last[0].is_empty()));
+        (next > last.get_match().start()).then(|| regex.captures_at(text, next)).flatten()
+    };
+    std::iter::successors(regex.captures(text), after).map(|found| call.context.step().map(|()| found))
+}
+
+fn count(call: &Call) -> Result<Value> {
+    each_match(&flagged(call, 2)?.0, call.text(0)?, call)
+        .try_fold(0, |count, found| found.map(|_| count + 1))
+        .map(Value::Int)
+}
+
 fn all_matches(call: &Call) -> Result<Rows> {
     let (regex, count) = flagged(call, 2)?;
-    let found = regex.captures_iter(call.text(0)?).take(count).take_while(|_| call.context.step().is_ok());
+    let found = each_match(&regex, call.text(0)?, call).take(count).map_while(Result::ok);
     let arrays = bounded(found.map(|found| Value::array(groups(&found))))?;
     call.context.source.check().map(|()| column(arrays))
 }
@@ -210,8 +239,8 @@ fn all_matches(call: &Call) -> Result<Rows> {
 fn replace(call: &Call) -> Result<Value> {
     let (text, (regex, count)) = (call.text(0)?, flagged(call, 3)?);
     let (mut out, mut end) = (String::new(), 0);
-    for found in regex.captures_iter(text).take(count) {
-        call.context.step()?;
+    for found in each_match(&regex, text, call).take(count) {
+        let found = found?;
         out += &text[end..found.get_match().start()];
         end = found.get_match().end();
         let mut characters = call.text(2)?.chars();

@@ -24,7 +24,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
         Strict(|call| Ok(Value::Int(call.text(0)?.chars().count() as i64))),
     ),
     (
-        "length(bytea) int4; octet_length(text) int4; octet_length(bytea) int4",
+        "length(bytea) int4; octet_length(T) int4 for text bpchar bytea",
         Strict(|call| Ok(Value::Int(call.bytes(0)?.len() as i64))),
     ),
     ("lower(text) text", Strict(|call| Ok(call.text(0)?.to_lowercase().into()))),
@@ -69,8 +69,8 @@ const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric auth
     join lateral leading least left like limit localtime localtimestamp national natural nchar none normalize not \
     notnull null nullif numeric offset on only or order out outer overlaps overlay placing position precision primary \
     real references returning right row select session_user setof similar smallint some substring symmetric table \
-    tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic verbose \
-    when where window with";
+    tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic \
+    verbose when where window with";
 
 /// Returns a name as SQL writes it: in quotes unless it needs none.
 pub fn quote_identifier(name: &str) -> String {

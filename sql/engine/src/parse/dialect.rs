@@ -5,11 +5,15 @@
 use std::{any::TypeId, cell::Cell};
 
 use sqlparser::{
-    ast::Expr,
+    ast::{Expr, UnaryOperator},
     dialect::{Dialect, PostgreSqlDialect, Precedence},
     keywords::Keyword,
     parser::{Parser, ParserError},
+    tokenizer::Token,
 };
+
+/// The stack on which the deepest tree can be cloned.
+const CLONE_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Debug, Default)]
 pub(super) struct Bounded {
@@ -29,9 +33,35 @@ macro_rules! forward {
 }
 
 impl Dialect for Bounded {
-    fn parse_prefix(&self, _: &mut Parser) -> Option<Result<Expr, ParserError>> {
+    fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
         self.operands.set(self.operands.get().saturating_sub(1));
-        (self.operands.get() == 0).then_some(Err(ParserError::RecursionLimitExceeded))
+        // The parser's own precedence of these operators is not PostgreSQL's.
+        let (op, precedence) = match parser.peek_token_ref().token {
+            _ if self.operands.get() == 0 => return Some(Err(ParserError::RecursionLimitExceeded)),
+            Token::Minus => (UnaryOperator::Minus, Precedence::Caret),
+            Token::Tilde => (UnaryOperator::BitwiseNot, Precedence::Pipe),
+            Token::AtSign => (UnaryOperator::PGAbs, Precedence::Pipe),
+            Token::PGSquareRoot => (UnaryOperator::PGSquareRoot, Precedence::Pipe),
+            Token::PGCubeRoot => (UnaryOperator::PGCubeRoot, Precedence::Pipe),
+            _ => return None,
+        };
+        parser.advance_token();
+        Some(parser.parse_subexpr(self.prec_value(precedence)).map(|expr| Expr::UnaryOp { op, expr: Box::new(expr) }))
+    }
+
+    /// The parser reads `COLLATE` only after a plain operand, not after a cast.
+    fn parse_infix(&self, parser: &mut Parser, expr: &Expr, _: u8) -> Option<Result<Expr, ParserError>> {
+        // The hook only lends the operand. Cloning it counts as work, by the tokens that it may span.
+        parser.parse_keyword(Keyword::COLLATE).then(|| {
+            let operands = self
+                .operands
+                .get()
+                .checked_sub(parser.get_current_index() / 64)
+                .ok_or(ParserError::RecursionLimitExceeded)?;
+            self.operands.set(operands);
+            let expr = stacker::grow(CLONE_BYTES_MAX, || Box::new(expr.clone()));
+            Ok(Expr::Collate { expr, collation: parser.parse_object_name(false)? })
+        })
     }
 
     forward! {

@@ -18,6 +18,8 @@ use crate::{Error, Result, Type, error::excerpt};
 pub const TEXT_BYTES_MAX: usize = 16 << 20;
 /// A token and its node take about 400 bytes, so this many stay within a statement's memory.
 const TOKENS_MAX: usize = 500_000;
+/// The node of a statement or a query is as large as those of so many other tokens.
+const QUERY_TOKENS: usize = 10;
 /// How deep the parser may recurse, which parentheses and subqueries make it do.
 const RECURSION_MAX: usize = 100;
 /// The same in another dialect, where only this bounds how often the parser goes back.
@@ -77,7 +79,9 @@ fn read<T>(text: &str, read: impl FnOnce(&mut Parser) -> Result<T, ParserError>)
         return Err(Error::syntax("syntax error in a definition with AUTO_INCREMENT"));
     }
     dialect.operands.set((tokens.len() + 1000) * READINGS_MAX);
+    let lacking = respell::lacking(&tokens);
     run(&dialect, tokens, RECURSION_MAX, read)
+        .map_err(|error| lacking.filter(|_| error.code == "42601").map_or(error, Error::unsupported))
 }
 
 /// Reads a text in another dialect, if it defines tables.
@@ -112,13 +116,25 @@ fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
         Error::new("54000", format!("the statement is longer than {limits}"))
             .with_hint("Send it in parts, or use COPY.")
     };
-    if text.len() > TEXT_BYTES_MAX {
+    // The tokenizer cannot be stopped, and makes a token even of a space. So it gets ever longer beginnings of a long
+    // text, and never holds many more tokens than are allowed.
+    let is_dense = |end: usize| {
+        let mut tokens = Vec::new();
+        // A beginning may end inside a string; the tokens before that still count.
+        let _cut = Tokenizer::new(dialect, &text[..text.floor_char_boundary(end)])
+            .tokenize_with_location_into_buf(&mut tokens);
+        tokens.len() > 2 * TOKENS_MAX
+    };
+    if text.len() > TEXT_BYTES_MAX || (2 * TOKENS_MAX..text.len()).step_by(2 * TOKENS_MAX).any(is_dense) {
         return Err(too_long());
     }
     let mut tokens =
         Tokenizer::new(dialect, text).tokenize_with_location().map_err(|error| from_parser(error.into()))?;
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
-    if tokens.len() > TOKENS_MAX {
+    let is_heavy = |token: &&TokenWithSpan| {
+        token.token == Token::SemiColon || mentions(std::slice::from_ref(token), &[Keyword::SELECT, Keyword::VALUES])
+    };
+    if tokens.len() + tokens.iter().filter(is_heavy).count() * QUERY_TOKENS > TOKENS_MAX {
         return Err(too_long());
     }
     check_chains(&tokens)?;

@@ -1,6 +1,21 @@
 //! Replaces what the parser reads wrongly, or not at all, with tokens that mean the same.
 
-use sqlparser::tokenizer::{Token, TokenWithSpan};
+use sqlparser::{
+    keywords::Keyword,
+    tokenizer::{Token, TokenWithSpan},
+};
+
+/// Keywords of other dialects, which are plain names in PostgreSQL.
+const FOREIGN: &str =
+    "top sort qualify prewhere minus sample pivot unpivot settings semi anti asof distribute xor member";
+/// Pairs of tokens that begin a clause which the parser lacks.
+const LACKING: [(&str, &str); 5] = [
+    ("between", "symmetric"),
+    ("rows", "from"),
+    ("exclude", "current group ties no"),
+    ("search", "depth breadth"),
+    ("variadic", "array"),
+];
 
 /// `LIKE`, `ILIKE`, `NOT LIKE` and `NOT ILIKE` as operators.
 const LIKES: [Token; 4] = [
@@ -14,7 +29,20 @@ pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
     // How many tokens are left when each parenthesis that was added must be closed.
     let mut closings = Vec::new();
-    while let Some(token) = rest.next() {
+    while let Some(mut token) = rest.next() {
+        let is_foreign = is(Some(&token), FOREIGN);
+        match (&mut token.token, out.last_mut()) {
+            (Token::Word(word), _) if is_foreign => word.keyword = Keyword::NoKeyword,
+            // A string goes on in another on a later line.
+            (Token::SingleQuotedString(more), Some(TokenWithSpan { token: Token::SingleQuotedString(text), span }))
+                if span.end.line < token.span.start.line =>
+            {
+                *text += more;
+                span.end = token.span.end;
+                continue;
+            }
+            _ => {}
+        }
         let (previous, this, next, word) = (out.last(), Some(&token), rest.as_slice().first(), Token::make_keyword);
         let follows = |tokens: &[Token]| previous.is_some_and(|previous| tokens.contains(&previous.token));
         let replacement = if is(this, "table") && (previous.is_none() || follows(&[Token::SemiColon, Token::LParen])) {
@@ -43,6 +71,14 @@ pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
     }
     out
+}
+
+/// Returns a clause of PostgreSQL's that would explain a syntax error.
+pub(super) fn lacking(tokens: &[TokenWithSpan]) -> Option<String> {
+    let begins = |pair: &&[TokenWithSpan]| {
+        LACKING.iter().any(|(first, second)| is(pair.first(), first) && is(pair.last(), second))
+    };
+    tokens.windows(2).find(begins).map(|pair| format!("{} {}", pair[0], pair[1]).to_uppercase())
 }
 
 /// Whether a token is one of some words, without quotes.

@@ -41,6 +41,7 @@ pub(crate) enum Op {
     Switch,
     Coalesce,
     Array,
+    /// One more operand than columns says whether there is a record at all.
     Record(Arc<[Column]>),
     Field(usize),
     Call(Arc<Callee>),

@@ -14,7 +14,7 @@ type Slots = BTreeSet<usize>;
 
 /// `FROM` as it was written.
 pub(crate) enum From {
-    /// A relation, and which of the scope's fields are its columns.
+    /// A relation, and which of the scope's fields are its columns. The last is true in each of its rows.
     Leaf(Leaf, Range<usize>),
     Inner(Vec<From>, Vec<Expr>),
     Outer(JoinKind, Box<[From; 2]>, Vec<Expr>),
@@ -82,7 +82,11 @@ impl Planner<'_> {
     }
 
     fn leaf(&self, leaf: Leaf, fields: Range<usize>, conditions: Vec<Expr>) -> Part {
-        let used = self.fields[fields].iter().enumerate().filter_map(|(column, slot)| Some((column, (*slot)?)));
+        let present = self.fields[fields.end - 1];
+        let used = self.fields[fields.start..fields.end - 1]
+            .iter()
+            .enumerate()
+            .filter_map(|(column, slot)| Some((column, (*slot)?)));
         let mut places: Vec<(usize, usize)> = used.collect();
         let (input, needs, indexed, rows) = match leaf {
             Leaf::Computed(plan, needs) => (plan, needs, Slots::new(), None),
@@ -107,9 +111,9 @@ impl Planner<'_> {
             };
             narrowed |= equal && by_index;
         }
-        let slots = places.iter().map(|place| place.1).collect();
+        let slots = places.iter().map(|place| place.1).chain(present).collect();
         Part {
-            plan: Node::Place(input, places.into()).plan().filtered(conditions),
+            plan: Node::Place(input, places.into(), present).plan().filtered(conditions),
             slots,
             needs,
             indexed,

@@ -33,8 +33,8 @@ pub(crate) enum Node {
     /// A query with the values that it captures.
     Nested(Plan, Vec<Expr>),
     Common(Arc<Common>),
-    /// Moves columns of its input to slots.
-    Place(Plan, Arc<[(usize, usize)]>),
+    /// Moves columns of its input to slots, and may set one more slot to true.
+    Place(Plan, Arc<[(usize, usize)]>, Option<usize>),
     Join(Arc<Join>),
     Filter(Plan, Arc<[Expr]>),
     Aggregate(Plan, Aggregation),

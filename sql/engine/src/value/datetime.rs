@@ -49,6 +49,24 @@ pub fn time_zone(name: &str) -> Result<TimeZone> {
     zone.ok_or_else(|| Error::invalid_argument(format!("time zone \"{}\" not recognized", excerpt(name))))
 }
 
+/// Returns the zone of a literal or of `AT TIME ZONE`, where an abbreviation means one offset all year.
+pub(crate) fn written_zone(name: &str) -> Result<TimeZone> {
+    let hours = match name.to_lowercase().as_str() {
+        "pst" => -8,
+        "pdt" | "mst" => -7,
+        "mdt" | "cst" => -6,
+        "cdt" | "est" => -5,
+        "edt" => -4,
+        "wet" => 0,
+        "cet" | "met" | "bst" => 1,
+        "cest" | "eet" => 2,
+        "eest" => 3,
+        "jst" => 9,
+        _ => return time_zone(name),
+    };
+    Ok(TimeZone::fixed(Offset::constant(hours)))
+}
+
 pub(crate) fn overflow(what: &str) -> Error {
     Error::new("22008", format!("{what} out of range"))
 }
@@ -235,7 +253,7 @@ fn fields(text: &str) -> Option<Result<Fields>> {
     let zone = match parse_offset(zone) {
         Some(offset) => Some(TimeZone::fixed(offset)),
         None if zone.is_empty() => None,
-        None => Some(time_zone(zone).ok()?),
+        None => Some(written_zone(zone).ok()?),
     };
     Some(Ok((date, clock, zone)))
 }

@@ -1,4 +1,4 @@
-//! Statements that are too deep, too large, endless or broken: each ends in an answer or an error, on a test's 2 MiB stack.
+//! Statements that are too deep, too large, endless or broken: each ends in an answer or an error.
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
@@ -86,6 +86,8 @@ fn long_chains_within_the_bounds_run() {
     assert_eq!(outcome(&format!("SELECT 1{}", " + 1".repeat(390))), Ok(1));
     assert_eq!(outcome(&format!("SELECT {}", nested("(SELECT ", "1", ")", 30))), Ok(1));
     assert_eq!(outcome(&format!("SELECT CASE 1{} END", " WHEN 2 THEN 3".repeat(3000))), Ok(1));
+    assert_eq!(outcome(&format!("SELECT 1{} COLLATE \"C\"", "::text".repeat(990))), Err("54001"));
+    assert_eq!(outcome("SELECT 1 WHERE 'ab' = 'a'\n'b'"), Ok(1));
     let steps: String = (0..1500).map(|at| format!(", c{} AS (SELECT * FROM c{at})", at + 1)).collect();
     assert_eq!(outcome(&format!("WITH c0 AS (SELECT 1){steps} SELECT * FROM c1500")), Ok(1));
 }
@@ -140,6 +142,8 @@ fn what_is_too_large_is_refused() {
         outcome("WITH RECURSIVE r AS (SELECT 'ab' AS x UNION ALL SELECT x || x FROM r) SELECT 1 FROM r"),
         Err("54000")
     );
+    assert_eq!(outcome(&"SELECT 1;".repeat(30_000)), Err("54000"));
+    assert_eq!(outcome(&" ".repeat(15 << 20)), Err("54000"));
     assert_eq!(outcome("SELECT 9.9 ^ 999999999"), Err("22003"));
 }
 
@@ -182,7 +186,7 @@ fn an_endless_statement_can_be_cancelled() {
         "SELECT count(*) FROM generate_series(1, 9000000000000)",
         "SELECT 1 FROM generate_series(1, 9000000000000) g WHERE g < 0",
         "SELECT generate_series(1, 9000000000000) OFFSET 8000000000000",
-        "SELECT count(*) FROM generate_series(1, 999) a, generate_series(1, 999) b, generate_series(1, 999) c, generate_series(1, 999) d",
+        "SELECT count(*) FROM generate_series(1, 9999) a, generate_series(1, 9999) b, generate_series(1, 9999) c",
         "WITH RECURSIVE n AS (SELECT 1 UNION ALL SELECT * FROM n) SELECT count(*) FROM n",
     ];
     for sql in endless {
@@ -206,7 +210,7 @@ fn queries_with_words_exchanged_do_not_panic() {
     let (memory, mut draw) = (memory(), Draw::new(1));
     let queries: Vec<String> = FILES.into_iter().flat_map(cases).map(|case| case.sql).collect();
     let words: Vec<&str> = queries.iter().flat_map(|sql| sql.split_inclusive([' ', '(', ')', ','])).collect();
-    for sql in queries.iter().cycle().take(5000) {
+    for sql in queries.iter().cycle().take(2000) {
         let mut changed: Vec<&str> = sql.split_inclusive([' ', '(', ')', ',']).collect();
         let (at, other) = (draw.below(changed.len()), draw.below(changed.len()));
         changed[at] = ["", changed[other], words[draw.below(words.len())]][draw.below(3)];

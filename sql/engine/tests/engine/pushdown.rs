@@ -9,8 +9,9 @@ use crate::{
     memory::{Answer, Memory, Pushdown, TABLES, query},
 };
 
-const LARGE: &str = "CREATE TABLE parents (id int, code int); INSERT INTO parents SELECT g, g FROM generate_series(1, 1000) g;
-    CREATE TABLE children (id int, parent_id int); INSERT INTO children SELECT g, g / 2 FROM generate_series(1, 2000) g;";
+const LARGE: &str = "
+    CREATE TABLE parents (id int, code int); INSERT INTO parents SELECT g, g FROM generate_series(1, 1000) g;
+    CREATE TABLE children (id int, parent_id int); INSERT INTO children SELECT g, g / 2 FROM generate_series(1, 2000) g";
 
 /// Returns the scans of a query, each with the number of rows that it read.
 fn scans(memory: &Arc<Memory>, sql: &str) -> Vec<(String, Scan, usize)> {
@@ -61,7 +62,9 @@ fn a_scan_gets_the_columns_the_filter_the_order_and_the_limit() {
 #[test]
 fn a_filter_passes_through_subqueries_and_unions_but_no_limit() {
     let wanted = Some(Filter::In(0, vec![1.into(), 3.into()]));
-    assert_eq!(scan("WITH c AS (SELECT id AS n FROM customers) SELECT * FROM (SELECT 0 AS m UNION ALL SELECT n FROM c) u WHERE m IN (3, NULL, 1)").filter, wanted);
+    let union = "WITH c AS (SELECT id AS n FROM customers)
+        SELECT * FROM (SELECT 0 AS m UNION ALL SELECT n FROM c) u WHERE m IN (3, NULL, 1)";
+    assert_eq!(scan(union).filter, wanted);
     assert_eq!(scan("SELECT 1 FROM customers WHERE id IN (SELECT referrer_id FROM customers)").filter, wanted);
     assert_eq!(scan("SELECT * FROM (SELECT id FROM customers LIMIT 2) c WHERE id = 3").filter, None);
 }

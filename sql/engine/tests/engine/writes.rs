@@ -47,7 +47,8 @@ fn what_does_not_fit_its_column_is_refused() {
 #[test]
 fn an_update_finds_its_rows_and_computes_over_them() {
     let memory = Memory::new(TABLES, Pushdown::Honoured);
-    let sql = "UPDATE orders o SET total = o.total / 3 + c.id * $2, status = DEFAULT WHERE o.id = $1 AND c.id = o.customer_id RETURNING o.id, name";
+    let sql = "UPDATE orders o SET total = o.total / 3 + c.id * $2, status = DEFAULT
+        WHERE o.id = $1 AND c.id = o.customer_id RETURNING o.id, name";
     let (Statement::Update(update), others) =
         (parse(sql).unwrap().remove(0), query("SELECT FROM customers c").unwrap())
     else {
