@@ -5,9 +5,10 @@ use std::sync::Arc;
 use sqlparser::ast;
 
 use crate::{
-    Binder, Column, Result, Row, Source, Type, Value,
+    Binder, Column, Error, Result, Row, Source, Type, Value,
     execute::{Context, Demand, Env},
     plan::{Expr, Plan},
+    value::row_size,
 };
 
 /// How much a statement may hold for sorts, joins and groups.
@@ -88,7 +89,7 @@ impl Execution {
     pub fn rows(&self, query: &Query) -> Result<Rows> {
         let mut running = Some((self.0.0.open(&query.plan, &[], Demand::default())?, self.0.clone()));
         Ok(Box::new(std::iter::from_fn(move || {
-            let next = running.as_mut()?.0.next();
+            let next = running.as_mut()?.0.next().map(|row| row.and_then(bounded));
             running.take_if(|_| !matches!(next, Some(Ok(_))));
             next
         })))
@@ -112,4 +113,12 @@ impl Drop for Owner {
     fn drop(&mut self) {
         self.0.context.close();
     }
+}
+
+/// A row may repeat one large value many times at no cost, until the host writes it out.
+fn bounded(row: Row) -> Result<Row> {
+    if row_size(&row) > MEMORY_BYTES_MAX {
+        return Err(Error::new("54000", format!("a row is larger than {} MiB", MEMORY_BYTES_MAX >> 20)));
+    }
+    Ok(row)
 }

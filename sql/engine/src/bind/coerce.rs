@@ -19,7 +19,9 @@ pub(crate) fn common_type(types: &[Type]) -> Option<Type> {
 pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
     let is_textual = |ty: &Type| ty.is_string() || matches!(ty, Type::Char | Type::Unknown);
     match common_type(types) {
-        _ if types.iter().all(is_textual) && !types.contains(&Type::Bpchar) => Ok(Type::Text),
+        _ if types.iter().all(is_textual) && (!types.contains(&Type::Bpchar) || types.contains(&Type::Char)) => {
+            Ok(Type::Text)
+        }
         Some(Type::Float4) if types.iter().any(|ty| ty.is_number() && *ty != Type::Float4) => Ok(Type::Float8),
         Some(Type::Int2Vector) if types.iter().any(|ty| matches!(ty, Type::Array(_))) => Ok(Type::Array(&Type::Int2)),
         Some(ty) if ty != Type::Json => Ok(ty),
@@ -53,7 +55,8 @@ impl Binder<'_> {
         Ok(match expr.as_constant() {
             _ if is_free(ty, to) => expr,
             Some(value) if ty == Type::Unknown || (ty.is_integer() && to.is_number() && to > ty) => {
-                Expr::constant(convert(value.clone(), ty, to, self.source)?)
+                let constant = Expr::constant(convert(value.clone(), ty, to, self.source)?);
+                self.weigh(&constant).map(|()| constant)?
             }
             _ => Expr::new(Op::Cast(ty, to), [expr]),
         })

@@ -51,7 +51,14 @@ impl Binder<'_> {
             Ast::QualifiedWildcard(name, _) => self.whole_row(&object_name(name)?),
             Ast::Value(value) => self.literal(&value.value),
             Ast::TypedString(typed) => {
-                self.literal(&typed.value.value).and_then(|text| self.cast_to(text, &typed.data_type))
+                let text = self.literal(&typed.value.value)?;
+                match typed.data_type {
+                    // Before a literal, `char` has no length of 1.
+                    ast::DataType::Char(None) | ast::DataType::Character(None) => {
+                        Ok(Typed { ty: Type::Bpchar, ..text })
+                    }
+                    _ => self.cast_to(text, &typed.data_type),
+                }
             }
             Ast::Interval(interval) => self.interval(interval),
             Ast::Cast { kind: ast::CastKind::Cast | ast::CastKind::DoubleColon, expr, data_type, format: None } => {
@@ -120,7 +127,7 @@ impl Binder<'_> {
         Ok(match value {
             V::Null => Typed::new(Expr::constant(Value::Null), Type::Unknown),
             V::Boolean(bool) => Typed::new(Expr::constant(*bool), Type::Bool),
-            V::Number(digits, false) => number(digits)?,
+            V::Number(digits, false) => self.number(digits)?,
             V::SingleQuotedString(string)
             | V::EscapedStringLiteral(string)
             | V::UnicodeStringLiteral(string)
@@ -143,6 +150,16 @@ impl Binder<'_> {
             }
             other => return Err(Error::unsupported(format_args!("the literal {}", excerpt(other)))),
         })
+    }
+
+    pub(super) fn number(&mut self, digits: &str) -> Result<Typed> {
+        let typed = match digits.parse::<i64>() {
+            Ok(int) => {
+                Typed::new(Expr::constant(int), if i32::try_from(int).is_ok() { Type::Int4 } else { Type::Int8 })
+            }
+            Err(_) => Typed::new(Expr::constant(digits.parse::<Numeric>()?), Type::Numeric),
+        };
+        self.weigh(&typed.expr).map(|()| typed)
     }
 
     fn interval(&mut self, interval: &ast::Interval) -> Result<Typed> {
@@ -309,13 +326,6 @@ pub(super) fn trim_function(side: &Option<ast::TrimWhereField>) -> &'static str 
         Some(ast::TrimWhereField::Trailing) => "rtrim",
         _ => "btrim",
     }
-}
-
-pub(super) fn number(digits: &str) -> Result<Typed> {
-    Ok(match digits.parse::<i64>() {
-        Ok(int) => Typed::new(Expr::constant(int), if i32::try_from(int).is_ok() { Type::Int4 } else { Type::Int8 }),
-        Err(_) => Typed::new(Expr::constant(digits.parse::<Numeric>()?), Type::Numeric),
-    })
 }
 
 fn text(string: &str) -> Typed {

@@ -16,7 +16,7 @@ pub(crate) use coerce::common_type;
 pub use write::is_default;
 
 use crate::{
-    Column, Error, NO_MODIFIER, Result, Source, Type, deeper,
+    Column, Error, MEMORY_BYTES_MAX, NO_MODIFIER, Result, Source, Type, deeper,
     plan::{Expr, Plan},
 };
 use query::CommonTable;
@@ -103,6 +103,11 @@ impl<'a> Binder<'a> {
         }
         self.nodes += nodes;
         if self.nodes > NODES_MAX { Err(Error::too_complex("the statement is too complex")) } else { Ok(self.nodes) }
+    }
+
+    /// Counts a constant by its memory, which may be far more than its text: `1e100000`.
+    fn weigh(&mut self, expr: &Expr) -> Result<()> {
+        self.count(expr.as_constant().map_or(0, |value| value.size() / (MEMORY_BYTES_MAX / NODES_MAX))).map(drop)
     }
 
     fn duplicate(&mut self, typed: &Typed) -> Result<Typed> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 
-use super::{Binder, Bound, Typed, coerce::comparison_type, expr::number};
+use super::{Binder, Bound, Typed, coerce::comparison_type};
 use crate::{
     Comparison, Error, Result, Type, Value,
     error::excerpt,
@@ -128,7 +128,7 @@ impl Binder<'_> {
         match (op, operand) {
             (UnaryOperator::Not, _) => Ok(boolean(Op::Not, [self.condition(operand, "NOT")?])),
             (UnaryOperator::Minus, Ast::Value(ast::ValueWithSpan { value: ast::Value::Number(digits, false), .. })) => {
-                number(&format!("-{digits}"))
+                self.number(&format!("-{digits}"))
             }
             _ => self.exprs([operand]).and_then(|operands| self.call(&op.to_string(), operands)),
         }

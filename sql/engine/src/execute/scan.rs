@@ -11,12 +11,15 @@ const SEARCHES_MAX: usize = 3;
 /// A copy takes at most this part of the memory that is left, so that it does not starve a sort.
 const MEMORY_SHARE: usize = 4;
 
+/// A copy of a table, and the memory that it takes.
+type Sorted = Arc<(Vec<Row>, Reservation)>;
+
 /// The searches of one scan by one column.
 pub(super) struct Searches {
     /// Keeps the address by which the context finds this from being used again.
     _table: Arc<Table>,
     count: usize,
-    sorted: Option<Arc<(Vec<Row>, Reservation)>>,
+    sorted: Option<Sorted>,
 }
 
 impl Env {
@@ -41,7 +44,7 @@ impl Env {
     }
 
     /// Counts a search, and returns the sorted copy if it is time for one and it fits.
-    fn sorted(&self, table: &Arc<Table>, columns: &[usize], at: usize) -> Result<Option<Arc<(Vec<Row>, Reservation)>>> {
+    fn sorted(&self, table: &Arc<Table>, columns: &[usize], at: usize) -> Result<Option<Sorted>> {
         let mut all = lock(&self.context.searches);
         let searches = all.entry((Arc::as_ptr(table).addr(), at)).or_insert_with(|| Searches {
             _table: table.clone(),

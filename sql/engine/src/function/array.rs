@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::{Body::*, Call, Definition, bounded, column};
-use crate::{Array, Error, Result, Rows, Type, Value, value::text::join};
+use super::{Body::*, Call, Definition, column};
+use crate::{
+    Array, Error, Result, Rows, Type, Value,
+    value::{bounded, text::join},
+};
 
 pub(super) static FUNCTIONS: &[Definition] = &[
     (
@@ -140,8 +143,8 @@ fn split(call: &Call) -> Result<Value> {
     Ok(Value::array(match &call.args[1] {
         _ if text.is_empty() => Vec::new(),
         Value::Text(separator) if separator.is_empty() => vec![item(text)],
-        Value::Text(separator) => bounded(text.split(&**separator).map(item))?,
-        _ => bounded(text.split_inclusive(|_| true).map(item))?,
+        Value::Text(separator) => bounded(text.split(&**separator).map(item).map(Ok))?,
+        _ => bounded(text.split_inclusive(|_| true).map(item).map(Ok))?,
     }))
 }
 

@@ -215,13 +215,3 @@ fn numeric(value: &Value) -> Result<Numeric> {
 fn column(values: Vec<Value>) -> Rows {
     Box::new(values.into_iter().map(|value| Ok(Row::from([value]))))
 }
-
-/// Collects the elements of an array, and stops as soon as it is too large.
-fn bounded(items: impl Iterator<Item = Value>) -> Result<Vec<Value>> {
-    let mut bytes = 0;
-    let checked = |item: Value| {
-        bytes += item.size();
-        check_size(bytes).map(|()| item)
-    };
-    items.map(checked).collect()
-}

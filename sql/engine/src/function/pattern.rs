@@ -4,8 +4,13 @@ use std::sync::Arc;
 
 use regex::{Captures, Regex, RegexBuilder};
 
-use super::{Body::*, Call, Definition, bounded, column};
-use crate::{Error, Result, Rows, Value, error::excerpt, execute::lock, value::check_size};
+use super::{Body::*, Call, Definition, column};
+use crate::{
+    Error, Result, Rows, Value,
+    error::excerpt,
+    execute::lock,
+    value::{bounded, check_size},
+};
 
 /// How many compiled patterns a statement keeps, and how large each may be.
 const PATTERNS_MAX: usize = 16;
@@ -231,9 +236,8 @@ fn count(call: &Call) -> Result<Value> {
 
 fn all_matches(call: &Call) -> Result<Rows> {
     let (regex, count) = flagged(call, 2)?;
-    let found = each_match(&regex, call.text(0)?, call).take(count).map_while(Result::ok);
-    let arrays = bounded(found.map(|found| Value::array(groups(&found))))?;
-    call.context.source.check().map(|()| column(arrays))
+    let found = each_match(&regex, call.text(0)?, call).take(count);
+    bounded(found.map(|found| Ok(Value::array(groups(&found?))))).map(column)
 }
 
 fn replace(call: &Call) -> Result<Value> {
@@ -266,7 +270,7 @@ fn split(call: &Call) -> Result<Vec<Value>> {
         let separates = !found.is_empty() || (found.start() > end && found.end() < text.len());
         separates.then(|| text[std::mem::replace(&mut end, found.end())..found.start()].into())
     });
-    let mut parts = bounded(parts)?;
+    let mut parts = bounded(parts.map(Ok))?;
     parts.push(text[end..].into());
     call.context.source.check().map(|()| parts)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    Array,
+    Array, bounded,
     datetime::{self, DAY},
     json,
 };
@@ -167,7 +167,7 @@ impl Reader<'_> {
             let Ok(length) = usize::try_from(self.int()?) else { return Ok(Value::Null) };
             Value::from_binary(self.0.split_off(..length).ok_or_else(malformed)?, element)
         });
-        Ok(Value::Array(Arc::new(Array { items: items.collect::<Result<_>>()?, lower })))
+        Ok(Value::Array(Arc::new(Array { items: bounded(items)?, lower })))
     }
 
     fn int(&mut self) -> Result<i32> {

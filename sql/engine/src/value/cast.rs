@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    Array, check_size,
+    Array, bounded,
     datetime::{self, DAY},
     json,
 };
@@ -193,11 +193,5 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
 }
 
 fn map_items(array: &Array, map: impl Fn(Value) -> Result<Value>) -> Result<Value> {
-    let mut bytes = 0;
-    let items = array.items.iter().map(|item| {
-        let item = map(item.clone())?;
-        bytes += item.size();
-        check_size(bytes).map(|()| item)
-    });
-    Ok(Value::Array(Arc::new(Array { items: items.collect::<Result<_>>()?, lower: array.lower })))
+    Ok(Value::Array(Arc::new(Array { items: bounded(array.items.iter().cloned().map(map))?, lower: array.lower })))
 }

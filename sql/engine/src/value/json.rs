@@ -12,29 +12,29 @@ use crate::{Error, Numeric, Result, Session, Type, Value};
 
 pub(crate) fn parse(text: &str) -> Result<Json> {
     // A tree takes up to 40 times the memory of its text.
-    check_size(text.bytes().filter(|byte| *byte == b',').count() * size_of::<Json>())?;
+    check_size(text.bytes().filter(|byte| matches!(byte, b',' | b'[' | b'{')).count() * size_of::<Json>())?;
     serde_json::from_str(text)
         .map_err(|error| Error::new("22P02", "invalid input syntax for type json").with_detail(error.to_string()))
 }
 
-pub(crate) fn normalize(json: &mut Json, depth: usize) -> Result<()> {
+/// `digits` counts those of the numbers that are written out, which a short exponent can make many.
+pub(crate) fn normalize(json: &mut Json, depth: usize, digits: &mut usize) -> Result<()> {
     if depth > NESTING_MAX {
         return Err(Error::too_complex(format!("JSON nests deeper than {NESTING_MAX} levels")));
     }
     match json {
         Json::Number(number) if number.as_str().contains(['e', 'E', '-']) => {
             let plain = number.as_str().parse::<Numeric>()?.to_string();
-            // A few bytes of exponent must not become a megabyte of digits in each element.
-            if plain.len() > number.as_str().len() + 1000 {
-                return Err(Error::out_of_range("the exponent of a JSON number is"));
-            }
+            *digits += plain.len();
+            // Writing out takes quadratic time, so the bound is lower than that on other values.
+            check_size(*digits * 16)?;
             *json = parse(&plain)?;
         }
-        Json::Array(items) => items.iter_mut().try_for_each(|item| normalize(item, depth + 1))?,
+        Json::Array(items) => items.iter_mut().try_for_each(|item| normalize(item, depth + 1, digits))?,
         Json::Object(members) => {
             let mut sorted: Vec<_> = std::mem::take(members).into_iter().collect();
             sorted.sort_by(|(left, _), (right, _)| (left.len(), left).cmp(&(right.len(), right)));
-            sorted.iter_mut().try_for_each(|(_, member)| normalize(member, depth + 1))?;
+            sorted.iter_mut().try_for_each(|(_, member)| normalize(member, depth + 1, digits))?;
             members.extend(sorted);
         }
         _ => {}

@@ -103,7 +103,7 @@ impl Value {
     /// # Errors
     /// If it nests too deep, or a number is beyond `numeric`.
     pub fn jsonb(mut json: serde_json::Value) -> Result<Self> {
-        json::normalize(&mut json, 0)?;
+        json::normalize(&mut json, 0, &mut 0)?;
         Ok(Value::Jsonb(Arc::new(json)))
     }
 
@@ -290,6 +290,16 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 
 pub(crate) fn row_size(row: &[Value]) -> usize {
     size_of::<Row>() + row.iter().map(Value::size).sum::<usize>()
+}
+
+/// Collects the elements of an array, and stops as soon as it is too large.
+pub(crate) fn bounded(items: impl Iterator<Item = Result<Value>>) -> Result<Vec<Value>> {
+    let mut bytes = 0;
+    let checked = |item: Result<Value>| {
+        bytes += item.as_ref().map_or(0, Value::size);
+        check_size(bytes).and(item)
+    };
+    items.map(checked).collect()
 }
 
 pub(crate) fn are_identical(left: &[Value], right: &[Value]) -> bool {

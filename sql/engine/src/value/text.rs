@@ -209,12 +209,13 @@ fn parse_array(text: &str, element: Type, session: &dyn Session) -> Result<Value
     if rest.starts_with('{') {
         return Err(Error::unsupported("an array of several dimensions"));
     }
-    let mut items = Vec::new();
+    let (mut items, mut bytes) = (Vec::new(), 0);
     let mut more = !rest.is_empty();
     while more {
         let (item, after) = split_item(rest).ok_or_else(malformed)?;
         items.push(item.map_or(Ok(Value::Null), |item| Value::from_text(&item, element, session))?);
-        check_size(items.len() * size_of::<Value>())?;
+        bytes += items.last().map_or(0, Value::size);
+        check_size(bytes)?;
         more = !after.is_empty();
         rest = if more { after.strip_prefix(',').ok_or_else(malformed)?.trim_start() } else { after };
     }

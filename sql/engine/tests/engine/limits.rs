@@ -144,6 +144,7 @@ fn what_is_too_large_is_refused() {
     );
     assert_eq!(outcome(&"SELECT 1;".repeat(30_000)), Err("54000"));
     assert_eq!(outcome(&" ".repeat(15 << 20)), Err("54000"));
+    assert_eq!(outcome(&format!("SELECT x{} FROM repeat('a', 1000000) x", ", x".repeat(300))), Err("54000"));
     assert_eq!(outcome("SELECT 9.9 ^ 999999999"), Err("22003"));
 }
 
