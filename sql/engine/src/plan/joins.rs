@@ -9,6 +9,8 @@ use crate::{Comparison, Table, deeper};
 const ROWS_UNKNOWN: u64 = 100_000;
 /// Finding a row by its key costs about as much as scanning so many.
 const LOOKUP_ROWS: u64 = 4;
+/// So many keys are always looked up: a prepared query may have been planned when the table was empty.
+const LOOKUPS_MIN: u64 = 200;
 
 type Slots = BTreeSet<usize>;
 
@@ -205,7 +207,7 @@ fn join(left: Part, right: Part, kind: JoinKind, on: Vec<Expr>) -> Part {
     });
     let method = match indexed {
         _ if lateral => JoinMethod::Lateral,
-        Some((key, slot)) => JoinMethod::Index { key, slot, keys_max: (right.rows / LOOKUP_ROWS).max(LOOKUP_ROWS) },
+        Some((key, slot)) => JoinMethod::Index { key, slot, keys_max: (right.rows / LOOKUP_ROWS).max(LOOKUPS_MIN) },
         None => JoinMethod::Hash,
     };
     let (slots, filled) = (&left.slots | &right.slots, right.slots.into_iter().collect());
