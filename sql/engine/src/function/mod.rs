@@ -1,4 +1,4 @@
-//! Functions and operators. Each file has a table of signatures and bodies; an operator is a function named by its symbol.
+//! Functions, and operators under their symbols. Each file has a table of signatures and bodies.
 //! A signature reads `name(type, ...) result`; see [`overload`] for what it may hold.
 
 mod aggregate;
@@ -214,14 +214,4 @@ fn numeric(value: &Value) -> Result<Numeric> {
 /// Returns rows of one column.
 fn column(values: Vec<Value>) -> Rows {
     Box::new(values.into_iter().map(|value| Ok(Row::from([value]))))
-}
-
-/// Collects the elements of an array, and stops as soon as it is too large.
-fn bounded(items: impl Iterator<Item = Value>) -> Result<Vec<Value>> {
-    let mut bytes = 0;
-    let checked = |item: Value| {
-        bytes += item.size();
-        check_size(bytes).map(|()| item)
-    };
-    items.map(checked).collect()
 }
