@@ -34,6 +34,9 @@ pub struct Print {
     /// Print the generated API instead
     #[arg(long)]
     api: bool,
+    /// Print the tables that SQL sees, as statements of PostgreSQL
+    #[arg(long, conflicts_with = "api")]
+    sql: bool,
 }
 
 #[derive(Args)]
@@ -122,10 +125,25 @@ struct DeclaredSchema {
 
 impl Print {
     fn run(self) -> Result<(), Failure> {
+        if self.sql {
+            return self.print_sql();
+        }
         let field = if self.api { "api" } else { "schema" };
         let declared: SchemaResponse =
             self.server.client()?.admin(&format!("{{ schema: {field} {{ sdl }} }}"), &json!({}))?;
         output::data(&declared.schema.sdl)
+    }
+
+    #[cfg(feature = "sql")]
+    fn print_sql(&self) -> Result<(), Failure> {
+        output::data(&vivarium_sql::ddl::print(&super::import::fetch_catalog(&self.server.client()?)?))
+    }
+
+    #[cfg(not(feature = "sql"))]
+    fn print_sql(&self) -> Result<(), Failure> {
+        let message = "This program was built without SQL, which --sql needs. Install a release package, or build it \
+                       with `cargo build --release --features sql`.";
+        Err(Failure::new(Exit::Usage, message))
     }
 }
 

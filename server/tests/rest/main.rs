@@ -11,6 +11,7 @@ mod cluster;
 mod guards;
 #[path = "../harness/mod.rs"]
 mod harness;
+mod keys;
 mod management;
 mod reads;
 mod writes;

@@ -7,6 +7,7 @@ mod collections;
 mod databases;
 mod filter;
 mod input;
+mod key;
 mod openapi;
 mod operation;
 mod parameters;

@@ -4,6 +4,7 @@
 
 use super::filter::{self, Filter, Origin, typed};
 use super::input::{self, Converter, Write};
+use super::key::{self, key_field};
 use super::parameters::invalid;
 use super::request::{Precondition, RestRequest, parse, parse_object, wrong_method};
 use super::selection::{self, PAGE_INFO};
@@ -228,8 +229,9 @@ impl<'a> Target<'a> {
     }
 
     fn insert(&self) -> Result<Operation, Refusal> {
-        let mut data = self.converter().whole(self.object()?, Write::Create)?;
-        data.insert("id".to_owned(), self.id()?.into());
+        let mut data = self.whole(Write::Create)?;
+        let (name, value) = self.key()?;
+        data.insert(name.to_owned(), value);
         self.create_one(data.into())
     }
 
@@ -248,7 +250,7 @@ impl<'a> Target<'a> {
         match action {
             Action::Delete => return Ok(builder.finish("mutation", "result", &collection.delete_field(), "deletedId")),
             Action::Replace => {
-                let data = self.converter().whole(self.object()?, Write::Update)?;
+                let data = self.whole(Write::Update)?;
                 builder.argument("data", &collection.update_type(), data.into());
             }
             _ => self.patch(&mut builder)?,
@@ -305,17 +307,34 @@ impl<'a> Target<'a> {
     }
 
     fn by(&self, builder: &mut Builder) -> Result<(), Refusal> {
-        builder.argument("by", &format!("{}!", self.collection.key_type()), json!({ "id": self.id()? }));
+        let (name, value) = self.key()?;
+        builder.argument("by", &format!("{}!", self.collection.key_type()), json!({ name: value }));
         Ok(())
     }
 
-    fn id(&self) -> Result<&str, Refusal> {
-        let is_own = |id: &&str| GlobalId::parse(id).is_some_and(|id| id.collection == self.collection.id);
-        self.request.id.as_deref().filter(is_own).ok_or_else(|| {
-            let name = &self.collection.name;
-            let message = format!("This is not an id of {name}. The server makes ids; use a filter for other keys.");
-            missing_record(name, message)
-        })
+    /// The field that the path gives a value of, unless it gives an id.
+    pub fn path_field(&self) -> Option<&'a Field> {
+        key_field(self.collection).filter(|_| self.request.id.as_deref().is_some_and(|text| !self.is_own_id(text)))
+    }
+
+    fn is_own_id(&self, text: &str) -> bool {
+        GlobalId::parse(text).is_some_and(|id| id.collection == self.collection.id)
+    }
+
+    /// What the path names the record by: `id` or the key's field, and its value.
+    fn key(&self) -> Result<(&'a str, Value), Refusal> {
+        let (name, text) = (&self.collection.name, self.request.id.as_deref().unwrap_or_default());
+        match self.path_field() {
+            Some(field) => key::parse(self.catalog, field, text)
+                .map(|value| (field.name.as_str(), value))
+                .ok_or_else(|| missing_record(name, format!("No {name} can have this {}.", field.name))),
+            None if self.is_own_id(text) => Ok(("id", text.into())),
+            None => {
+                let message =
+                    format!("This is not an id of {name}. The server makes ids; use a filter for other keys.");
+                Err(missing_record(name, message))
+            }
+        }
     }
 
     /// The body, without the id that the path has already.
@@ -324,8 +343,24 @@ impl<'a> Target<'a> {
         match (&self.request.id, body.shift_remove("id")) {
             (_, None) => Ok(body),
             (Some(id), Some(given)) if given == **id => Ok(body),
+            // `PUT` takes what `GET` gave, and ignores what the server sets.
+            _ if self.request.method == Method::PUT && self.path_field().is_some() => Ok(body),
             _ => Err(input::invalid("id", "An id cannot be changed: leave it out, or send that of the path.".into())),
         }
+    }
+
+    /// The body of a `PUT` as an input, without the key that the path has already.
+    fn whole(&self, write: Write) -> Result<Map<String, Value>, Refusal> {
+        let mut body = self.object()?;
+        let Some(field) = self.path_field() else { return self.converter().whole(body, write) };
+        let (name, value) = self.key()?;
+        let given = body.entry(name).or_insert_with(|| value.clone());
+        if !key::is_same(self.catalog, field, given, &value) {
+            return Err(input::invalid(name, format!("The path has another {name}. PATCH changes a key.")));
+        }
+        let mut data = self.converter().whole(body, write)?;
+        data.shift_remove(name);
+        Ok(data)
     }
 
     fn record_payload(&self) -> Result<String, Refusal> {

@@ -29,6 +29,8 @@ struct Exchange<'a> {
 struct Outcome {
     action: Action,
     type_name: String,
+    /// The field that the path names the record by.
+    key: String,
     answer: vivarium_schema::Response,
     problem: Option<Problem>,
     origins: Vec<Origin>,
@@ -91,7 +93,7 @@ impl Exchange<'_> {
         }
         // An upsert would demand the fields of a new record of every replacement, even those that nobody can read.
         let inserted = self.execute(&target, Action::Insert).await?;
-        if !inserted.is_id_taken() {
+        if !inserted.is_key_taken() {
             return Ok(inserted);
         }
         // Another request has created the record meanwhile, or it is hidden from this caller.
@@ -114,6 +116,7 @@ impl Exchange<'_> {
         Ok(Outcome {
             action,
             type_name: target.collection.name.clone(),
+            key: target.path_field().map_or("id", |field| &field.name).to_owned(),
             problem: Problem::of(&answer),
             answer,
             origins: operation.origins,
@@ -122,11 +125,11 @@ impl Exchange<'_> {
 
     fn respond(&self, outcome: Outcome) -> Result<Response, Refusal> {
         let (request, request_id) = (&self.request, self.context.request_id);
-        if outcome.is_id_taken() && request.precondition() == Ok(Precondition::Absent) {
-            let message = "There is a record with this id already.";
+        if outcome.is_key_taken() && request.precondition() == Ok(Precondition::Absent) {
+            let message = format!("There is a record with this {} already.", outcome.key);
             return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
         }
-        let Outcome { action, type_name, answer, problem, origins } = outcome;
+        let Outcome { action, type_name, answer, problem, origins, .. } = outcome;
         let reservation = self.context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
         let mut response = match problem {
             Some(mut problem) => {
@@ -155,8 +158,8 @@ impl Outcome {
         self.failed(Code::NotFound, &["by"])
     }
 
-    fn is_id_taken(&self) -> bool {
-        self.failed(Code::UniqueViolation, &["data", "id"])
+    fn is_key_taken(&self) -> bool {
+        self.failed(Code::UniqueViolation, &["data", &self.key])
     }
 
     fn failed(&self, code: Code, path: &[&str]) -> bool {

@@ -2,6 +2,7 @@
 
 use super::parameters::{filters, named};
 use super::schemas::{Component, Schemas, list, reference};
+use crate::http::rest::key::key_field;
 use crate::http::rest::operation::LIST_PARAMETERS;
 use crate::http::rest::problem::MEDIA_TYPE;
 use crate::http::rest::shape::{Offers, listed_relations};
@@ -23,7 +24,8 @@ pub fn of<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> impl Ite
     for (field, target) in listed_relations(writer.schemas.catalog, collection) {
         // The `-` keeps it apart from the list of a collection called OrderItem.
         let id = format!("list{}-of-{}", capitalize(&field.name), collection.name);
-        let item = Map::from_iter([("get".to_owned(), writer.list(&id, target, named(&["id"])))]);
+        let parameters = writer.record_parameters(&[]);
+        let item = Map::from_iter([("get".to_owned(), writer.list(&id, target, parameters))]);
         items.push((format!("{path}/{{id}}/{}", field.name), item));
     }
     items.into_iter().filter(|(_, item)| !item.is_empty()).map(|(path, item)| (path, item.into()))
@@ -86,11 +88,21 @@ impl<'a> Writer<'_, 'a> {
         with_body(create, one_or_many(self.schemas.refer(Component::Create(self.collection, None))))
     }
 
+    /// The parameter in a record's path, and then those named.
+    fn record_parameters(&self, names: &[&str]) -> Vec<Value> {
+        let Some(field) = key_field(self.collection) else { return [named(&["id"]), named(names)].concat() };
+        let description = format!("The record's `{}`, or its id.", field.name);
+        let schema = json!({ "type": "string", "minLength": 1 });
+        let key = json!({ "name": "id", "in": "path", "required": true, "description": description, "schema": schema });
+        [vec![key], named(names)].concat()
+    }
+
     fn of_record(&mut self) -> Map<String, Value> {
         let (collection, offers, mut item) = (self.collection, self.offers, Map::new());
         let singular = capitalize(&collection.singular);
         if offers.get {
-            let parameters = named(&["id", "fields", "consistency", "maxStaleness", "If-None-Match", "Prefer-Version"]);
+            let parameters =
+                self.record_parameters(&["fields", "consistency", "maxStaleness", "If-None-Match", "Prefer-Version"]);
             let responses = json!({ "200": self.record(&["ETag"]), "304": { "description": "Unchanged." } });
             item.insert(
                 "get".into(),
@@ -99,7 +111,7 @@ impl<'a> Writer<'_, 'a> {
         }
         if offers.update {
             let mut responses = json!({ "204": { "description": "Written." } });
-            let mut parameters = named(&["id", "If-Match", "Idempotency-Key"]);
+            let mut parameters = self.record_parameters(&["If-Match", "Idempotency-Key"]);
             if offers.reads() {
                 responses["200"] = self.record(&["ETag"]);
                 parameters.extend(named(&["fields", "Prefer"]));
@@ -119,8 +131,10 @@ impl<'a> Writer<'_, 'a> {
             item.insert("put".into(), with_body(replace, self.schemas.refer(Component::Replacement(collection))));
         }
         if offers.delete {
-            let (parameters, responses) =
-                (named(&["id", "If-Match", "Idempotency-Key"]), json!({ "204": { "description": "Deleted." } }));
+            let (parameters, responses) = (
+                self.record_parameters(&["If-Match", "Idempotency-Key"]),
+                json!({ "204": { "description": "Deleted." } }),
+            );
             item.insert(
                 "delete".into(),
                 self.operation(&collection.delete_field(), "Deletes a record", parameters, responses),
