@@ -71,7 +71,11 @@ fn read(text: &str) -> Vec<Layout> {
             let (column, blank) = word.split_once('=').map_or((word, None), |(column, blank)| (column, Some(blank)));
             let (name, ty) = column.split_once(':').expect("a column has a type");
             let ty = Type::from_name(ty).expect("the engine has the types of the catalogs");
-            let zero = if matches!(ty.category(), 'B' | 'N') { "0" } else { "" };
+            let zero = match (ty, ty.category()) {
+                (Type::Array(_), _) => "{}",
+                (_, 'B' | 'N') => "0",
+                _ => "",
+            };
             let parse = |text: &str| Value::from_text(if text.is_empty() { zero } else { text }, ty, &Utc);
             layout.blank.push(blank.map_or(Value::Null, |text| parse(text).expect("a default has its column's type")));
             layout.table.columns.push(Column::new(name, ty));

@@ -28,7 +28,7 @@ impl Schema {
         let own = super::naming::camel_case(table.strip_prefix(&format!("{}_", near.target)).unwrap_or(table), "links");
         let is_reflexive = near_type == far_type;
         let mut wanted = vec![far_names.1.clone(), own.clone()];
-        // `products_categories` is how the field `categories` of products is printed.
+        // `posts_tags` is how the field `tags` of posts is printed.
         if is_reflexive || table.starts_with(&format!("{}_", near.target)) && own.ends_with('s') {
             wanted.reverse();
         }

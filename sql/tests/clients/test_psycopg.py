@@ -124,6 +124,8 @@ def test_tables_in_the_dialect_of_mysql_are_numbered(vivarium: Server) -> None:
         connection.execute("CREATE TABLE coaches (id INT PRIMARY KEY AUTO_INCREMENT, name TEXT)")
         connection.commit()
         for table, column, value in [("teams", "name", "'a'"), ("players", "team_id", "1"), ("coaches", "name", "'b'")]:
-            assert connection.execute(f"INSERT INTO {table} ({column}) VALUES ({value}) RETURNING id").fetchall() == [(1,)]
+            assert connection.execute(f"INSERT INTO {table} ({column}) VALUES ({value}) RETURNING id").fetchall() == [
+                (1,)
+            ]
         connection.commit()
         connection.execute("DROP TABLE players, teams, coaches")

@@ -1,5 +1,6 @@
 //! Collections as tables: the directives, the mapping, DDL in both directions, and the system catalogs.
 
+mod catalog;
 mod ddl;
 mod directives;
 mod mapping;
