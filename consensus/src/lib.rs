@@ -44,7 +44,8 @@ pub use recovery::inspect;
 pub use running_node::Status;
 pub use state_machine::{FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
 pub use transaction::{
-    CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstone_marker, tombstones,
+    CommitOptions, Consistency, ReadLimit, RetryTicket, Savepoint, TombstoneId, Transaction, tombstone_marker,
+    tombstones,
 };
 pub use transport::PeerTls;
 pub use vivarium_storage::engine::{Change, ChangeKind, ChangePage, CommitChanges, Retention};

@@ -9,7 +9,7 @@ use crate::terminal::{Exit, Failure};
 use std::fs;
 use std::path::Path;
 use vivarium_schema::Abort;
-use vivarium_schema::auth::{Installed, Token, TokenKind};
+use vivarium_schema::auth::{Installed, Secret, Token, TokenKind};
 use vivarium_schema::database::Databases;
 
 /// The name of the key from `--admin-key-file`.
@@ -51,13 +51,14 @@ pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), St
 
 async fn install(databases: &Databases, name: &str, path: &Path) -> Result<(), StartError> {
     let file = path.display();
-    let token = Token::parse(&read(path)?).filter(|token| matches!(token.kind, TokenKind::Key)).ok_or_else(|| {
+    let secret = Secret::new(read(path)?);
+    Token::parse(secret.expose()).filter(|token| matches!(token.kind, TokenKind::Key)).ok_or_else(|| {
         let message = format!(
             "{file} holds no API key (vivk_...). To generate one, pass --admin-key-file a file that does not exist."
         );
         StartError::Fatal(Failure::new(Exit::Usage, message))
     })?;
-    match databases.install_key(name, token).await.map_err(start_error)? {
+    match databases.install_key(name, &secret).await.map_err(start_error)? {
         Installed::Created => tracing::info!(name, %file, "admin key installed"),
         Installed::Unchanged => {}
         Installed::Revoked => {

@@ -7,6 +7,7 @@ mod commit;
 mod history;
 mod metadata;
 mod read_budget;
+mod savepoint;
 mod scan;
 mod tombstone;
 mod unlink;
@@ -14,6 +15,7 @@ mod unlink;
 pub use begin::Consistency;
 pub use commit::{CommitOptions, RetryTicket};
 pub use read_budget::ReadLimit;
+pub use savepoint::Savepoint;
 pub use tombstone::{TombstoneId, tombstone_marker, tombstones};
 
 use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
@@ -248,13 +250,7 @@ impl Transaction {
 
     /// Undoes the writes since the savepoint. The savepoint and the read set are kept.
     pub fn roll_back(&mut self) {
-        for (space, key, earlier) in self.undo.iter_mut().flat_map(std::mem::take).rev() {
-            // Undoing a tombstone restores links: reload the tombstones at the next index read.
-            if space == Space::Index && tombstone::is_tombstone(&key) {
-                self.tombstones = None;
-            }
-            self.writes.restore(space, key, earlier);
-        }
+        self.roll_back_to(Savepoint::default());
     }
 
     /// True when there is nothing to commit.

@@ -1,6 +1,7 @@
 //! API keys. Within its owner a name has one current key, and the keys that rotation replaced until their grace ends.
 
 use super::cells::CellKind;
+use super::scram::ScramKeys;
 use super::time::{self, DAY};
 use super::{Digest, Secret, Token, activity};
 use crate::access::{ADMIN, MONITOR, USER};
@@ -93,6 +94,16 @@ pub(crate) struct ApiKey {
     pub created_at: u64,
     pub expires_at: Option<u64>,
     pub rotated: bool,
+    /// Absent from the keys that earlier releases made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scram: Option<ScramKeys>,
+}
+
+/// What is stored of a key's token.
+#[derive(Clone, Copy)]
+pub(crate) struct Verifiers {
+    digest: Digest,
+    scram: ScramKeys,
 }
 
 /// What remains of a revoked key. It names the key in the log, and keeps a key file from installing it again.
@@ -113,8 +124,14 @@ impl KeyInfo {
     }
 }
 
+impl Verifiers {
+    pub(crate) fn of(name: &str, token: &Secret) -> Verifiers {
+        Verifiers { digest: Digest::of(token.expose().as_bytes()), scram: ScramKeys::derive(name, token) }
+    }
+}
+
 impl ApiKey {
-    pub(crate) fn new(owner: DatabaseId, digest: Digest, new: NewKey, now: u64) -> Result<ApiKey, Failure> {
+    pub(crate) fn new(owner: DatabaseId, token: Verifiers, new: NewKey, now: u64) -> Result<ApiKey, Failure> {
         new.roles.iter().chain([&new.name]).try_for_each(|name| check_key_name(name))?;
         validate(owner, &new).map_err(|message| Failure::new(Code::BadUserInput, message))?;
         let NewKey { name, roles, expiry } = new;
@@ -123,7 +140,8 @@ impl ApiKey {
             Expiry::Default | Expiry::Never => None,
             Expiry::After(lifetime) => Some(now + time::micros(lifetime)),
         };
-        Ok(ApiKey { owner, digest, name, roles, created_at: now, expires_at, rotated: false })
+        let Verifiers { digest, scram } = token;
+        Ok(ApiKey { owner, digest, name, roles, created_at: now, expires_at, rotated: false, scram: Some(scram) })
     }
 
     pub(crate) fn is_cluster_admin(&self) -> bool {
@@ -149,7 +167,7 @@ impl ApiKey {
     }
 
     /// Writes a successor with the same lifetime, and lets this key expire after `grace`.
-    pub(crate) fn rotate(&self, transaction: &mut Transaction, digest: Digest, grace: Duration, now: u64) -> ApiKey {
+    pub(crate) fn rotate(&self, transaction: &mut Transaction, token: Verifiers, grace: Duration, now: u64) -> ApiKey {
         if grace.is_zero() {
             // Unlike an expiry, a revocation does not depend on the clocks of other nodes.
             self.revoke(transaction, now);
@@ -159,7 +177,8 @@ impl ApiKey {
             Marker::Revocation(self.owner).touch(transaction);
         }
         let expires_at = self.expires_at.map(|expiry| now + expiry.saturating_sub(self.created_at));
-        let successor = ApiKey { digest, created_at: now, expires_at, ..self.clone() };
+        let successor =
+            ApiKey { digest: token.digest, scram: Some(token.scram), created_at: now, expires_at, ..self.clone() };
         successor.save(transaction);
         successor
     }

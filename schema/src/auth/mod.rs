@@ -13,6 +13,7 @@ mod cluster;
 pub(crate) mod credential;
 pub(crate) mod garbage;
 mod identity;
+pub mod scram;
 mod session;
 pub(crate) mod time;
 mod token;

@@ -103,7 +103,7 @@ impl Database {
         self.authorize_at(session, Consistency::Strong, deadline).await
     }
 
-    async fn authorize_at(
+    pub(super) async fn authorize_at(
         &self,
         session: &Session,
         consistency: Consistency,

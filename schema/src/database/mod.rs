@@ -13,6 +13,7 @@ mod expiry;
 mod fingerprint;
 mod freshness;
 mod index_usage;
+pub mod interactive;
 mod kv;
 mod live;
 mod mutate;

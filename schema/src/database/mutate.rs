@@ -163,7 +163,7 @@ impl<'a> Mutation<'a> {
             let begun = match transaction.take() {
                 Some(transaction) => transaction,
                 None => {
-                    self.wait(attempt).await;
+                    back_off(self.database, attempt).await;
                     if runtime::now() >= self.deadline {
                         break;
                     }
@@ -206,13 +206,6 @@ impl<'a> Mutation<'a> {
     async fn begin(&self) -> Result<Option<Transaction>, Abort> {
         let (caller, transaction) = self.database.authorize_newest(self.session, self.deadline).await?;
         Ok(caller.is_equivalent(&self.ready.caller).then_some(transaction))
-    }
-
-    async fn wait(&self, attempt: u32) {
-        let Some(more) = attempt.checked_sub(ATTEMPTS_AT_ONCE) else { return };
-        let longest = BACKOFF_MICROS.saturating_mul(1 << more.min(16)).min(BACKOFF_MICROS_MAX);
-        let chance = self.database.node().runtime().random() % longest.max(1);
-        runtime::sleep(Duration::from_micros(chance)).await;
     }
 
     async fn attempt(&self, mut transaction: Transaction, turn: &mut RetryTicket) -> Result<Response, Abort> {
@@ -302,6 +295,14 @@ impl<'a> Mutation<'a> {
     fn replayed(&self, outcome: &Outcome) -> Result<Response, Abort> {
         replayed(self.request, outcome)
     }
+}
+
+/// Waits before the attempt of this number.
+pub(super) async fn back_off(database: &Database, attempt: u32) {
+    let Some(more) = attempt.checked_sub(ATTEMPTS_AT_ONCE) else { return };
+    let longest = BACKOFF_MICROS.saturating_mul(1 << more.min(16)).min(BACKOFF_MICROS_MAX);
+    let chance = database.node().runtime().random() % longest.max(1);
+    runtime::sleep(Duration::from_micros(chance)).await;
 }
 
 /// The answer that was given to the first request under a key.

@@ -6,6 +6,7 @@ mod build;
 mod case_fold;
 mod comparison;
 mod compile;
+mod criterion;
 mod json;
 mod predicate;
 mod relations;
@@ -21,6 +22,7 @@ use vivarium_storage::{CollectionId, Document};
 
 pub(crate) use comparison::Test;
 pub use comparison::{Operator, TextOperator};
+pub use criterion::Criterion;
 pub(crate) use json::{JSON_CONTAINER, JsonTest, walk};
 pub use predicate::Quantifier;
 pub(crate) use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Truth};

@@ -11,6 +11,7 @@ use crate::kv::{Change, Operation};
 use crate::query::order::{OrderLeaf, Step};
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
 use crate::query::planner::index_advice::suggestion;
+use crate::query::read::analysis::Analysis;
 use crate::query::{Order, Outputs, SelectPlan};
 use crate::record_key::RecordKey;
 use std::fmt::{self, Display, Formatter};
@@ -22,6 +23,12 @@ pub(crate) struct Explainer<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) bound: &'a Bound,
     pub(crate) catalog: &'a Catalog,
+}
+
+/// Explains selects, whatever front end has built them.
+pub(crate) struct SelectExplainer<'a> {
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) analysis: Option<&'a Analysis>,
 }
 
 impl Display for Explainer<'_> {
@@ -169,20 +176,11 @@ impl Explainer<'_> {
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(connection));
         // A connection that only aggregates reads no page.
         if connection.outputs != Outputs::default() {
-            self.list(list, &mut node.children);
+            self.selects().list(list, &mut node.children);
         }
         node.children.extend(connection.views.iter().flat_map(|view| self.below(view)));
         node.children.extend(connection.aggregates.iter().map(|aggregate| self.aggregate(aggregate)));
         node
-    }
-
-    /// How a list is read, and sorted.
-    fn list(&self, list: &SelectPlan, nodes: &mut Vec<PlanNode>) {
-        self.access_path(&list.access_path, Some(&list.order), nodes);
-        if !list.access_path.ordered {
-            let order = self.order(self.collection(list.access_path.collection), &list.order);
-            nodes.push(PlanNode::new("Sort", format!("sort by {order}")));
-        }
     }
 
     fn aggregate(&self, aggregate: &AggregateNode) -> PlanNode {
@@ -202,7 +200,7 @@ impl Explainer<'_> {
         }
         let mut node = PlanNode::new(op, text);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(aggregate));
-        self.access_path(&bound.access_path, None, &mut node.children);
+        self.selects().access_path(&bound.access_path, None, &mut node.children);
         node.children.extend(aggregate.relations.iter().flat_map(|relation| self.below(&relation.record)));
         node
     }
@@ -214,7 +212,7 @@ impl Explainer<'_> {
         let detail = format!("{key}: {} merged, {end} {}", names.join(" and "), bound.window.count);
         let mut node = PlanNode::new("Family", detail);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(abstract_type));
-        bound.lists.iter().for_each(|list| self.list(list, &mut node.children));
+        bound.lists.iter().for_each(|list| self.selects().list(list, &mut node.children));
         node.children.extend(abstract_type.views.iter().flatten().flat_map(|view| self.below(view)));
         node
     }
@@ -224,7 +222,7 @@ impl Explainer<'_> {
         let list = self.bound.list(slot);
         let name = &self.collection(list.access_path.collection).name;
         let mut node = PlanNode::new("Connection", format!("at most {} {name}", list.window.count));
-        self.access_path(&list.access_path, None, &mut node.children);
+        self.selects().access_path(&list.access_path, None, &mut node.children);
         node
     }
 
@@ -241,6 +239,34 @@ impl Explainer<'_> {
             text.push_str(" before a cursor");
         }
         text
+    }
+
+    fn selects(&self) -> SelectExplainer<'_> {
+        SelectExplainer { catalog: self.catalog, analysis: self.bound.analysis.as_ref() }
+    }
+
+    fn collection(&self, id: vivarium_storage::CollectionId) -> &Collection {
+        self.catalog.collection(id).expect("a plan is used with its own catalog")
+    }
+}
+
+impl SelectExplainer<'_> {
+    /// The steps of a select, one on each line, followed by the warning of a full scan.
+    pub(crate) fn lines(&self, select: &SelectPlan) -> Vec<String> {
+        let mut nodes = Vec::new();
+        self.list(select, &mut nodes);
+        let text: String = nodes.iter().map(|node| fmt::from_fn(|out| node.lines(out, 0)).to_string()).collect();
+        let warnings = nodes.iter().filter_map(|node| Some(format!("warning: {}", node.warning.as_ref()?)));
+        text.lines().map(str::to_owned).chain(warnings).collect()
+    }
+
+    /// How a list is read, and sorted.
+    fn list(&self, list: &SelectPlan, nodes: &mut Vec<PlanNode>) {
+        self.access_path(&list.access_path, Some(&list.order), nodes);
+        if !list.access_path.ordered {
+            let order = self.order(self.collection(list.access_path.collection), &list.order);
+            nodes.push(PlanNode::new("Sort", format!("sort by {order}")));
+        }
     }
 
     /// An access path and its fallback.
@@ -275,7 +301,7 @@ impl Explainer<'_> {
         }
         node.detail = text;
         node.estimate = Some(Estimate { rows: access_path.rows, cost: access_path.cost });
-        node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(access_path));
+        node.actual = self.analysis.and_then(|analysis| analysis.of(access_path));
         access_path.parts().into_iter().for_each(|part| self.access_path(part, None, &mut node.children));
         nodes.push(node);
         if let Some((most, fallback)) = &access_path.fallback {

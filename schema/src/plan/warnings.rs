@@ -22,7 +22,7 @@ impl Binder<'_> {
     }
 
     /// Warns of, or refuses, a full scan that is due to a missing index.
-    pub(super) fn warn_of_scans(
+    pub(crate) fn warn_of_scans(
         &self,
         access_path: &AccessPath,
         order: Option<&Order>,

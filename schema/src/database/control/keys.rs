@@ -4,13 +4,15 @@
 
 use super::{Attempt, Retry};
 use crate::access::ADMIN;
-use crate::auth::api_key::{ApiKey, KeyRing, RevokedKey};
+use crate::auth::api_key::{ApiKey, KeyRing, RevokedKey, Verifiers};
 use crate::auth::cells::CellKind;
-use crate::auth::{self, Claim, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Scope, Token, TokenKind};
+use crate::auth::scram::Challenge;
+use crate::auth::{self, Claim, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Scope, Secret, Token, TokenKind};
 use crate::database::registry;
 use crate::meta::{self, CLUSTER, Marker};
 use crate::{Abort, Code, Database, Failure, Session};
 use std::time::Duration;
+use vivarium_consensus::Consistency;
 use vivarium_storage::Space;
 
 impl Database {
@@ -29,12 +31,13 @@ impl Database {
     /// As [`Database::keys`]; `BAD_USER_INPUT`; `UNIQUE_VIOLATION` if the name is taken; `PRECONDITION_FAILED` during an
     /// upgrade, at the limit of keys, and for a first key that is not a cluster admin's.
     pub async fn create_key(&self, session: &Session, scope: Scope, new: NewKey) -> Result<IssuedKey, Abort> {
-        let (token, Token { digest, .. }) = Token::generate(TokenKind::Key, self.node().runtime());
+        let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
+        let verifiers = Verifiers::of(&new.name, &token);
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin_as_admin(session, scope).await?;
             attempt.refuse_rotated_token(session)?;
-            let key = ApiKey::new(attempt.owner, digest, new.clone(), attempt.now)?;
+            let key = ApiKey::new(attempt.owner, verifiers, new.clone(), attempt.now)?;
             let ring = attempt.key_ring().await?;
             if ring.named(&key.name).is_ok() {
                 let message = format!("A key named {} exists: rotate it, revoke it, or choose another name.", key.name);
@@ -60,7 +63,8 @@ impl Database {
         name: &str,
         grace: Duration,
     ) -> Result<IssuedKey, Abort> {
-        let (token, Token { digest, .. }) = Token::generate(TokenKind::Key, self.node().runtime());
+        let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
+        let verifiers = Verifiers::of(name, &token);
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin_as_admin(session, scope).await?;
@@ -71,7 +75,7 @@ impl Database {
             } else {
                 ring.check_room()?;
             }
-            let key = ring.named(name)?.rotate(&mut attempt.transaction, digest, grace, attempt.now);
+            let key = ring.named(name)?.rotate(&mut attempt.transaction, verifiers, grace, attempt.now);
             attempt.audit("key.rotate", name)?;
             if retry.commit(attempt).await? {
                 return Ok(IssuedKey { token, info: key.info(), first: false });
@@ -98,13 +102,26 @@ impl Database {
         }
     }
 
+    /// How a client proves that it has the token of the key `name`, of this database or of the cluster.
+    ///
+    /// # Errors
+    /// Those of the node.
+    pub async fn challenge(&self, name: &str, consistency: Consistency) -> Result<Challenge, Abort> {
+        let mut transaction = self.node().begin(consistency, self.default_deadline()).await?;
+        transaction.read_only();
+        let mut keys = KeyRing::read(&mut transaction, self.id()).await?.0;
+        keys.extend(KeyRing::read(&mut transaction, CLUSTER).await?.0);
+        let now = self.node().runtime().now_micros();
+        keys.retain(|key| key.name == name && !key.has_expired(now));
+        Ok(Challenge::of(name, &keys))
+    }
+
     /// See [`crate::database::Databases::install_key`].
-    pub(in crate::database) async fn install_key(&self, name: &str, token: Token) -> Result<Installed, Abort> {
+    pub(in crate::database) async fn install_key(&self, name: &str, secret: &Secret) -> Result<Installed, Abort> {
         let unsuitable =
             || Failure::new(Code::BadUserInput, "This token cannot be an admin key: use a new vivk_ token.");
-        if token.kind != TokenKind::Key {
-            return Err(unsuitable().into());
-        }
+        let token =
+            Token::parse(secret.expose()).filter(|token| token.kind == TokenKind::Key).ok_or_else(unsuitable)?;
         let mut retry = Retry::new(self);
         loop {
             let mut attempt = retry.begin_as_admin(&Session::admin(), Scope::Cluster).await?;
@@ -118,7 +135,7 @@ impl Database {
                 _ => return Ok(Installed::Revoked),
             }
             let new = NewKey { name: name.to_owned(), roles: [ADMIN.to_owned()].into(), expiry: Expiry::Never };
-            let key = ApiKey::new(CLUSTER, token.digest, new, attempt.now)?;
+            let key = ApiKey::new(CLUSTER, Verifiers::of(name, secret), new, attempt.now)?;
             ring.revoke(&mut attempt.transaction, name, attempt.now);
             attempt.add_key(&key, "key.install").await?;
             if retry.commit(attempt).await? {

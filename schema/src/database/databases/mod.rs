@@ -9,7 +9,7 @@ use super::registry::{self, DatabaseInfo, MAIN, MAIN_NAME};
 use super::{Database, Error};
 use crate::auth::api_key::KeyRing;
 use crate::auth::time::DAY;
-use crate::auth::{Installed, KeyInfo, Scope, Token};
+use crate::auth::{Installed, KeyInfo, Scope, Secret};
 use crate::meta::{CLUSTER, Marker};
 use crate::plan::Limits;
 use crate::{Abort, Session};
@@ -119,7 +119,7 @@ impl Databases {
     ///
     /// # Errors
     /// `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade; those of the node.
-    pub async fn install_key(&self, name: &str, token: Token) -> Result<Installed, Abort> {
+    pub async fn install_key(&self, name: &str, token: &Secret) -> Result<Installed, Abort> {
         self.main().install_key(name, token).await
     }
 

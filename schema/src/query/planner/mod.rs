@@ -71,6 +71,15 @@ impl Planner<'_> {
         SelectPlan { access_path, via, order, window, outputs, aggregates }
     }
 
+    /// As [`Planner::plan`], for a select without aggregates whose windows are read one after the other to the end.
+    pub(crate) fn plan_all(&self, select: Select) -> SelectPlan {
+        let Select { collection, via, predicate, order, window, outputs, .. } = select;
+        let collection = self.catalog.collection(collection).expect("a select is planned with its own catalog");
+        let all = Requirements { order: &order, ..Requirements::unordered(predicate.as_ref(), via) };
+        let access_path = AccessPath::of(self, collection, &all);
+        SelectPlan { access_path, via, order, window, outputs, aggregates: Vec::new() }
+    }
+
     /// Whether some records of the collection may be hidden.
     fn hides(&self, collection: CollectionId) -> bool {
         self.policy.is_some_and(|policy| policy.hides(collection)) || self.catalog.may_expire(collection)

@@ -3,6 +3,7 @@
 pub(crate) mod accumulator;
 mod aggregate;
 pub(crate) mod analysis;
+pub(crate) mod batches;
 mod cursor_seek;
 mod exact_sum;
 pub(crate) mod groups;

@@ -148,15 +148,15 @@ fn bad_keys_are_refused() {
 fn installing_replaces_a_lost_key_and_never_revives_a_revoked_one() {
     run(async {
         let host = Host::open(NOTES).await;
-        let [lost, new] = [(); 2].map(|()| Token::generate(TokenKind::Key, host.node().runtime()).1);
+        let [(lost, _), (new, _)] = &[(); 2].map(|()| Token::generate(TokenKind::Key, host.node().runtime()));
         let install = async |token| host.databases.install_key("admin", token).await.unwrap();
         assert_eq!([install(lost).await, install(lost).await], [Installed::Created, Installed::Unchanged]);
         assert_eq!(install(new).await, Installed::Created);
         host.travel_to(1_000 * DAY);
         host.databases.clean_up().await.unwrap();
         assert_eq!(install(lost).await, Installed::Revoked);
-        assert!(!host.accepts(&Session::token(lost)).await);
-        assert!(host.identify(&Session::token(new)).await.is_cluster_admin());
+        assert!(!host.accepts(&bearer(lost)).await);
+        assert!(host.identify(&bearer(new)).await.is_cluster_admin());
     });
 }
 

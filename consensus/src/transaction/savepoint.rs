@@ -1,0 +1,62 @@
+//! Nested savepoints, and the size of a transaction that stays open over many calls.
+//!
+//! Invariant: going back to a savepoint keeps the read set, because the caller has seen what was read.
+
+use super::{Transaction, tombstone};
+use crate::{Error, Result};
+use vivarium_storage::Space;
+
+/// The undo log may be this many times as large as a commit: it holds every overwritten write.
+const UNDO_FACTOR: usize = 4;
+
+/// A position in a transaction's undo log.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Savepoint {
+    writes: usize,
+    /// The size of the undo log up to here.
+    bytes: usize,
+}
+
+impl Transaction {
+    /// Marks the writes so far. `previous` is the last savepoint that was set or returned to since
+    /// [`Transaction::release_savepoints`]. Not to be mixed with [`Transaction::savepoint`].
+    ///
+    /// # Errors
+    /// `TooLarge` if the undo log is.
+    pub fn savepoint_after(&mut self, previous: Savepoint) -> Result<Savepoint> {
+        let undo = self.undo.get_or_insert_default();
+        let added = undo[previous.writes..].iter();
+        let added = added.map(|(_, key, earlier)| key.len() + earlier.iter().flatten().map(Vec::len).sum::<usize>());
+        let (bytes, limit) = (previous.bytes + added.sum::<usize>(), UNDO_FACTOR * self.node.transaction_bytes_max);
+        if bytes > limit {
+            return Err(Error::TooLarge { bytes, limit });
+        }
+        Ok(Savepoint { writes: undo.len(), bytes })
+    }
+
+    /// Undoes the writes since `savepoint`, which stays valid. Later savepoints do not.
+    pub fn roll_back_to(&mut self, savepoint: Savepoint) {
+        let undone = self.undo.as_mut().map(|undo| undo.split_off(savepoint.writes));
+        for (space, key, earlier) in undone.into_iter().flatten().rev() {
+            // Undoing a tombstone restores links: reload the tombstones at the next index read.
+            if space == Space::Index && tombstone::is_tombstone(&key) {
+                self.tombstones = None;
+            }
+            self.writes.restore(space, key, earlier);
+        }
+    }
+
+    /// Forgets all savepoints, and stops logging for them.
+    pub fn release_savepoints(&mut self) {
+        self.undo = None;
+    }
+
+    /// Fails as soon as the commit would.
+    ///
+    /// # Errors
+    /// `TooLarge`.
+    pub fn check_size(&self) -> Result<()> {
+        let (bytes, limit) = (self.writes.bytes(), self.node.transaction_bytes_max);
+        if bytes > limit { Err(Error::TooLarge { bytes, limit }) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,195 @@
+//! Interactive transactions: a caller reads and writes over many calls, at one snapshot, and then commits.
+//!
+//! Invariant: each read passes the query core and the caller's view, and each write the writer, as those of an operation do.
+//! After a call has failed, the transaction must be dropped or rolled back to a savepoint.
+
+mod scan;
+mod write;
+
+pub use scan::{Query, Scan, SortKey};
+pub use write::Inserted;
+
+use super::Database;
+use super::authorize::Authorization;
+use super::begin::REVOCATION_LAG_MAX;
+use super::mutate::back_off;
+use crate::catalog::Collection;
+use crate::plan::Limits;
+use crate::view::View;
+use crate::{Abort, Catalog, Code, Failure, Session};
+use std::sync::Arc;
+use vivarium_consensus::{CommitOptions, Consistency, Error, ReadLimit, RetryTicket, Savepoint, Transaction};
+use vivarium_storage::runtime::Instant;
+use vivarium_storage::{CollectionId, Version};
+
+/// What a transaction may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Its reads are not recorded, and it never conflicts.
+    ReadOnly,
+    /// The leader validates its reads if it commits a write.
+    ReadWrite,
+}
+
+/// An open transaction. Dropping it rolls it back.
+pub struct Interactive {
+    database: Database,
+    session: Session,
+    caller: Authorization,
+    transaction: Transaction,
+    mode: Mode,
+    now_micros: i64,
+    deadline: Instant,
+    savepoints: Vec<Savepoint>,
+    /// The end of the undo log when its size was last checked.
+    checked: Savepoint,
+}
+
+/// The attempts of one piece of work that runs again when it conflicts. They keep their place in the leader's queue.
+#[derive(Default)]
+pub struct Attempts {
+    ticket: RetryTicket,
+    count: u32,
+}
+
+impl Database {
+    /// Begins a transaction at the newest snapshot, and confirms the caller in it.
+    ///
+    /// # Errors
+    /// As [`Database::authenticate`]; those of the node.
+    pub async fn begin(&self, session: &Session, mode: Mode, deadline: Instant) -> Result<Interactive, Abort> {
+        let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
+        if mode == Mode::ReadOnly {
+            transaction.read_only();
+        }
+        transaction.limit_reads(ReadLimit { rows_max: self.limits().rows_read_max, deadline });
+        Ok(Interactive {
+            database: self.clone(),
+            session: session.clone(),
+            caller,
+            transaction,
+            mode,
+            now_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
+            deadline,
+            savepoints: Vec::new(),
+            checked: Savepoint::default(),
+        })
+    }
+
+    /// The limits of its operations.
+    pub fn limits(&self) -> &Limits {
+        &self.inner.limits
+    }
+}
+
+impl Attempts {
+    /// Waits before the next attempt.
+    pub async fn back_off(&mut self, database: &Database) {
+        self.count += 1;
+        back_off(database, self.count).await;
+    }
+}
+
+impl Interactive {
+    /// The catalog of the caller's API, as of the snapshot. It is the same `Arc` for as long as the node caches it.
+    pub fn catalog(&self) -> &Arc<Catalog> {
+        &self.caller.api.catalog
+    }
+
+    /// The caller's name for the audit log, if it is an admin.
+    pub fn admin(&self) -> Option<&str> {
+        self.caller.principal.is_admin().then_some(&self.caller.principal.name)
+    }
+
+    /// Whether the caller may see plans, which depend on hidden data.
+    pub fn has_diagnostics(&self) -> bool {
+        self.caller.has_diagnostics()
+    }
+
+    /// The time at which it began, which defaults and update times get.
+    pub fn now_micros(&self) -> i64 {
+        self.now_micros
+    }
+
+    /// Whether a commit would write something.
+    pub fn has_writes(&self) -> bool {
+        !self.transaction.is_read_only()
+    }
+
+    /// Continues after a pause, with a new deadline. The snapshot must not outlive the caller's rights.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` if the credential has been revoked or has expired; `Conflict` if the caller's rules have changed.
+    pub async fn resume(&mut self, deadline: Instant) -> Result<(), Abort> {
+        let recent = Consistency::Within(REVOCATION_LAG_MAX);
+        let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
+        if (now.policy().is_some() || self.caller.policy().is_some()) && !now.is_equivalent(&self.caller) {
+            return Err(Error::Conflict.into());
+        }
+        self.deadline = deadline;
+        self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
+        Ok(())
+    }
+
+    /// Sets a savepoint, and returns its depth: the number of those before it.
+    ///
+    /// # Errors
+    /// `TooLarge`.
+    pub fn savepoint(&mut self) -> Result<usize, Abort> {
+        self.checked = self.transaction.savepoint_after(self.checked)?;
+        self.savepoints.push(self.checked);
+        Ok(self.savepoints.len() - 1)
+    }
+
+    /// Undoes the writes since the savepoint of this depth, and releases the later ones.
+    pub fn roll_back_to(&mut self, depth: usize) {
+        self.savepoints.truncate(depth + 1);
+        self.checked = self.savepoints[depth];
+        self.transaction.roll_back_to(self.checked);
+    }
+
+    /// Releases the savepoint of this depth and the later ones. Their writes stay.
+    pub fn release(&mut self, depth: usize) {
+        self.savepoints.truncate(depth);
+        if depth == 0 {
+            self.checked = Savepoint::default();
+            self.transaction.release_savepoints();
+        }
+    }
+
+    /// Commits all writes or none. With `attempts`, a conflict is reported when it is this work's turn to run again.
+    ///
+    /// # Errors
+    /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
+    /// [`Transaction::commit`].
+    pub async fn commit(self, attempts: Option<&mut Attempts>, deadline: Instant) -> Result<Version, Abort> {
+        let Interactive { database, caller, mut transaction, .. } = self;
+        if transaction.is_read_only() {
+            return Ok(transaction.version());
+        }
+        transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
+        caller.dual_write(&database, &mut transaction).await?;
+        database.check_write(&mut transaction)?;
+        let options = CommitOptions::default();
+        let outcome = match attempts {
+            Some(attempts) => transaction.commit_with_ticket(options, &mut attempts.ticket, deadline).await?,
+            None => transaction.commit(options, deadline).await?,
+        };
+        Ok(outcome.version)
+    }
+
+    fn view(&mut self) -> View<'_> {
+        self.caller.view(&self.database, &mut self.transaction)
+    }
+
+    /// A collection of the caller's API, if that has the operation.
+    fn offering(&self, id: CollectionId, verb: &str, has: fn(&Collection) -> bool) -> Result<&Collection, Failure> {
+        match self.catalog().collection(id) {
+            Some(collection) if has(collection) => Ok(collection),
+            found => {
+                let name = found.map_or("these records", |collection| &collection.plural);
+                Err(Failure::new(Code::Forbidden, format!("You may not {verb} {name}.")))
+            }
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! The reads of an interactive transaction: scans in batches, records by id, and links.
+
+use super::Interactive;
+use crate::catalog::{Collection, FieldKind};
+use crate::database::prepared_operation::binder;
+use crate::filter::{Criterion, Operator};
+use crate::plan::bind::Binder;
+use crate::plan::explain::SelectExplainer;
+use crate::plan::variables::Variables;
+use crate::query::order::{OrderKey, OrderLeaf, Step};
+use crate::query::read::batches::Batches;
+use crate::query::{Order, Reader, Select, SelectPlan, Window};
+use crate::view::{IndexRef, Record, Statistics};
+use crate::{Abort, Code, Failure};
+use std::collections::VecDeque;
+use vivarium_storage::key::Direction;
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// The largest limit that a top-k sort serves. Beyond it the caller sorts.
+const TOP_MAX: u32 = 10_000;
+
+/// The records to scan.
+#[derive(Clone, Debug)]
+pub struct Query {
+    /// Their collection.
+    pub collection: CollectionId,
+    /// What all of them satisfy.
+    pub criteria: Vec<Criterion>,
+    /// The order that is wanted: see [`Scan::is_ordered`].
+    pub order: Vec<SortKey>,
+    /// How many of the first in that order are needed. It is ignored if the scan is not ordered.
+    pub limit: Option<u32>,
+}
+
+/// A scalar or an enum to sort by.
+#[derive(Clone, Debug)]
+pub struct SortKey {
+    /// From the record through embedded values.
+    pub path: Vec<FieldId>,
+    /// Which way.
+    pub direction: Direction,
+    /// Whether nulls come before all values, whatever the direction.
+    pub nulls_first: bool,
+}
+
+/// A planned scan and its position. It belongs to the transaction that made it.
+pub struct Scan {
+    /// Read one after the other.
+    parts: VecDeque<Batches>,
+    is_ordered: bool,
+    left: usize,
+}
+
+impl Scan {
+    /// Whether its records come in the order of its query.
+    pub fn is_ordered(&self) -> bool {
+        self.is_ordered
+    }
+}
+
+impl Interactive {
+    /// Plans a scan. Nothing is read but statistics.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` for a collection that the caller may not list, or a field that it may not filter or sort by;
+    /// `QUERY_TOO_COMPLEX` for a full scan that `limits.refuse_scans` forbids.
+    pub fn scan(&self, query: &Query) -> Result<Scan, Failure> {
+        let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
+        let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
+        let binder = binder(&self.database, &self.caller, &variables, &statistics);
+        let planner = ScanPlanner { binder, collection, limit: query.limit.filter(|limit| *limit <= TOP_MAX) };
+        let scan = match planner.ordered(&query.criteria, &query.order)? {
+            Some(parts) => {
+                Scan { parts, is_ordered: true, left: query.limit.map_or(usize::MAX, |limit| limit as usize) }
+            }
+            None => {
+                let part = ScanPlanner { limit: None, ..planner }.part(&query.criteria, Vec::new())?;
+                Scan { parts: [part].into(), is_ordered: false, left: usize::MAX }
+            }
+        };
+        if self.database.limits().refuse_scans {
+            let binder = self::binder(&self.database, &self.caller, &variables, &statistics);
+            for SelectPlan { access_path, order, .. } in scan.parts.iter().map(|part| &part.plan) {
+                binder.warn_of_scans(access_path, Some(order), &collection.plural, &mut Vec::new())?;
+            }
+        }
+        Ok(scan)
+    }
+
+    /// The access paths of a scan that has not begun, one on each line.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller may see plans.
+    pub fn explain(&self, scan: &Scan) -> Result<Vec<String>, Failure> {
+        if !self.has_diagnostics() {
+            return Err(Failure::new(Code::Forbidden, "Only admins may see plans."));
+        }
+        let explainer = SelectExplainer { catalog: &self.caller.schema.catalog, analysis: None };
+        Ok(scan.parts.iter().flat_map(|part| explainer.lines(&part.plan)).collect())
+    }
+
+    /// The next records of a scan; none at its end. They hold hidden fields too: show only those of [`Interactive::catalog`].
+    ///
+    /// # Errors
+    /// Those of [`Reader::read`].
+    pub async fn next(&mut self, scan: &mut Scan) -> Result<Vec<Record>, Abort> {
+        while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
+            let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
+            if part.is_new() {
+                self.database.note_use(&part.plan.indexes());
+            }
+            match part.next(&mut Reader::new(self.view(), deadline, memory_bytes_max)).await? {
+                None => drop(scan.parts.pop_front()),
+                Some(records) if records.is_empty() => {}
+                Some(mut records) => {
+                    records.truncate(scan.left);
+                    scan.left -= records.len();
+                    return Ok(records);
+                }
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// The record of each id that a reference or a write has led to; `None` if it is absent or hidden.
+    ///
+    /// # Errors
+    /// Those of the transaction.
+    pub async fn get(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Option<Record>>, Abort> {
+        self.view().records(collection, ids).await
+    }
+
+    /// Whether a stored reference to the collection may lead to a record that the caller does not see.
+    pub fn hides(&mut self, collection: CollectionId) -> bool {
+        self.view().hides(collection)
+    }
+
+    /// The visible records that a many-to-many field links to each of `records`.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller may read the field on all records; those of the transaction.
+    pub async fn links(
+        &mut self,
+        (collection, field): (CollectionId, FieldId),
+        records: &[Record],
+    ) -> Result<Vec<Vec<DocumentId>>, Abort> {
+        let field = self.catalog().collection(collection).and_then(|collection| collection.field(field));
+        let Some(FieldKind::ManyToMany { target, links, .. }) =
+            field.filter(|field| field.is_queryable()).map(|field| field.kind)
+        else {
+            return Err(Failure::new(Code::Forbidden, "You may not list these links.").into());
+        };
+        let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
+        self.view().relatives(IndexRef::new(links, target), &parents, usize::MAX).await
+    }
+}
+
+struct ScanPlanner<'a> {
+    binder: Binder<'a>,
+    /// Of the caller's API.
+    collection: &'a Collection,
+    limit: Option<u32>,
+}
+
+impl ScanPlanner<'_> {
+    /// The parts that yield the records in this order; `None` if that would take a sort of all of them.
+    fn ordered(&self, criteria: &[Criterion], order: &[SortKey]) -> Result<Option<VecDeque<Batches>>, Failure> {
+        let mut keys = order.iter().map(|key| self.order_key(key, criteria)).collect::<Result<Vec<_>, _>>()?;
+        let whole = self.part(criteria, keys.clone())?;
+        if order.is_empty() || whole.plan.access_path.streams() {
+            return Ok(Some([whole].into()));
+        }
+        // An index has its nulls at the other end, so its values and its nulls are read apart.
+        if !keys[0].natural_nulls && self.is_indexed(&order[0].path) {
+            let with =
+                |is_null| [criteria, &[Criterion::Value(order[0].path.clone(), Operator::IsNull(is_null))]].concat();
+            keys[0].natural_nulls = true;
+            let values = self.part(&with(false), keys)?;
+            if values.plan.access_path.streams()
+                && let Some(mut parts) = self.ordered(&with(true), &order[1..])?
+            {
+                parts.insert(if order[0].nulls_first { parts.len() } else { 0 }, values);
+                return Ok(Some(parts));
+            }
+        }
+        Ok(self.limit.map(|_| [whole].into()))
+    }
+
+    fn is_indexed(&self, path: &[FieldId]) -> bool {
+        self.collection.indexes.iter().flat_map(|index| &index.elements).any(|element| element.path == path)
+    }
+
+    fn part(&self, criteria: &[Criterion], keys: Vec<OrderKey>) -> Result<Batches, Failure> {
+        let mut select = Select::new(self.collection, Window::first(self.limit.unwrap_or(0)));
+        select.order = Order::new(self.collection, keys);
+        if !criteria.is_empty() {
+            select.predicate = Some(Criterion::All(criteria.to_vec()).compile(self.binder.catalog, self.collection)?);
+        }
+        Ok(match self.limit {
+            Some(_) => Batches::window(self.binder.planner.plan(select)),
+            None => Batches::all(self.binder.planner.plan_all(select)),
+        })
+    }
+
+    fn order_key(&self, key: &SortKey, criteria: &[Criterion]) -> Result<OrderKey, Failure> {
+        let (catalog, path) = (self.binder.catalog, key.path.as_slice());
+        let field = self.collection.queryable_field(catalog, path);
+        let Some(field) = field.filter(|field| matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_))) else {
+            return Err(Failure::new(
+                Code::Forbidden,
+                format!("You may not sort {} by this field.", self.collection.name),
+            ));
+        };
+        let is_required =
+            |length| self.collection.field_at(catalog, &path[..length]).is_some_and(|field| field.is_non_null());
+        let is_never_null = (1..=path.len()).all(is_required) || criteria.iter().any(|each| each.rejects_null(path));
+        Ok(OrderKey {
+            steps: path[..path.len() - 1].iter().copied().map(Step::Embedded).collect(),
+            leaf: OrderLeaf::Field(field.id),
+            direction: key.direction,
+            natural_nulls: is_never_null || key.nulls_first == (key.direction == Direction::Ascending),
+        })
+    }
+}

@@ -1,0 +1,148 @@
+//! The writes of an interactive transaction. Inputs are those of the caller's API, without nested writes.
+//!
+//! Invariant: when a call succeeds, all constraints hold.
+
+use super::{Interactive, Mode};
+use crate::catalog::AccessOperation;
+use crate::write::{CASCADE_MAX, Conflict, Deferred, Edit, Origin, Writer};
+use crate::{Abort, Code, Failure, Input};
+use vivarium_consensus::Error;
+use vivarium_storage::runtime;
+use vivarium_storage::{CollectionId, DocumentId, IndexId};
+
+/// Records that are prepared at once. Between them the transaction's size and deadline are checked.
+const CREATED_AT_ONCE: usize = 1_000;
+
+/// What became of a record that was to be created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inserted {
+    /// It was created.
+    New(DocumentId),
+    /// This visible record has its key.
+    Existing(DocumentId),
+}
+
+impl Interactive {
+    /// Creates a record for each input of the collection's Create type.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `TooLarge`; those of [`Writer::create`].
+    pub async fn create(&mut self, collection: CollectionId, data: &[Input]) -> Result<Vec<DocumentId>, Abort> {
+        self.offering(collection, "create", |collection| collection.operations.create)?;
+        let (mut deferred, mut ids) = (Deferred::default(), Vec::with_capacity(data.len()));
+        for data in data.chunks(CREATED_AT_ONCE) {
+            let mut writer = self.writer(&mut deferred)?;
+            ids.extend(writer.create(writer.view.collection(collection), data, &[]).await?);
+            writer.check_deferred().await?;
+            self.check_bounds()?;
+        }
+        Ok(ids)
+    }
+
+    /// Creates a record unless one has its value of the unique index `key`, or its id if that is `None`.
+    ///
+    /// # Errors
+    /// As [`Interactive::create`].
+    pub async fn create_unless(
+        &mut self,
+        collection: CollectionId,
+        data: &Input,
+        key: Option<IndexId>,
+    ) -> Result<Inserted, Abort> {
+        let offered = self.offering(collection, "create", |collection| collection.operations.create)?;
+        if key.is_some_and(|key| !offered.index(key).is_some_and(|index| index.unique && index.ready)) {
+            return Err(
+                Failure::new(Code::Forbidden, format!("You may not find {} by this key.", offered.plural)).into()
+            );
+        }
+        let (mut deferred, conflict) = (Deferred::default(), Conflict { key, overwrite: None });
+        let mut writer = self.writer(&mut deferred)?;
+        let collection = writer.view.collection(collection);
+        let created = writer.create_unless(collection, std::slice::from_ref(data), Some(&conflict), &[]).await?;
+        writer.check_deferred().await?;
+        self.check_bounds()?;
+        Ok(if created.affected == 0 { Inserted::Existing(created.ids[0]) } else { Inserted::New(created.ids[0]) })
+    }
+
+    /// Changes each record in its own way, and returns those that were changed: as in a write of several in GraphQL, the
+    /// records that no rule lets the caller update are left out. Unique keys are checked at the end, so records can swap them.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `TooLarge`; those of [`Writer::update`].
+    pub async fn update(
+        &mut self,
+        collection: CollectionId,
+        edits: &[(DocumentId, Edit<'_>)],
+    ) -> Result<Vec<DocumentId>, Abort> {
+        self.offering(collection, "update", |collection| collection.operations.update)?;
+        let ids = edits.iter().map(|(id, _)| *id).collect();
+        let permitted = self.view().permitted(collection, AccessOperation::Update, ids).await?;
+        let (mut deferred, mut updated) = (Deferred::default(), Vec::with_capacity(permitted.len()));
+        for (id, edit) in edits.iter().filter(|(id, _)| permitted.binary_search(id).is_ok()) {
+            // The writer relies on the record being visible, which an earlier edit may have changed.
+            let Some(record) = self.get(collection, &[*id]).await?.pop().flatten() else { continue };
+            let mut writer = self.writer(&mut deferred)?;
+            writer.update_read(writer.view.collection(collection), vec![record], edit).await?;
+            if deferred.is_broken() {
+                break;
+            }
+            self.check_bounds()?;
+            updated.push(*id);
+        }
+        self.writer(&mut deferred)?.check_deferred().await?;
+        Ok(updated)
+    }
+
+    /// Those of these visible records that a rule lets the caller delete, ascending.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if it may delete none of the collection; those of the transaction.
+    pub async fn deletable(
+        &mut self,
+        collection: CollectionId,
+        ids: Vec<DocumentId>,
+    ) -> Result<Vec<DocumentId>, Abort> {
+        self.offering(collection, "delete", |collection| collection.operations.delete)?;
+        self.view().permitted(collection, AccessOperation::Delete, ids).await
+    }
+
+    /// Deletes records, and applies `onDelete` to those that refer to them. Absent and hidden records are skipped.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; `TooLarge`; those of [`Writer::delete`].
+    pub async fn delete(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<(), Abort> {
+        self.offering(collection, "delete", |collection| collection.operations.delete)?;
+        for ids in ids.chunks(CASCADE_MAX) {
+            let (records, mut deferred) = (self.view().visible(collection, ids).await?, Deferred::default());
+            let mut writer = self.writer(&mut deferred)?;
+            writer.delete_read(writer.view.collection(collection), records, &[]).await?;
+            writer.check_deferred().await?;
+            self.check_bounds()?;
+        }
+        Ok(())
+    }
+
+    fn writer<'a>(&'a mut self, deferred: &'a mut Deferred) -> Result<Writer<'a>, Failure> {
+        if self.mode == Mode::ReadOnly {
+            return Err(Failure::new(Code::OperationNotAllowed, "This transaction only reads."));
+        }
+        Ok(Writer {
+            view: self.caller.view(&self.database, &mut self.transaction),
+            runtime: self.database.node().runtime(),
+            sequences: &self.database.inner.sequences,
+            now_micros: self.now_micros,
+            deferred,
+            origin: Origin::Application,
+        })
+    }
+
+    fn check_bounds(&mut self) -> Result<(), Error> {
+        if !self.savepoints.is_empty() {
+            self.checked = self.transaction.savepoint_after(self.checked)?;
+        }
+        if runtime::now() > self.deadline {
+            return Err(Error::DeadlineExceeded);
+        }
+        self.transaction.check_size()
+    }
+}

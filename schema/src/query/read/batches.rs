@@ -1,0 +1,91 @@
+//! Reads a select batch by batch, for a caller that may want all of it.
+//!
+//! Invariant: between batches only a position or the candidates' ids are held, never records.
+
+use super::index_ids::CandidateIds;
+use super::{BATCH, Reader};
+use crate::Abort;
+use crate::query::{Cursor, Outputs, SelectPlan};
+use crate::view::Record;
+use vivarium_storage::Version;
+
+/// The size of the first batch, and the factor by which batches grow: many callers stop early.
+const FIRST_BATCH: usize = 64;
+const GROWTH: usize = 4;
+
+/// A select and how far it has been read.
+pub(crate) struct Batches {
+    pub(crate) plan: SelectPlan,
+    size: usize,
+    state: State,
+    is_new: bool,
+}
+
+enum State {
+    /// Page after page of an ordered access path.
+    Streaming,
+    /// The plan's window, by a top-k sort.
+    Window,
+    /// The candidates of an unordered access path have to be collected.
+    Gathering,
+    /// They are, in descending order.
+    Fetching(CandidateIds),
+    Ended,
+}
+
+impl Batches {
+    /// All records of a plan from [`crate::query::Planner::plan_all`]: in its order only if its access path streams.
+    pub(crate) fn all(plan: SelectPlan) -> Batches {
+        let state = if plan.access_path.streams() { State::Streaming } else { State::Gathering };
+        Batches { plan, size: FIRST_BATCH, state, is_new: true }
+    }
+
+    /// At least the window of a plan, in its order.
+    pub(crate) fn window(plan: SelectPlan) -> Batches {
+        let state = if plan.access_path.streams() { State::Streaming } else { State::Window };
+        Batches { size: plan.window.count.clamp(1, BATCH), plan, state, is_new: true }
+    }
+
+    /// Whether nothing has been read yet.
+    pub(crate) fn is_new(&self) -> bool {
+        self.is_new
+    }
+
+    /// The next records, which may be none although more follow; `None` at the end.
+    pub(crate) async fn next(&mut self, reader: &mut Reader<'_>) -> Result<Option<Vec<Record>>, Abort> {
+        let (size, plan) = (self.size, &mut self.plan);
+        let outputs = Outputs { records: true, ..Outputs::default() };
+        (self.size, self.is_new) = (BATCH.min(GROWTH * size), false);
+        reader.check_deadline()?;
+        Ok(Some(match &mut self.state {
+            State::Ended => return Ok(None),
+            State::Streaming => {
+                plan.window.count = size;
+                let records = reader.root_page(plan, outputs).await?.records;
+                if records.len() < size {
+                    self.state = State::Ended;
+                } else {
+                    let position = reader.sort_keys(&plan.order, &records[size - 1..]).await?.concat();
+                    plan.window.after = Some(Cursor { version: Version(0), signature: None, position });
+                }
+                records
+            }
+            State::Window => {
+                self.state = State::Ended;
+                reader.root_page(plan, outputs).await?.records
+            }
+            State::Gathering => {
+                let mut candidates = reader.all_candidate_ids(&plan.access_path).await?;
+                candidates.ids.reverse();
+                self.state = State::Fetching(candidates);
+                Vec::new()
+            }
+            State::Fetching(CandidateIds { ids, .. }) if ids.is_empty() => return Ok(None),
+            State::Fetching(CandidateIds { ids, complete }) => {
+                let batch: Vec<_> = ids.drain(ids.len().saturating_sub(size)..).rev().collect();
+                let records = reader.records(plan.access_path.collection, &batch).await?;
+                reader.matching(plan.access_path.remaining_filter(*complete), records).await?
+            }
+        }))
+    }
+}
