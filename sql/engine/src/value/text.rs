@@ -47,7 +47,10 @@ impl Value {
             _ => Value::from(match text.parse::<u32>() {
                 Ok(oid) => oid,
                 Err(_) if text == "-" => 0,
-                Err(_) if ty == Type::RegType => parse_type(text)?.0.oid(),
+                Err(_) if ty == Type::RegType => match parse_type(text) {
+                    Ok((known, _)) => known.oid(),
+                    Err(error) => session.object_id(ty, text).map_err(|_| error)?,
+                },
                 Err(_) => session.object_id(ty, text)?,
             }),
         })
@@ -206,12 +209,13 @@ fn parse_array(text: &str, element: Type, session: &dyn Session) -> Result<Value
     if rest.starts_with('{') {
         return Err(Error::unsupported("an array of several dimensions"));
     }
-    let mut items = Vec::new();
+    let (mut items, mut bytes) = (Vec::new(), 0);
     let mut more = !rest.is_empty();
     while more {
         let (item, after) = split_item(rest).ok_or_else(malformed)?;
         items.push(item.map_or(Ok(Value::Null), |item| Value::from_text(&item, element, session))?);
-        check_size(items.len() * size_of::<Value>())?;
+        bytes += items.last().map_or(0, Value::size);
+        check_size(bytes)?;
         more = !after.is_empty();
         rest = if more { after.strip_prefix(',').ok_or_else(malformed)?.trim_start() } else { after };
     }

@@ -1,0 +1,105 @@
+//! Replaces what the parser reads wrongly, or not at all, with tokens that mean the same.
+
+use sqlparser::{
+    keywords::Keyword,
+    tokenizer::{Token, TokenWithSpan},
+};
+
+/// Keywords of other dialects, which are plain names in PostgreSQL.
+const FOREIGN: &str =
+    "top sort qualify prewhere minus sample pivot unpivot settings semi anti asof distribute xor member";
+/// Pairs of tokens that begin a clause which the parser lacks.
+const LACKING: [(&str, &str); 5] = [
+    ("between", "symmetric"),
+    ("rows", "from"),
+    ("exclude", "current group ties no"),
+    ("search", "depth breadth"),
+    ("variadic", "array"),
+];
+
+/// `LIKE`, `ILIKE`, `NOT LIKE` and `NOT ILIKE` as operators.
+const LIKES: [Token; 4] = [
+    Token::DoubleTilde,
+    Token::DoubleTildeAsterisk,
+    Token::ExclamationMarkDoubleTilde,
+    Token::ExclamationMarkDoubleTildeAsterisk,
+];
+
+pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
+    // How many tokens are left when each parenthesis that was added must be closed.
+    let mut closings = Vec::new();
+    while let Some(mut token) = rest.next() {
+        let is_foreign = is(Some(&token), FOREIGN);
+        match (&mut token.token, out.last_mut()) {
+            (Token::Word(word), _) if is_foreign => word.keyword = Keyword::NoKeyword,
+            // A string goes on in another on a later line.
+            (Token::SingleQuotedString(more), Some(TokenWithSpan { token: Token::SingleQuotedString(text), span }))
+                if span.end.line < token.span.start.line =>
+            {
+                *text += more;
+                span.end = token.span.end;
+                continue;
+            }
+            _ => {}
+        }
+        let (previous, this, next, word) = (out.last(), Some(&token), rest.as_slice().first(), Token::make_keyword);
+        let follows = |tokens: &[Token]| previous.is_some_and(|previous| tokens.contains(&previous.token));
+        let replacement = if is(this, "table") && (previous.is_none() || follows(&[Token::SemiColon, Token::LParen])) {
+            vec![word("SELECT"), Token::Mul, word("FROM")]
+        } else if is(this, "isnull") && !is(previous, "as") && !follows(&[Token::Period]) {
+            vec![word("IS"), word("NULL")]
+        } else if (is(this, "only") && is(previous, "from join update"))
+            || (is(this, "from") && is(previous, "both leading trailing"))
+        {
+            Vec::new()
+        } else if is(this, "like ilike") && is(next, "any some all") {
+            let negated = is(previous, "not") && out.pop().is_some();
+            vec![LIKES[2 * usize::from(negated) + usize::from(is(this, "ilike"))].clone()]
+        } else if token.token == Token::LParen
+            && is(previous, "in")
+            && let Some(length) = leading_subquery(rest.as_slice())
+        {
+            closings.push(rest.len() - length);
+            vec![Token::LParen, word("COALESCE"), Token::LParen]
+        } else if closings.pop_if(|left| *left == rest.len()).is_some() {
+            vec![Token::RParen, Token::RParen]
+        } else {
+            out.push(token);
+            continue;
+        };
+        out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
+    }
+    out
+}
+
+/// Returns a clause of PostgreSQL's that would explain a syntax error.
+pub(super) fn lacking(tokens: &[TokenWithSpan]) -> Option<String> {
+    let begins = |pair: &&[TokenWithSpan]| {
+        LACKING.iter().any(|(first, second)| is(pair.first(), first) && is(pair.last(), second))
+    };
+    tokens.windows(2).find(begins).map(|pair| format!("{} {}", pair[0], pair[1]).to_uppercase())
+}
+
+/// Whether a token is one of some words, without quotes.
+fn is(token: Option<&TokenWithSpan>, words: &str) -> bool {
+    let Some(Token::Word(word)) = token.map(|token| &token.token) else { return false };
+    word.quote_style.is_none() && words.split(' ').any(|known| word.value.eq_ignore_ascii_case(known))
+}
+
+/// Returns the length of a subquery with which a list begins. The parser would take it for all of `IN (...)`.
+fn leading_subquery(list: &[TokenWithSpan]) -> Option<usize> {
+    let opened = list.iter().take_while(|token| token.token == Token::LParen).count();
+    if opened == 0 || !is(list.get(opened), "select with values") {
+        return None;
+    }
+    let mut depth = 0;
+    let length = 1 + list.iter().position(|token| {
+        depth += i32::from(token.token == Token::LParen) - i32::from(token.token == Token::RParen);
+        depth == 0
+    })?;
+    let is_alone = list[length.checked_sub(opened)?..length].iter().all(|token| token.token == Token::RParen);
+    let goes_on = list.get(length)?.token == Token::RParen
+        || is(list.get(length), "union except intersect order limit offset fetch");
+    (is_alone && !goes_on).then_some(length)
+}
