@@ -3,7 +3,7 @@
 use vivarium_storage::{Document, DocumentId, FieldId, ValueRef};
 
 /// The value at the end of a path through embedded values; null where one of them is.
-pub(crate) fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
+pub fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
     let Some((first, rest)) = path.split_first() else { return ValueRef::Null };
     rest.iter().fold(document.field(*first), |value, field| match value {
         ValueRef::Record(record) => record.field(*field),

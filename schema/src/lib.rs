@@ -39,6 +39,7 @@ pub use database::{
     Database, EndReason, Explain, LiveMetrics, Message, Request, Response, Subscription, SubscriptionEnd, Timing,
 };
 pub use error::{Abort, Code, Failure, PathItem};
+pub use field_path::value_at;
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};
 pub use suggest::did_you_mean;

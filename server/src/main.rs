@@ -23,6 +23,8 @@ mod resources;
 mod schema_file;
 mod serve;
 mod shutdown;
+#[cfg(feature = "sql")]
+mod sql_port;
 mod startup_keys;
 mod state;
 mod terminal;

@@ -33,8 +33,34 @@ pub struct Metrics {
     pub operations: Arc<QueryStats>,
     /// Subscriptions.
     pub live: LiveGauges,
+    /// The SQL port.
+    #[cfg(feature = "sql")]
+    pub sql: SqlMetrics,
     node: NodeGauges,
     raft: RaftGauges,
+}
+
+/// The metrics with the prefix `vivarium_sql`.
+#[cfg(feature = "sql")]
+pub struct SqlMetrics {
+    /// Connections that are open.
+    pub connections: Gauge,
+    /// Seconds of statements.
+    pub statements: Histogram,
+    /// Errors by SQLSTATE.
+    pub errors: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+#[cfg(feature = "sql")]
+impl SqlMetrics {
+    fn registered(registry: &mut Registry) -> SqlMetrics {
+        let statements = Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS));
+        let sql = SqlMetrics { connections: Gauge::default(), statements, errors: Family::default() };
+        registry.register("connections", "Connections of the SQL port that are open", sql.connections.clone());
+        registry.register("statement_duration_seconds", "Time to execute statements", sql.statements.clone());
+        registry.register("errors", "Errors of the SQL port, by SQLSTATE", sql.errors.clone());
+        sql
+    }
 }
 
 /// Counts of the data plane.
@@ -134,7 +160,18 @@ impl Default for Metrics {
         node.register(registry.sub_registry_with_prefix("node"));
         let raft = RaftGauges::default();
         raft.register(registry.sub_registry_with_prefix("raft"));
-        Metrics { registry, requests, connections, disk_free_bytes, operations: Arc::default(), live, node, raft }
+        Metrics {
+            #[cfg(feature = "sql")]
+            sql: SqlMetrics::registered(registry.sub_registry_with_prefix("sql")),
+            registry,
+            requests,
+            connections,
+            disk_free_bytes,
+            operations: Arc::default(),
+            live,
+            node,
+            raft,
+        }
     }
 }
 

@@ -40,7 +40,7 @@ struct Budgets {
 impl Resources {
     /// Raises the open-file limit as far as is useful and allowed, and detects the limits.
     pub fn detect(settings: &Settings) -> Resources {
-        let wanted = settings.http.connections_max as u64 + STORE_FILES_MAX;
+        let wanted = settings.http.connections_max.saturating_add(settings.sql.sockets_max()) as u64 + STORE_FILES_MAX;
         let wanted = (wanted + FILES_RESERVED) * 8 / 7 + 1;
         Resources { files: raise_files(wanted), memory_bytes: memory_bytes().unwrap_or(MEMORY_BYTES_DEFAULT) }
     }
@@ -79,6 +79,8 @@ impl Resources {
         let free = self.files.saturating_sub(FILES_RESERVED + self.files / 8);
         let store = (free * 2 / 5).min(STORE_FILES_MAX);
         let connections = usize::try_from(free - store).unwrap_or(usize::MAX);
+        // The SQL port takes at most half, so that HTTP stays reachable.
+        let connections = connections - settings.sql.sockets_max().min(connections / 2);
         let fitting = self.memory_bytes / 2 / settings.limits.memory_bytes_max.max(1) as u64;
         let long_queries = fitting.clamp(LONG_QUERIES_MIN, LONG_QUERIES_MAX) as usize;
         Budgets {

@@ -11,6 +11,8 @@ use crate::local_servers::{self, Registration};
 use crate::resources::Resources;
 use crate::schema_file::{self, SchemaFile, StartError};
 use crate::shutdown::ShutdownSignal;
+#[cfg(feature = "sql")]
+use crate::sql_port::SqlListener;
 use crate::startup_keys;
 use crate::state::AppState;
 use crate::terminal::{Exit, Failure, output};
@@ -102,7 +104,12 @@ async fn serve(
     for verifier in providers.issuers.values() {
         reloading.spawn(verifier.clone().keep_fresh());
     }
-    let socket = listen(settings.listen).await?;
+    let socket = listen(settings.listen, "--listen").await?;
+    #[cfg(feature = "sql")]
+    let sql = match settings.sql.address()? {
+        Some(address) => Some(SqlListener::new(listen(address, "--sql-listen").await?, &settings, tls.clone())),
+        None => None,
+    };
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
     let mut listener = Listener::open(socket, &settings.http, tls, &options.runtime.priority_threads())
         .map_err(|error| Failure::new(Exit::Address, error.to_string()))?;
@@ -120,7 +127,15 @@ async fn serve(
     let metrics = listener.metrics();
     let admin = admin::schema(state.clone(), Arc::clone(&metrics.operations));
     let service = HttpService::new(state, admin, metrics, providers, ServiceOptions::of(&settings));
-    let ended = serve_node(&settings, schema, after_start, listener, service, signals).await;
+    #[cfg(feature = "sql")]
+    let sql = sql.map(|listener| tokio::spawn(listener.serve(service.clone())));
+    let ended = serve_node(&settings, schema, after_start, listener, service.clone(), signals).await;
+    // Serving may have failed before a stop was requested.
+    service.stop();
+    #[cfg(feature = "sql")]
+    if let Some(sql) = sql {
+        sql.await.expect("the SQL listener does not panic");
+    }
     // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;
     ended?;
@@ -287,11 +302,11 @@ async fn apply(
     applying.await
 }
 
-async fn listen(address: SocketAddr) -> Result<TcpListener, Failure> {
+async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, Failure> {
     http::bind(address).await.map_err(|BindError { in_use, source }| {
         let message = if in_use {
             format!(
-                "Port {} on {} is in use. Stop the program that listens there, or choose another port with --listen {}:0, \
+                "Port {} on {} is in use. Stop the program that listens there, or choose another port with {option} {}:0, \
                  which takes any free one.",
                 address.port(),
                 address.ip(),

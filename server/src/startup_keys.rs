@@ -33,7 +33,7 @@ pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), St
         fs::remove_file(&pending).map_err(|error| file_error("delete", &pending, &error))?;
     }
     let is_closed = databases.is_closed().map_err(start_error)?;
-    if !is_closed && settings.is_exposed() {
+    if !is_closed && (settings.is_exposed() || settings.sql.is_exposed()) {
         return Err(StartError::Fatal(settings.missing_admin_key()));
     }
     if settings.auth.dev {

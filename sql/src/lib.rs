@@ -2,4 +2,8 @@
 
 pub mod catalog;
 pub mod ddl;
+pub mod port;
+mod scan;
+mod session;
 pub mod tables;
+mod write;

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use toml::{Table, Value};
 
 /// The tables of the file that hold such settings.
-const SECTIONS: [&str; 5] = ["auth", "http", "limits", "rate_limits", "storage"];
+const SECTIONS: [&str; 6] = ["auth", "http", "limits", "rate_limits", "sql", "storage"];
 
 /// Sets in `file` what the variables set. Returns the names that begin like a setting's and are none: other programs
 /// share the environment, so they are no error.

@@ -84,6 +84,7 @@ impl Settings {
     /// # Errors
     /// A list of all that is missing.
     pub fn check_exposure(&self) -> Result<(), Failure> {
+        self.check_sql()?;
         let conditions = [
             (
                 self.http.tls.certificate.is_some() || self.http.behind_proxy,
@@ -118,7 +119,7 @@ impl Settings {
     fn refuse_exposure(&self, missing: &[String]) -> Failure {
         let message = format!(
             "Refusing to serve other machines on {}. The server needs (one line of each item):\n  - {}",
-            self.listen,
+            self.sql.listen.clone().filter(|_| !self.is_exposed()).unwrap_or_else(|| self.listen.to_string()),
             missing.join("\n  - ")
         );
         Failure::new(Exit::Usage, message)

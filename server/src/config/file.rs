@@ -2,7 +2,7 @@
 
 use super::auth::AuthFile;
 use super::environment;
-use super::{HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, StorageSettings};
+use super::{HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SqlSettings, StorageSettings};
 use crate::terminal::{Exit, Failure, output};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
@@ -19,6 +19,7 @@ pub(super) struct ConfigFile {
     pub cluster: ClusterFile,
     pub log: LogFile,
     pub http: HttpSettings,
+    pub sql: SqlSettings,
     pub auth: AuthFile,
     pub rate_limits: RateLimitSettings,
     pub limits: LimitsFile,

@@ -12,6 +12,9 @@ pub struct Flags {
     /// Where to listen; port 0 takes any free one [default: 127.0.0.1:4000]
     #[arg(long, env = "VIVARIUM_LISTEN", value_name = "ADDRESS")]
     pub listen: Option<String>,
+    /// Where to listen for PostgreSQL's clients, as in 127.0.0.1:5432 [default: nowhere]
+    #[arg(long, env = "VIVARIUM_SQL_LISTEN", value_name = "ADDRESS")]
+    pub sql_listen: Option<String>,
     /// How clients on other machines and pages of other origins reach the server
     #[command(flatten)]
     pub exposure: ExposureFlags,

@@ -8,6 +8,7 @@ mod environment;
 mod exposure;
 mod file;
 mod flags;
+mod sql;
 #[cfg(test)]
 mod tests;
 
@@ -15,6 +16,7 @@ pub use auth::{AuthSettings, RateLimitSettings};
 pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, cluster};
 pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::Flags;
+pub use sql::SqlSettings;
 
 use crate::redact;
 use crate::terminal::{Exit, Failure};
@@ -198,6 +200,8 @@ pub struct Settings {
     pub log: LogSettings,
     /// Bounds of requests before they reach the database.
     pub http: HttpSettings,
+    /// The SQL port.
+    pub sql: SqlSettings,
     /// Authentication.
     pub auth: AuthSettings,
     /// Limits of callers other than admins.
@@ -248,6 +252,7 @@ impl Settings {
                 filter: flags.log_filter.or(file.log.filter).unwrap_or_else(|| LOG_FILTER_DEFAULT.to_owned()),
             },
             http: flags.exposure.apply_to(file.http)?,
+            sql: SqlSettings { listen: flags.sql_listen.or(file.sql.listen), ..file.sql },
             auth,
             rate_limits: file.rate_limits,
             limits: file.limits.apply_to(Limits::default()),
@@ -283,6 +288,11 @@ impl Settings {
             ("limits.page_max", self.limits.page_max),
             ("limits.page_default", self.limits.page_default),
             ("limits.plans_max", self.limits.plans_max),
+            ("sql.connections_max", self.sql.connections_max),
+            ("sql.message_bytes_max", self.sql.message_bytes_max),
+            ("sql.idle_ms_max", self.sql.idle_ms_max),
+            ("sql.idle_in_transaction_ms_max", self.sql.idle_in_transaction_ms_max),
+            ("sql.transaction_ms_max", self.sql.transaction_ms_max),
             ("storage.workers", self.storage.workers),
         ];
         if let Some((name, _)) = positive.iter().find(|(_, value)| *value == 0) {

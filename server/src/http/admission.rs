@@ -42,7 +42,7 @@ pub struct Slot<'a> {
 
 /// A number of slots with a bounded first-in, first-out queue.
 pub struct Lane {
-    slots: Semaphore,
+    slots: Arc<Semaphore>,
     waiting: AtomicUsize,
     waiting_max: usize,
 }
@@ -141,7 +141,8 @@ impl<'a> Slot<'a> {
 
 impl Lane {
     fn new(slots: usize, waiting_max: usize) -> Lane {
-        Lane { slots: Semaphore::new(slots.min(Semaphore::MAX_PERMITS)), waiting: AtomicUsize::new(0), waiting_max }
+        let slots = Arc::new(Semaphore::new(slots.min(Semaphore::MAX_PERMITS)));
+        Lane { slots, waiting: AtomicUsize::new(0), waiting_max }
     }
 
     /// Waits for a slot.
@@ -167,6 +168,39 @@ impl Lane {
 impl Drop for QueueEntry<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The slots of SQL statements, which run on threads of their own and cannot be restarted in another lane.
+#[cfg(feature = "sql")]
+mod held {
+    use super::{Admission, Arc, Duration, Lane, Refusal, Semaphore};
+
+    /// A slot that borrows nothing.
+    pub struct HeldSlot(Arc<Semaphore>);
+
+    impl Admission {
+        pub fn short_lane(&self) -> &Lane {
+            &self.lanes[0]
+        }
+
+        pub fn long_lane(&self) -> &Lane {
+            &self.lanes[2]
+        }
+    }
+
+    impl Lane {
+        /// As [`Lane::enter_within`].
+        pub async fn hold(&self, wait_max: Duration) -> Result<HeldSlot, Refusal> {
+            self.enter_within(wait_max).await?.forget();
+            Ok(HeldSlot(Arc::clone(&self.slots)))
+        }
+    }
+
+    impl Drop for HeldSlot {
+        fn drop(&mut self) {
+            self.0.add_permits(1);
+        }
     }
 }
 

@@ -13,7 +13,12 @@ pub fn peer(request: &Request) -> IpAddr {
 /// The client's IPv4 address or IPv6 network. `X-Forwarded-For` counts only with `http.behind_proxy`.
 pub fn of(request: &Request, settings: &HttpSettings, ipv6_prefix_bits: u8) -> IpAddr {
     let forwarded = settings.behind_proxy.then(|| forwarded(request.headers(), settings.proxy_hops)).flatten();
-    match forwarded.unwrap_or_else(|| peer(request)).to_canonical() {
+    network(forwarded.unwrap_or_else(|| peer(request)), ipv6_prefix_bits)
+}
+
+/// An IPv4 address, or the network of an IPv6 address.
+pub fn network(address: IpAddr, ipv6_prefix_bits: u8) -> IpAddr {
+    match address.to_canonical() {
         IpAddr::V6(address) => {
             let host_bits = u128::MAX.checked_shr(ipv6_prefix_bits.into()).unwrap_or(0);
             Ipv6Addr::from_bits(address.to_bits() & !host_bits).into()

@@ -72,6 +72,20 @@ impl<'a> RequestContext<'a> {
         })
     }
 
+    /// The context of a connection of the SQL port, which is limited as `/graphql` is.
+    #[cfg(feature = "sql")]
+    pub fn of_sql(
+        service: &'a HttpService,
+        database_name: Arc<str>,
+        request_id: &'a str,
+        origin: Origin,
+        address: IpAddr,
+    ) -> RequestContext<'a> {
+        let (route, _) = Route::find("/graphql").expect("the table has this route");
+        let (route, is_direct) = (Route { path: "the SQL port", ..route }, origin == Origin::Local);
+        RequestContext { service, route, database_name, request_id, origin, address, is_direct }
+    }
+
     /// Whether `--dev` applies to this client.
     pub fn is_development(&self) -> bool {
         self.is_direct && self.service.options().dev

@@ -34,6 +34,8 @@ mod rest;
 mod route;
 mod schema;
 mod service;
+#[cfg(feature = "sql")]
+mod sql_guard;
 mod stream;
 mod tls;
 mod websocket;
@@ -41,6 +43,8 @@ mod websocket;
 pub use connection::{BindError, bind};
 pub use listener::Listener;
 pub use service::{HttpService, ServiceOptions};
+#[cfg(feature = "sql")]
+pub use sql_guard::SqlGuard;
 pub use tls::Tls;
 
 use std::future::Future;

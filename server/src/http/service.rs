@@ -130,7 +130,7 @@ impl HttpService {
         *self.inner.stopping.borrow()
     }
     /// Resolves when the server begins to stop.
-    pub(super) async fn stopping(&self) {
+    pub async fn stopping(&self) {
         self.inner.stopping.subscribe().wait_for(|stopping| *stopping).await.expect("the service owns the sender");
     }
     pub(super) fn occupancy(&self) -> &Occupancy {

@@ -57,6 +57,12 @@ impl Tls {
         Ok(Some(Arc::new(Tls { certificate, key, config, at_start, handshake_max: arrival_max.min(HANDSHAKE_MAX) })))
     }
 
+    /// A copy of the current configuration, for the SQL port.
+    #[cfg(feature = "sql")]
+    pub fn config(&self) -> ServerConfig {
+        ServerConfig::clone(&self.config.load())
+    }
+
     /// Reloads the files whenever they change, until it is dropped. Open connections are unaffected.
     pub async fn watch(self: Arc<Tls>) {
         let mut seen = Ok(self.at_start.clone());

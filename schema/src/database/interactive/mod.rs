@@ -96,6 +96,11 @@ impl Interactive {
         &self.caller.api.catalog
     }
 
+    /// The catalog with all that rules hide. For naming things alike for every caller; it must not be shown.
+    pub fn whole_catalog(&self) -> &Arc<Catalog> {
+        &self.caller.schema.catalog
+    }
+
     /// The caller's name for the audit log, if it is an admin.
     pub fn admin(&self) -> Option<&str> {
         self.caller.principal.is_admin().then_some(&self.caller.principal.name)

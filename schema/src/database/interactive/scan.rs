@@ -10,7 +10,7 @@ use crate::plan::variables::Variables;
 use crate::query::order::{OrderKey, OrderLeaf, Step};
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
-use crate::view::{IndexRef, Record, Statistics};
+use crate::view::{EntryCount, IndexRef, Record, Statistics};
 use crate::{Abort, Code, Failure};
 use std::collections::VecDeque;
 use vivarium_storage::key::Direction;
@@ -85,6 +85,15 @@ impl Interactive {
             }
         }
         Ok(scan)
+    }
+
+    /// About how many records a collection has, hidden ones included. For planning; it must not be shown.
+    pub fn estimate(&self, collection: CollectionId) -> u64 {
+        let (statistics, database) = (Statistics::of(self.database.node()), self.database.id());
+        match statistics.records(database, collection) {
+            Some(EntryCount::Exactly(records)) => records as u64,
+            _ => statistics.estimated_records(database, collection) as u64,
+        }
     }
 
     /// The access paths of a scan that has not begun, one on each line.

@@ -1,0 +1,147 @@
+//! Puts a connection of the SQL port under the certificate, rate limits, admission control and audit log of HTTP.
+//!
+//! Invariant: a statement is charged as a request to `/graphql` from the same address is.
+
+use super::context::RequestContext;
+use super::response::Refusal;
+use super::service::HttpService;
+use super::{Tls, client_address, guard};
+use crate::auth::Caller;
+use crate::config::SqlSettings;
+use std::io;
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio_rustls::rustls::{ServerConnection, StreamOwned};
+use vivarium_schema::auth::{Identity, Origin};
+use vivarium_schema::database::{Databases, MAIN_NAME};
+use vivarium_schema::{Code, Database, Failure, Session};
+use vivarium_sql::port::{Client, Guard, Permit, Socket, Stream};
+
+/// The guard of one connection.
+pub struct SqlGuard {
+    service: HttpService,
+    handle: Handle,
+    tls: Option<Arc<Tls>>,
+    is_private: bool,
+    origin: Origin,
+    address: IpAddr,
+    /// Stands for a request's id in the log.
+    id: String,
+    signed_in: OnceLock<(Caller, Database)>,
+}
+
+impl SqlGuard {
+    /// Counts the connection until it is dropped. Must be called on the runtime.
+    pub fn new(service: &HttpService, settings: &SqlSettings, tls: Option<Arc<Tls>>, peer: IpAddr) -> SqlGuard {
+        let (options, peer) = (service.options(), peer.to_canonical());
+        let is_local = peer.is_loopback() && !options.exposed && !settings.is_exposed();
+        service.metrics().sql.connections.inc();
+        SqlGuard {
+            service: service.clone(),
+            handle: Handle::current(),
+            tls,
+            is_private: peer.is_loopback() || settings.behind_proxy,
+            origin: if is_local { Origin::Local } else { Origin::Remote },
+            address: client_address::network(peer, options.rate_limits.ipv6_prefix_bits),
+            id: service.request_ids().take(None),
+            signed_in: OnceLock::new(),
+        }
+    }
+
+    fn context(&self, database: Arc<str>) -> RequestContext<'_> {
+        RequestContext::of_sql(&self.service, database, &self.id, self.origin, self.address)
+    }
+}
+
+impl Drop for SqlGuard {
+    fn drop(&mut self) {
+        self.service.metrics().sql.connections.dec();
+    }
+}
+
+impl Guard for SqlGuard {
+    fn client(&self) -> Client {
+        Client { is_offered_tls: self.tls.is_some(), is_private: self.is_private }
+    }
+
+    fn start_tls(&self, socket: Socket) -> io::Result<Box<dyn Stream>> {
+        let mut config = self.tls.as_ref().ok_or(io::ErrorKind::Unsupported)?.config();
+        config.alpn_protocols = vec![b"postgresql".to_vec()];
+        Ok(Box::new(StreamOwned::new(ServerConnection::new(Arc::new(config)).map_err(io::Error::other)?, socket)))
+    }
+
+    fn databases(&self) -> Result<Databases, Failure> {
+        let state = self.service.state();
+        state.database().map(|_| state.databases().clone()).ok_or_else(|| failure(self.service.not_ready()))
+    }
+
+    fn keyless(&self) -> Option<Session> {
+        let context = self.context(MAIN_NAME.into());
+        context.is_unlimited().then(|| context.anonymous())
+    }
+
+    fn is_throttled(&self) -> bool {
+        self.context(MAIN_NAME.into()).check_failures().is_err()
+    }
+
+    fn reject(&self, database: &str, reason: &str) -> Failure {
+        failure(self.context(database.into()).reject_token(reason))
+    }
+
+    fn sign_in(&self, (name, database): (&str, &Database), mut session: Session, identity: &Identity) -> Session {
+        session.diagnostics = self.context(name.into()).is_development();
+        let caller = Caller {
+            session: session.clone(),
+            principal: Arc::clone(&identity.principal),
+            cluster_wide: identity.cluster_wide,
+            database_name: name.into(),
+            database: Some(database.clone()),
+            confirmed: false,
+        };
+        self.signed_in.get_or_init(|| (caller, database.clone()));
+        session.established()
+    }
+
+    fn admit(&self, wait_max: Duration) -> Result<Permit, Failure> {
+        let (caller, database) = self.signed_in.get().expect("statements follow the sign-in");
+        if !caller.session.is_revocable() && self.keyless().is_none() {
+            return Err(Failure::new(Code::Unauthenticated, "The database has a key now: connect again with one."));
+        }
+        guard::charge(&self.context(Arc::clone(&caller.database_name)), caller, database).map_err(failure)?;
+        let admission = self.service.admission();
+        let quota = database.quotas().concurrent_operations.map(|slots| admission.database_lane(database.id(), slots));
+        let slots = self.handle.block_on(async {
+            let within_quota = match &quota {
+                Some(lane) => Some(lane.hold(wait_max).await?),
+                None => None,
+            };
+            Ok((within_quota, admission.short_lane().hold(wait_max).await?))
+        });
+        // The admission forgets the lane of a quota that nothing refers to.
+        Ok(Box::new((slots.map_err(failure)?, quota)))
+    }
+
+    fn admit_long(&self, wait_max: Duration) -> Result<Permit, Failure> {
+        Ok(Box::new(self.handle.block_on(self.service.admission().long_lane().hold(wait_max)).map_err(failure)?))
+    }
+
+    fn executed(&self, elapsed: Duration) {
+        self.service.metrics().sql.statements.observe(elapsed.as_secs_f64());
+        if elapsed >= Duration::from_millis(self.service.options().http.slow_ms) {
+            tracing::warn!(duration_ms = elapsed.as_secs_f64() * 1e3, connection = self.id, "slow SQL statement");
+        }
+    }
+
+    fn failed(&self, code: &'static str) {
+        self.service.metrics().sql.errors.get_or_create(&[("sqlstate", code)]).inc();
+        if let (Some((caller, _)), "42501" | "28000") = (self.signed_in.get(), code) {
+            guard::audit_refusal(&self.context(Arc::clone(&caller.database_name)), caller);
+        }
+    }
+}
+
+fn failure(refusal: Refusal) -> Failure {
+    Failure::new(refusal.code, refusal.message)
+}

@@ -1,0 +1,68 @@
+//! A server with an SQL port.
+
+use crate::client::Client;
+use crate::harness::{Server, TestDir};
+use std::ops::Deref;
+
+pub const ACCOUNTS: &str = "CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL CHECK (balance >= 0));
+    INSERT INTO accounts VALUES (1, 100), (2, 100), (3, 100)";
+
+pub struct SqlServer {
+    pub server: Server,
+    pub address: String,
+    pub dir: TestDir,
+}
+
+impl SqlServer {
+    /// An open database that is empty.
+    pub fn start() -> SqlServer {
+        SqlServer::with("", "")
+    }
+
+    /// An open database with this schema and configuration.
+    pub fn with(schema: &str, config: &str) -> SqlServer {
+        SqlServer::start_in(TestDir::new(), schema, config, &[])
+    }
+
+    pub fn start_in(dir: TestDir, schema: &str, config: &str, more: &[&str]) -> SqlServer {
+        let (data, config, file) =
+            (dir.text("data"), dir.write("vivarium.toml", config), dir.write("schema.graphql", schema));
+        let mut arguments = vec!["--data", &data, "--config", &config, "--sql-listen", "127.0.0.1:0", "--log", "json"];
+        arguments.extend(["--schema", &file].into_iter().filter(|_| !schema.is_empty()));
+        let server = Server::start(&[&arguments, more].concat());
+        SqlServer { address: sql_address(&server), server, dir }
+    }
+
+    /// A session without a key, after it has run `setup`.
+    pub fn session(&self, setup: &str) -> Client {
+        let mut client = self.sign_in("someone", "main", "").unwrap();
+        client.run(setup);
+        client
+    }
+
+    /// A session, or the SQLSTATE of its refusal.
+    pub fn sign_in(&self, user: &str, database: &str, password: &str) -> Result<Client, String> {
+        Client::connect(&self.address).sign_in(&[("user", user), ("database", database)], password)
+    }
+
+    /// The value of a metric.
+    pub fn metric(&self, name: &str) -> f64 {
+        let metrics = self.get("/metrics", None);
+        metrics.text().lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0.0)
+    }
+}
+
+impl Deref for SqlServer {
+    type Target = Server;
+
+    fn deref(&self) -> &Server {
+        &self.server
+    }
+}
+
+/// The address of the SQL port, from the log.
+pub fn sql_address(server: &Server) -> String {
+    let line = server.await_log("serving SQL");
+    let port: String = line.split("127.0.0.1:").nth(1).unwrap().chars().take_while(char::is_ascii_digit).collect();
+    format!("127.0.0.1:{port}")
+}

@@ -1,0 +1,104 @@
+//! Scans: what is pushed down finds the same rows as the engine alone, and uses the indexes.
+
+use crate::fixture::SqlServer;
+
+const TABLES: &str = "
+    CREATE TYPE colour AS ENUM ('red', 'green', 'blue');
+    CREATE TABLE owners (id int PRIMARY KEY, name text UNIQUE);
+    CREATE TABLE things (
+        id int PRIMARY KEY, rank int, name text, price numeric(6, 2), made date, colour colour, owner_id int REFERENCES owners);
+    CREATE INDEX ON things (rank);
+    CREATE INDEX ON things (name, id);
+    CREATE INDEX ON things (price);
+    INSERT INTO owners SELECT n, nullif('o' || n, 'o3') FROM generate_series(1, 5) n;
+    INSERT INTO things SELECT n, nullif(n * 7 % 11, 0), nullif(chr(97 + n % 3) || n % 5, 'a0'), nullif(n % 13, 4) / 4.0,
+        date '2024-01-01' + n % 9, (ARRAY['red', 'green', 'blue'])[n % 4], nullif(n % 6, 0) FROM generate_series(1, 330) n";
+
+#[test]
+fn pushed_filters_orders_and_limits_change_no_result() {
+    let server = SqlServer::start();
+    let mut session = server.session(TABLES);
+    let filters = [
+        "true",
+        "rank = 3",
+        "rank <> 3",
+        "NOT (rank > 3 AND rank <= 8)",
+        "rank IN (1, 2, 99) OR name IS NULL",
+        "rank NOT IN (1, NULL)",
+        "rank IS NULL",
+        "rank < 2.5 AND id > 200",
+        "name LIKE 'b%' AND rank % 2 = 0",
+        "name >= 'b1' AND name < 'c'",
+        "price = 0.50 OR price > 2.749",
+        "price < 1.00000000000000000000000000000001",
+        "made BETWEEN '2024-01-03' AND 'infinity'",
+        "colour > 'green' OR colour IN ('blue', 'none')",
+        "colour <> 'red'",
+        "owner_id = 2",
+        "owner_id <> 2",
+        "owner_id IS NULL OR owner_id > 4",
+        "owner_id IS NOT NULL AND _id <> 'x'",
+    ];
+    let orders = [
+        "id DESC",
+        "rank, id",
+        "rank DESC, id DESC",
+        "rank NULLS FIRST, id",
+        "name, id",
+        "colour, id",
+        "owner_id DESC, id",
+    ];
+    // The engine cannot push anything through a materialized query.
+    let plain = "WITH things AS MATERIALIZED (SELECT *, _id FROM things LIMIT 1000)";
+    for (at, filter) in filters.into_iter().enumerate() {
+        for order in orders.into_iter().filter(|order| at == 0 || *order == orders[at % orders.len()]) {
+            for limit in ["", "LIMIT 7 OFFSET 3", "LIMIT 320"] {
+                let query = format!("SELECT id FROM things WHERE {filter} ORDER BY {order} {limit}");
+                assert_eq!(session.rows(&query), session.rows(&format!("{plain} {query}")), "{query}");
+            }
+        }
+    }
+    for (order, first, last) in [("rank", "1 1", "NULL NULL"), ("rank DESC", "NULL NULL", "1 1")] {
+        let ranks = session.rows(&format!("SELECT rank FROM things ORDER BY {order}"));
+        assert!(ranks.starts_with(first) && ranks.ends_with(last) && ranks.split(' ').count() == 330, "{ranks}");
+    }
+    let keys = Vec::from_iter((300..2_400).map(|id| id.to_string())).join(",");
+    assert_eq!(session.rows(&format!("SELECT count(*) FROM things WHERE id IN ({keys}, -1, 1)")), "32");
+    let joined =
+        "SELECT o.name, count(*) FROM things t JOIN owners o ON o.id = t.owner_id WHERE o.id < 4 GROUP BY 1 ORDER BY 1";
+    assert_eq!(session.rows(joined), "o1|55 o2|55 NULL|55");
+
+    for (query, path) in [
+        ("SELECT * FROM things WHERE id = 5", "unique index"),
+        ("SELECT * FROM things WHERE rank > 2 AND rank < 4", "[> 2 and < 4]"),
+        ("SELECT * FROM things WHERE owner_id = 2", "[= selected]"),
+        ("SELECT * FROM things ORDER BY rank LIMIT 3", "[= null]"),
+    ] {
+        let plan = session.rows(&format!("EXPLAIN {query}"));
+        assert!(plan.contains(path) && !plan.contains("Sort"), "{query}: {plan}");
+    }
+}
+
+#[test]
+fn the_limits_of_operations_hold() {
+    let schema = "type Note @collection { id: ID! number: Int! @unique text: String }";
+    let server = SqlServer::with(schema, "[limits]\nrefuse_scans = true\nrows_read_max = 150");
+    let mut session = server.session("");
+    for first in [1, 101] {
+        session.run(&format!("INSERT INTO notes (number) SELECT generate_series({first}, {first} + 99)"));
+    }
+    assert_eq!(session.rows("SELECT number FROM notes WHERE number = 7"), "7");
+    assert!(session.fails("SELECT * FROM notes WHERE text = 'a'", "54000").contains("index"));
+    assert!(session.fails("SELECT count(*) FROM notes", "54000").contains("limits.rows_read_max"));
+}
+
+#[test]
+fn an_expired_record_is_no_row() {
+    let schema = r#"type Offer @collection @ttl(field: "until") { id: ID! name: String! until: DateTime }"#;
+    let server = SqlServer::with(schema, "");
+    let mut session =
+        server.session("INSERT INTO offers (name, until) VALUES ('old', now() + '0.2 seconds'), ('new', NULL)");
+    while session.rows("SELECT name FROM offers, pg_sleep(0.05)") != "new" {
+        assert_eq!(session.rows("SELECT count(*) FROM offers WHERE until < now() - interval '1 minute'"), "0");
+    }
+}

@@ -1,0 +1,67 @@
+//! TLS, SCRAM, and the conditions of a port that other machines reach.
+
+use crate::app::{create_key, data, first_key, query, unknown_token};
+use crate::client::{Client, TLS_REQUEST};
+use crate::fixture::SqlServer;
+use crate::harness::certificates::Authority;
+use crate::harness::{TestDir, fail};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use vivarium_schema::auth::TokenKind;
+
+#[test]
+fn the_user_is_a_keys_name_and_the_password_its_token() {
+    let server = SqlServer::with("", "[rate_limits]\nfailures_per_minute = 4");
+    let admin = first_key(&server);
+    let old = create_key(&server, "", Some(&admin), r#"name: "reports", roles: ["reader"]"#);
+    let rotate = query(r#"mutation { rotateKey(name: "reports") { token } }"#);
+    let new =
+        data(&server.post("/admin/graphql", Some(&admin), &rotate))["rotateKey"]["token"].as_str().unwrap().to_owned();
+    for token in [&old, &new] {
+        assert_eq!(server.sign_in("reports", "main", token).unwrap().rows("SHOW is_superuser"), "off");
+    }
+    let unknown = unknown_token(TokenKind::Key);
+    for (user, password) in [("reports", unknown.as_str()), ("admin", &new), (&admin, "x"), ("someone", "")] {
+        assert_eq!(server.sign_in(user, "main", password).err().unwrap(), "28P01");
+    }
+    assert!((0..10).any(|_| server.sign_in("reports", "main", "wrong").err().unwrap() == "53400"));
+    assert!(server.sign_in("admin", "main", &admin).is_ok(), "others of the address are not locked out");
+    let log = server.server.stop().1;
+    assert!(log.contains("token.refused") && !log.contains(&admin), "{log}");
+}
+
+#[test]
+fn tls_has_the_certificate_of_http() {
+    let dir = TestDir::new();
+    Authority::new().sign("localhost", &dir.path(""));
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_file(dir.path("authority.pem")).unwrap()).unwrap();
+    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let (certificate, key, admin) = (dir.text("certificate.pem"), dir.text("key.pem"), dir.text("admin.key"));
+    let arguments = ["--tls-certificate", &certificate, "--tls-key", &key, "--admin-key-file", &admin];
+    let server = SqlServer::start_in(dir, "", "", &arguments);
+    let token = std::fs::read_to_string(server.dir.path("admin.key")).unwrap();
+    let client = Client::connect(&server.address).encrypted(config.clone()).unwrap();
+    let mut session = client.sign_in(&[("user", "admin")], token.trim()).unwrap();
+    assert_eq!(session.rows("SELECT repeat('x', 300000)").len(), 300_000);
+
+    let mut hasty = Client::connect(&server.address);
+    hasty.send_raw(&[&8_u32.to_be_bytes()[..], &TLS_REQUEST.to_be_bytes(), b"plain"].concat());
+    let plain = SqlServer::start();
+    assert!(Client::connect(&plain.address).encrypted(config).is_none());
+    assert_eq!(hasty.receive_byte(), b'S');
+    assert_eq!(hasty.answer().code(), "08P01");
+}
+
+#[test]
+fn a_port_for_other_machines_needs_tls_and_a_key() {
+    let dir = TestDir::new();
+    let (data, proxied) = (dir.text("data"), dir.write("proxied.toml", "sql.behind_proxy = true"));
+    let serve = ["serve", "--data", &data, "--listen", "127.0.0.1:0", "--sql-listen"];
+    // This is refused before anything is bound.
+    assert!(fail(2, &[&serve[..], &["0.0.0.0:0"]].concat()).contains("without TLS"));
+    assert!(fail(2, &[&serve[..], &["127.0.0.1:0", "--config", &proxied]].concat()).contains("an admin key"));
+    let other = SqlServer::start();
+    assert!(fail(6, &[&serve[..], &[other.address.as_str()]].concat()).contains("--sql-listen"));
+}

@@ -1,0 +1,247 @@
+//! The messages of the protocol: the fields of a client's, and the encoding of the server's.
+
+use vivarium_sql_engine::{Column, Error, Result, Session, Type, Value};
+
+/// The capacity that the output keeps after it has been sent.
+const KEPT_BYTES_MAX: usize = 256 << 10;
+/// The most bytes of an error's text, which may quote what a client has sent.
+const REPORT_BYTES_MAX: usize = 8 << 10;
+
+/// The most bytes of a row: one shared value may stand in every column.
+pub(crate) const ROW_BYTES_MAX: usize = 256 << 20;
+
+/// A message of a client.
+pub(crate) struct Message {
+    pub tag: u8,
+    pub body: Vec<u8>,
+}
+
+/// The fields of a message that have not been read yet.
+pub(crate) struct Fields<'a>(pub &'a [u8]);
+
+/// How a value is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Format {
+    Text,
+    Binary,
+}
+
+/// The formats of parameters or columns: none for text, one for all, or one for each.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Formats(pub Vec<Format>);
+
+/// What a report means for the session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Severity {
+    Fatal,
+    Error,
+    Warning,
+    Notice,
+}
+
+/// Whole messages for a client.
+#[derive(Default)]
+pub(crate) struct Output(Vec<u8>);
+
+impl<'a> Fields<'a> {
+    pub fn bytes(&mut self, count: usize) -> Result<&'a [u8]> {
+        self.0.split_off(..count).ok_or_else(malformed)
+    }
+
+    pub fn byte(&mut self) -> Result<u8> {
+        Ok(self.bytes(1)?[0])
+    }
+
+    pub fn count(&mut self) -> Result<usize> {
+        Ok(usize::from(u16::from_be_bytes([self.byte()?, self.byte()?])))
+    }
+
+    pub fn int(&mut self) -> Result<i32> {
+        Ok(i32::from_be_bytes(self.bytes(4)?.try_into().expect("four bytes were taken")))
+    }
+
+    /// A text that ends with a zero.
+    pub fn text(&mut self) -> Result<&'a str> {
+        let length = self.0.iter().position(|byte| *byte == 0).ok_or_else(malformed)?;
+        utf8(&self.bytes(length + 1)?[..length])
+    }
+
+    /// Bytes after their length, which is -1 for null.
+    pub fn value(&mut self) -> Result<Option<&'a [u8]>> {
+        match self.int()? {
+            -1 => Ok(None),
+            length => self.bytes(usize::try_from(length).map_err(|_| malformed())?).map(Some),
+        }
+    }
+
+    pub fn formats(&mut self) -> Result<Formats> {
+        let count = self.count()?;
+        let format = |_| match self.count()? {
+            0 => Ok(Format::Text),
+            1 => Ok(Format::Binary),
+            other => Err(Error::new("22023", format!("unsupported format code: {other}"))),
+        };
+        (0..count).map(format).collect::<Result<_>>().map(Formats)
+    }
+
+    pub fn end(self) -> Result<()> {
+        if self.0.is_empty() { Ok(()) } else { Err(malformed()) }
+    }
+}
+
+impl Formats {
+    pub fn of(&self, at: usize) -> Format {
+        self.0.get(at).or(self.0.first()).copied().unwrap_or(Format::Text)
+    }
+
+    pub fn check(&self, count: usize, what: &str) -> Result<()> {
+        if self.0.len() <= 1 || self.0.len() == count {
+            return Ok(());
+        }
+        Err(Error::new("08P01", format!("bind message has {} formats for {count} {what}", self.0.len())))
+    }
+}
+
+impl Output {
+    pub fn bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Takes back what was added since the output had this length.
+    pub fn truncate(&mut self, length: usize) {
+        self.0.truncate(length);
+        self.0.shrink_to(KEPT_BYTES_MAX);
+    }
+
+    /// The answer to a request for encryption, which is no message.
+    pub fn byte(&mut self, byte: u8) {
+        self.0.push(byte);
+    }
+
+    /// A message whose body is the parts, one after the other.
+    pub fn message(&mut self, tag: u8, parts: &[&[u8]]) {
+        let start = self.begin(tag);
+        parts.iter().for_each(|part| self.0.extend_from_slice(part));
+        self.end(start);
+    }
+
+    /// A message of texts.
+    pub fn texts(&mut self, tag: u8, texts: &[&str]) {
+        let start = self.begin(tag);
+        texts.iter().for_each(|text| self.text(text));
+        self.end(start);
+    }
+
+    /// `Authentication...`, by its number.
+    pub fn authentication(&mut self, kind: u32, data: &[u8]) {
+        self.message(b'R', &[&kind.to_be_bytes(), data]);
+    }
+
+    /// `ErrorResponse` or `NoticeResponse`.
+    pub fn report(&mut self, severity: Severity, error: &Error) {
+        let (tag, name) = match severity {
+            Severity::Fatal => (b'E', "FATAL"),
+            Severity::Error => (b'E', "ERROR"),
+            Severity::Warning => (b'N', "WARNING"),
+            Severity::Notice => (b'N', "NOTICE"),
+        };
+        let start = self.begin(tag);
+        let required = [(b'S', name), (b'V', name), (b'C', error.code), (b'M', &error.message)];
+        let optional = [(b'D', &error.detail), (b'H', &error.hint)];
+        for (field, text) in
+            required.into_iter().chain(optional.into_iter().filter_map(|(field, text)| Some((field, text.as_deref()?))))
+        {
+            self.0.push(field);
+            self.text(&text[..text.floor_char_boundary(REPORT_BYTES_MAX)]);
+        }
+        self.0.push(0);
+        self.end(start);
+    }
+
+    pub fn parameter_description(&mut self, types: &[Type]) {
+        let oids: Vec<u8> = types.iter().flat_map(|ty| ty.oid().to_be_bytes()).collect();
+        self.message(b't', &[&count(types.len()), &oids]);
+    }
+
+    pub fn row_description(&mut self, columns: &[Column], formats: &Formats) {
+        let start = self.begin(b'T');
+        self.0.extend(count(columns.len()));
+        for (at, column) in columns.iter().enumerate() {
+            self.text(&column.name);
+            // The table and the column that it comes from are not known.
+            self.0.extend([0; 6]);
+            self.0.extend(column.ty.oid().to_be_bytes());
+            self.0.extend(column.ty.length().to_be_bytes());
+            self.0.extend(column.modifier.to_be_bytes());
+            self.0.extend([0, u8::from(formats.of(at) == Format::Binary)]);
+        }
+        self.end(start);
+    }
+
+    /// `DataRow`. Adds nothing if a value cannot be written.
+    pub fn row(&mut self, row: &[Value], columns: &[Column], formats: &Formats, session: &dyn Session) -> Result<()> {
+        let start = self.begin(b'D');
+        self.0.extend(count(row.len()));
+        let written = row.iter().zip(columns).enumerate().try_for_each(|(at, (value, column))| {
+            self.0.extend([0xff; 4]);
+            let begins = self.0.len();
+            match formats.of(at) {
+                _ if value.is_null() => return Ok(()),
+                Format::Text => self.0.extend_from_slice(value.to_text(column.ty, session)?.as_bytes()),
+                Format::Binary => value.to_binary(column.ty, &mut self.0)?,
+            }
+            if self.0.len() - start > ROW_BYTES_MAX {
+                return Err(Error::new("54000", format!("a row is longer than {ROW_BYTES_MAX} bytes")));
+            }
+            let length = length(self.0.len() - begins);
+            self.0[begins - 4..begins].copy_from_slice(&length);
+            Ok(())
+        });
+        self.end(start);
+        written.inspect_err(|_| self.truncate(start - 1))
+    }
+
+    /// `CopyInResponse` or `CopyOutResponse`, for text.
+    pub fn copy_response(&mut self, tag: u8, columns: usize) {
+        self.message(tag, &[&[0], &count(columns), &vec![0; 2 * columns]]);
+    }
+
+    /// Returns where the length stands.
+    fn begin(&mut self, tag: u8) -> usize {
+        self.0.extend([tag, 0, 0, 0, 0]);
+        self.0.len() - 4
+    }
+
+    fn end(&mut self, start: usize) {
+        let length = length(self.0.len() - start);
+        self.0[start..start + 4].copy_from_slice(&length);
+    }
+
+    /// A zero would end the text early and begin another field, so it is replaced.
+    fn text(&mut self, text: &str) {
+        self.0.extend(text.bytes().map(|byte| if byte == 0 { b'?' } else { byte }));
+        self.0.push(0);
+    }
+}
+
+/// Reads a client's text.
+pub(crate) fn utf8(bytes: &[u8]) -> Result<&str> {
+    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    text.ok_or_else(|| Error::new("22021", "invalid byte sequence for encoding \"UTF8\""))
+}
+
+fn malformed() -> Error {
+    Error::new("08P01", "invalid message format")
+}
+
+fn count(count: usize) -> [u8; 2] {
+    u16::try_from(count).expect("columns and parameters are counted when a statement is planned").to_be_bytes()
+}
+
+fn length(bytes: usize) -> [u8; 4] {
+    u32::try_from(bytes).expect("rows and values are bounded").to_be_bytes()
+}

@@ -1,0 +1,181 @@
+//! The SQL port: version 3.0 of PostgreSQL's protocol. Each connection has a thread, on which its statements run.
+//!
+//! Invariant: no statement runs before its caller has signed in, and no connection waits without a deadline.
+
+mod guard;
+pub(crate) mod message;
+mod scram;
+pub(crate) mod startup;
+pub(crate) mod wire;
+
+pub use guard::{Client, Guard, Permit, Stream};
+pub use wire::Socket;
+
+use crate::scan::SchemaCache;
+use crate::session::Session;
+use message::Severity;
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::net::TcpStream;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use vivarium_sql_engine::Error;
+use vivarium_storage::runtime::{self, Runtime};
+use wire::{Fault, Wire};
+
+/// How long the last message of a connection may take to send.
+const FAREWELL_MAX: Duration = Duration::from_secs(1);
+
+/// The bounds of the port.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Sessions that are signed in at once.
+    pub sessions_max: usize,
+    /// Bytes of one message of a client.
+    pub message_bytes_max: usize,
+    /// How long a client may take to sign in, or to send the rest of a message.
+    pub arrival_max: Duration,
+    /// How long a session may be silent outside a transaction.
+    pub idle_max: Duration,
+    /// How long it may be silent in one.
+    pub idle_in_transaction_max: Duration,
+    /// How long a transaction may last.
+    pub transaction_max: Duration,
+}
+
+/// What the connections of one listener share.
+pub struct Port {
+    pub(crate) options: Options,
+    pub(crate) handle: Handle,
+    pub(crate) runtime: Runtime,
+    pub(crate) schemas: SchemaCache,
+    backends: Mutex<BTreeMap<u32, Arc<Backend>>>,
+    stopping: AtomicBool,
+}
+
+/// The part of a connection that other threads reach.
+pub(crate) struct Backend {
+    /// With `secret`, what a cancel request names.
+    pub id: u32,
+    pub secret: u32,
+    pub cancelled: AtomicBool,
+    /// It waits for its client outside a transaction, so a stop may end it at once.
+    pub is_idle: AtomicBool,
+    is_signed_in: AtomicBool,
+    socket: Socket,
+}
+
+impl Port {
+    /// A port whose statements wait for the database on `handle`.
+    pub fn new(options: Options, handle: Handle, runtime: Runtime) -> Port {
+        let (schemas, backends, stopping) = Default::default();
+        Port { options, handle, runtime, schemas, backends, stopping }
+    }
+
+    /// Serves one connection on this thread, until it ends.
+    pub fn serve(self: &Arc<Port>, stream: TcpStream, guard: Arc<dyn Guard>) {
+        let backend = self.register(Socket::new(stream));
+        let mut wire = Wire::new(backend.socket.clone(), &self.options);
+        let served = catch_unwind(AssertUnwindSafe(|| {
+            let Some(signed_in) = startup::run(self, &backend, &*guard, &mut wire)? else { return Ok(()) };
+            Session::new(self, &backend, guard.clone(), signed_in, &mut wire)?.run()
+        }));
+        self.backends().remove(&backend.id);
+        let error = match served {
+            Ok(Ok(())) => return,
+            Ok(Err(Fault::Closed)) if self.is_stopping() && backend.is_idle.load(SeqCst) => shutting_down(),
+            Ok(Err(Fault::Closed)) => return,
+            Ok(Err(Fault::Failed(error) | Fault::Fatal(error))) => error,
+            Err(_) => {
+                wire.output.truncate(0);
+                Error::new("XX000", "the server failed").with_hint("Its log has the reason.")
+            }
+        };
+        guard.failed(error.code);
+        wire.output.report(Severity::Fatal, &error);
+        // The connection closes whether or not the client takes the message.
+        let _ = wire.flush(runtime::now() + FAREWELL_MAX);
+    }
+
+    /// Tells a client that there is no thread for it. Does not wait.
+    pub fn refuse(&self, mut stream: TcpStream) {
+        let mut output = message::Output::default();
+        output.report(Severity::Fatal, &self.too_many());
+        // As above.
+        let _ = stream.set_nonblocking(true).and_then(|()| stream.write(output.bytes()));
+    }
+
+    /// Ends idle sessions now, and the others when their transaction ends.
+    pub fn stop(&self) {
+        self.stopping.store(true, SeqCst);
+        self.backends().values().filter(|each| each.is_idle.load(SeqCst)).for_each(|each| each.socket.stop_reading());
+    }
+
+    /// Cancels all statements, and lets no session read another.
+    pub fn abort(&self) {
+        for backend in self.backends().values() {
+            backend.cancelled.store(true, SeqCst);
+            backend.is_idle.store(true, SeqCst);
+            backend.socket.stop_reading();
+        }
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(SeqCst)
+    }
+
+    fn register(&self, socket: Socket) -> Arc<Backend> {
+        let mut backends = self.backends();
+        // Clients read the id as a positive `int4`.
+        let mut ids = std::iter::repeat_with(|| (self.runtime.random() >> 33) as u32);
+        let id = ids.find(|id| *id != 0 && !backends.contains_key(id)).expect("the draws have no end");
+        let backend = Arc::new(Backend {
+            id,
+            secret: self.runtime.random() as u32,
+            cancelled: AtomicBool::new(false),
+            is_idle: AtomicBool::new(true),
+            is_signed_in: AtomicBool::new(false),
+            socket,
+        });
+        backends.insert(id, backend.clone());
+        backend
+    }
+
+    /// Counts a connection among the sessions.
+    fn admit(&self, backend: &Backend) -> Result<(), Error> {
+        let backends = self.backends();
+        if backends.values().filter(|each| each.is_signed_in.load(SeqCst)).count() >= self.options.sessions_max {
+            return Err(self.too_many());
+        }
+        backend.is_signed_in.store(true, SeqCst);
+        Ok(())
+    }
+
+    fn cancel(&self, id: u32, secret: u32) {
+        if let Some(backend) = self.backends().get(&id).filter(|backend| backend.secret == secret) {
+            backend.cancelled.store(true, SeqCst);
+        }
+    }
+
+    fn too_many(&self) -> Error {
+        let limit = self.options.sessions_max;
+        Error::new("53300", format!("too many connections: the limit is {limit} (sql.connections_max)"))
+            .with_hint("Close one, use a pool, or connect to another node.")
+    }
+
+    fn backends(&self) -> MutexGuard<'_, BTreeMap<u32, Arc<Backend>>> {
+        lock(&self.backends)
+    }
+}
+
+pub(crate) fn shutting_down() -> Error {
+    Error::new("57P01", "terminating connection because the server is stopping")
+}
+
+/// Locks a mutex. A panic ends the connection that held it, and leaves shared maps whole.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,53 @@
+//! The messages of SCRAM-SHA-256 (RFC 5802), without channel binding. The database checks the proof.
+
+use super::message::{Fields, utf8};
+use super::wire::{Fault, Wire, violation};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use vivarium_schema::auth::Token;
+use vivarium_schema::auth::scram::{Challenge, ITERATIONS};
+use vivarium_storage::runtime::{Instant, Runtime};
+
+const MECHANISM: &str = "SCRAM-SHA-256";
+const SASL: u32 = 10;
+const SASL_CONTINUE: u32 = 11;
+const SASL_FINAL: u32 = 12;
+
+/// Runs the exchange. Returns the token that the client has proved to have, if any.
+pub(super) fn exchange(
+    wire: &mut Wire,
+    challenge: &Challenge,
+    runtime: &Runtime,
+    deadline: Instant,
+) -> Result<Option<Token>, Fault> {
+    let malformed = || violation("malformed SCRAM message");
+    wire.output.authentication(SASL, format!("{MECHANISM}\0\0").as_bytes());
+    wire.flush(deadline)?;
+    let initial = wire.read_password(deadline)?;
+    let mut fields = Fields(&initial);
+    if fields.text()? != MECHANISM {
+        return Err(violation(format!("the only mechanism is {MECHANISM}")));
+    }
+    let first = utf8(fields.value()?.ok_or_else(malformed)?)?;
+    // `y` is a client that could bind the channel, and has seen that this server does not offer to.
+    let (header, first) = first.split_at_checked(3).ok_or_else(malformed)?;
+    let client_nonce = first.split(',').nth(1).and_then(|part| part.strip_prefix("r="));
+    let client_nonce = client_nonce.filter(|_| ["n,,", "y,,"].contains(&header)).ok_or_else(malformed)?;
+
+    let random: Vec<u8> = (0..3).flat_map(|_| runtime.random().to_be_bytes()).collect();
+    let nonce = format!("{client_nonce}{}", BASE64_STANDARD.encode(random));
+    let answer = format!("r={nonce},s={},i={ITERATIONS}", BASE64_STANDARD.encode(challenge.salt()));
+    wire.output.authentication(SASL_CONTINUE, answer.as_bytes());
+    wire.flush(deadline)?;
+
+    let last = wire.read_password(deadline)?;
+    let (last, proof) = utf8(&last)?.rsplit_once(",p=").ok_or_else(malformed)?;
+    let proof = BASE64_STANDARD.decode(proof).ok().and_then(|proof| proof.try_into().ok()).ok_or_else(malformed)?;
+    if !last.split(',').take(2).eq([format!("c={}", BASE64_STANDARD.encode(header)), format!("r={nonce}")]) {
+        return Err(malformed());
+    }
+    let proven = challenge.verify_proof(format!("{first},{answer},{last}").as_bytes(), proof);
+    Ok(proven.map(|proven| {
+        wire.output.authentication(SASL_FINAL, format!("v={}", BASE64_STANDARD.encode(proven.signature)).as_bytes());
+        proven.token
+    }))
+}

@@ -1,0 +1,203 @@
+//! The beginning of a connection: TLS, the startup message, and the sign-in.
+//!
+//! Invariant: only a caller with rights on the whole cluster learns whether a database or a key exists.
+
+use super::message::Fields;
+use super::wire::{Fault, Wire, violation};
+use super::{Backend, Guard, Port, scram, shutting_down};
+use crate::session::sqlstate::{of_abort, of_failure};
+use std::time::Duration;
+use vivarium_consensus::Consistency;
+use vivarium_schema::auth::Secret;
+use vivarium_schema::database::MAIN_NAME;
+use vivarium_schema::{Code, Database, Session};
+use vivarium_sql_engine::Error;
+use vivarium_storage::runtime::{self, Instant};
+
+const CANCEL_REQUEST: i32 = 80_877_102;
+const TLS_REQUEST: i32 = 80_877_103;
+const GSS_REQUEST: i32 = 80_877_104;
+/// A request for each kind of encryption, and the startup message.
+const REQUESTS_MAX: usize = 3;
+/// Several round trips on a poor network. A connection holds a thread meanwhile.
+const SIGN_IN_MAX: Duration = Duration::from_secs(10);
+const AUTHENTICATED: u32 = 0;
+const CLEARTEXT_PASSWORD: u32 = 3;
+
+/// A caller that has signed in.
+pub(crate) struct SignedIn {
+    pub database: Database,
+    pub session: Session,
+    pub is_admin: bool,
+    pub startup: Startup,
+}
+
+/// What a startup message asks for.
+pub(crate) struct Startup {
+    pub user: String,
+    pub database: String,
+    /// The initial values of settings.
+    pub settings: Vec<(String, String)>,
+}
+
+/// Signs a client in. `None` for a connection that only cancels a statement.
+pub(super) fn run(
+    port: &Port,
+    backend: &Backend,
+    guard: &dyn Guard,
+    wire: &mut Wire,
+) -> Result<Option<SignedIn>, Fault> {
+    let deadline = runtime::now() + port.options.arrival_max.min(SIGN_IN_MAX);
+    let (client, mut is_encrypted) = (guard.client(), false);
+    for _ in 0..REQUESTS_MAX {
+        let body = wire.read_startup(deadline)?;
+        let mut fields = Fields(&body);
+        match fields.int()? {
+            CANCEL_REQUEST => {
+                port.cancel(fields.int()?.cast_unsigned(), fields.int()?.cast_unsigned());
+                return Ok(None);
+            }
+            request @ (TLS_REQUEST | GSS_REQUEST) => {
+                let accepts = request == TLS_REQUEST && client.is_offered_tls && !is_encrypted;
+                wire.output.byte(if accepts { b'S' } else { b'N' });
+                wire.flush(deadline)?;
+                if accepts {
+                    wire.encrypt(|socket| guard.start_tls(socket))?;
+                    is_encrypted = true;
+                }
+            }
+            _ if !is_encrypted && !client.is_private => {
+                let error = Error::new("28000", "connections from other machines need TLS");
+                return Err(error.with_hint("Connect with sslmode=verify-full.").into());
+            }
+            _ if port.is_stopping() => return Err(shutting_down().into()),
+            version => {
+                let startup = Startup::read(version, fields, wire)?;
+                let signed_in = SignIn { port, guard, wire, deadline }.run(startup)?;
+                port.admit(backend)?;
+                wire.output.authentication(AUTHENTICATED, &[]);
+                return Ok(Some(signed_in));
+            }
+        }
+    }
+    Err(violation("expected a startup message"))
+}
+
+impl Startup {
+    fn read(version: i32, mut fields: Fields<'_>, wire: &mut Wire) -> Result<Startup, Fault> {
+        let (major, minor) = (version >> 16, version & 0xffff);
+        if major != 3 {
+            let message = format!("unsupported frontend protocol {major}.{minor}: the server speaks 3.0");
+            return Err(Error::new("0A000", message).into());
+        }
+        let mut startup = Startup { user: String::new(), database: MAIN_NAME.to_owned(), settings: Vec::new() };
+        let mut extensions = Vec::new();
+        while let Some(name) = Some(fields.text()?).filter(|name| !name.is_empty()) {
+            match (name, fields.text()?) {
+                ("user", user) => user.clone_into(&mut startup.user),
+                ("database", "") | ("replication", "false" | "off" | "no" | "0") => {}
+                ("database", database) => database.clone_into(&mut startup.database),
+                ("replication", _) => return Err(Error::unsupported("replication").into()),
+                ("options", options) => startup.settings.extend(options_of(options)?),
+                _ if name.starts_with("_pq_.") => extensions.push(format!("{name}\0")),
+                (name, value) => startup.settings.push((name.to_owned(), value.to_owned())),
+            }
+        }
+        fields.end()?;
+        if startup.user.is_empty() {
+            return Err(Error::new("28000", "the startup message names no user").into());
+        }
+        if minor > 0 || !extensions.is_empty() {
+            let count = u32::try_from(extensions.len()).expect("the message is short").to_be_bytes();
+            wire.output.message(b'v', &[&(3_u32 << 16).to_be_bytes(), &count, extensions.concat().as_bytes()]);
+        }
+        Ok(startup)
+    }
+}
+
+/// The settings in `-c name=value --name=value`. A backslash keeps the next character, such as a space.
+fn options_of(options: &str) -> Result<Vec<(String, String)>, Error> {
+    let (mut words, mut characters) = (vec![String::new()], options.chars());
+    while let Some(character) = characters.next() {
+        match (character, words.last_mut()) {
+            ('\\', Some(word)) => word.extend(characters.next()),
+            (character, Some(word)) if !character.is_whitespace() => word.push(character),
+            _ => words.push(String::new()),
+        }
+    }
+    let setting = |word: &String| {
+        let assignment = word.strip_prefix("--").or_else(|| word.strip_prefix("-c")).unwrap_or(word);
+        let (name, value) = assignment.split_once('=').ok_or_else(|| {
+            Error::syntax(format!("invalid option \"{word}\"")).with_hint("Write options as -c name=value.")
+        })?;
+        Ok((name.replace('-', "_"), value.to_owned()))
+    };
+    words.iter().filter(|word| !word.is_empty() && *word != "-c").map(setting).collect()
+}
+
+struct SignIn<'a> {
+    port: &'a Port,
+    guard: &'a dyn Guard,
+    wire: &'a mut Wire,
+    deadline: Instant,
+}
+
+impl SignIn<'_> {
+    fn run(mut self, startup: Startup) -> Result<SignedIn, Fault> {
+        let handle = &self.port.handle;
+        let databases = self.guard.databases().map_err(of_failure)?;
+        let found = handle.block_on(databases.get(&startup.database)).map_err(of_abort)?;
+        // The sign-in to a database that does not exist looks like any other.
+        let database = found.as_ref().unwrap_or(databases.main());
+        let session = self.authenticate(database, &startup)?;
+        let identity = match handle.block_on(database.identify(&session, Consistency::Stale)) {
+            Ok(identity) => identity,
+            Err(refusal) => match refusal.reason {
+                Some(reason) => return Err(self.reject(&startup, &reason)),
+                None => return Err(of_abort(refusal.abort).into()),
+            },
+        };
+        match found {
+            Some(database) => {
+                let session = self.guard.sign_in((&startup.database, &database), session, &identity);
+                Ok(SignedIn { database, session, is_admin: identity.is_admin(), startup })
+            }
+            None if identity.cluster_wide => {
+                let error = Error::new("3D000", format!("database \"{}\" does not exist", startup.database));
+                Err(error.with_hint("The first database is main. `vivarium database list` shows all.").into())
+            }
+            None => Err(self.reject(&startup, "no such database")),
+        }
+    }
+
+    /// A client that needs no key is asked for one only if it names one, so that rules can be tried in development.
+    fn authenticate(&mut self, database: &Database, startup: &Startup) -> Result<Session, Fault> {
+        // A throttled address costs the leader nothing, and can still sign in with a key that this node knows.
+        let consistency = if self.guard.is_throttled() { Consistency::Stale } else { Consistency::Strong };
+        let challenge = self.port.handle.block_on(database.challenge(&startup.user, consistency)).map_err(of_abort)?;
+        if let Some(session) = self.guard.keyless().filter(|_| !challenge.has_key()) {
+            return Ok(session);
+        }
+        let token = if challenge.takes_scram() {
+            scram::exchange(self.wire, &challenge, &self.port.runtime, self.deadline)?
+        } else {
+            self.wire.output.authentication(CLEARTEXT_PASSWORD, &[]);
+            self.wire.flush(self.deadline)?;
+            let password = self.wire.read_password(self.deadline)?;
+            challenge.verify_token(&Secret::new(Fields(&password).text()?.to_owned()))
+        };
+        // The name is not logged: it may be a token that was typed in the wrong place.
+        let reason =
+            if challenge.has_key() { "the password is not the key's token" } else { "no valid key has this name" };
+        token.map(Session::token).ok_or_else(|| self.reject(startup, reason))
+    }
+
+    fn reject(&self, startup: &Startup, reason: &str) -> Fault {
+        let failure = self.guard.reject(&startup.database, reason);
+        if failure.code != Code::Unauthenticated {
+            return of_failure(failure).into();
+        }
+        let error = Error::new("28P01", format!("password authentication failed for user \"{}\"", startup.user));
+        error.with_hint("The user is the name of an API key of this database, and the password is its token.").into()
+    }
+}

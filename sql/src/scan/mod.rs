@@ -1,0 +1,78 @@
+//! The engine's source of rows: a role's tables, read through one interactive transaction.
+//!
+//! Invariant: every record comes from the transaction, so the caller's rules have been applied to it.
+
+mod pushdown;
+mod rows;
+mod source;
+
+pub(crate) use pushdown::document_id;
+pub(crate) use rows::TableScan;
+pub(crate) use source::TableSource;
+
+use crate::port::lock;
+use crate::tables::{SCHEMA, Table, Tables};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use vivarium_schema::Catalog;
+use vivarium_schema::database::interactive::Interactive;
+use vivarium_sql_engine::{Error, Result};
+use vivarium_storage::CollectionId;
+use vivarium_storage::runtime::{self, Instant};
+
+/// Schemas that are kept, of all databases and roles together.
+const CACHED_MAX: usize = 64;
+/// How long the size of a table is remembered. Finding it out takes longer than a lookup by key.
+const SIZE_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// What one role sees of one version of a database's schema.
+pub(crate) struct Schema {
+    pub catalog: Arc<Catalog>,
+    pub tables: Arc<Tables>,
+    sizes: Mutex<BTreeMap<CollectionId, (Instant, u64)>>,
+}
+
+/// The schemas that were used last.
+#[derive(Default)]
+pub(crate) struct SchemaCache(Mutex<VecDeque<Arc<Schema>>>);
+
+impl SchemaCache {
+    /// The schema of a transaction's caller. Plans hold for as long as it is the same `Arc`.
+    pub fn of(&self, transaction: &Interactive) -> Arc<Schema> {
+        let catalog = transaction.catalog();
+        let mut cached = lock(&self.0);
+        let found = cached.iter().position(|schema| Arc::ptr_eq(&schema.catalog, catalog));
+        let schema = match found.and_then(|at| cached.remove(at)) {
+            Some(schema) => schema,
+            None => {
+                drop(cached);
+                let tables = Arc::new(Tables::new(transaction.whole_catalog(), catalog));
+                cached = lock(&self.0);
+                Arc::new(Schema { catalog: catalog.clone(), tables, sizes: Mutex::default() })
+            }
+        };
+        cached.push_front(schema.clone());
+        cached.truncate(CACHED_MAX);
+        schema
+    }
+}
+
+impl Schema {
+    /// The table of a collection or of links, by the parts of its name.
+    pub fn table(&self, name: &[impl AsRef<str>]) -> Result<&Table> {
+        let parts: Vec<&str> = name.iter().map(AsRef::as_ref).collect();
+        let found = match parts[..] {
+            [name] | [SCHEMA, name] => self.tables.table(name),
+            _ => None,
+        };
+        found.ok_or_else(|| Error::new("42P01", format!("relation \"{}\" does not exist", parts.join("."))))
+    }
+
+    fn size(&self, collection: CollectionId, estimate: impl FnOnce() -> u64) -> u64 {
+        let (now, known) = (runtime::now(), lock(&self.sizes).get(&collection).copied());
+        let (at, size) = known.filter(|(at, _)| now - *at < SIZE_AGE_MAX).unwrap_or_else(|| (now, estimate()));
+        lock(&self.sizes).insert(collection, (at, size));
+        size
+    }
+}

@@ -1,0 +1,177 @@
+//! Turns what the engine wants of a table into queries of the database.
+//!
+//! Invariant: the queries find every row that meets the filter. They get a limit only if they find no other.
+
+use crate::tables::{Column, Content, IndexKind, Start, Table};
+use vivarium_schema::catalog::FieldKind;
+use vivarium_schema::database::interactive::{Query, SortKey};
+use vivarium_schema::filter::{Criterion, Operator, TextOperator};
+use vivarium_schema::scalar::{self, Representation};
+use vivarium_schema::{Catalog, GlobalId, Input};
+use vivarium_sql_engine::{Comparison, Filter, Order, Scan, Value};
+use vivarium_storage::key::Direction;
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Value as Stored};
+
+/// The keys that one query looks up. With more, the planner would read the whole collection.
+const KEYS_MAX: usize = 2_000;
+
+/// The queries of one scan, which have no record in common.
+pub(super) struct Pushdown {
+    pub queries: Vec<Query>,
+    /// Whether there is one query, and it asks for the scan's order.
+    pub has_order: bool,
+}
+
+struct Translator<'a> {
+    catalog: &'a Catalog,
+    table: &'a Table,
+    /// No part of the filter has been left out or widened.
+    is_exact: bool,
+}
+
+pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> Pushdown {
+    // The query of a table of links finds the records at one end, and each of them has any number of rows.
+    let mut translator = Translator { catalog, table, is_exact: table.links.is_none() };
+    let conjuncts = match &scan.filter {
+        Some(Filter::And(filters)) => filters.as_slice(),
+        filter => filter.as_slice(),
+    };
+    let many_keys = conjuncts.iter().enumerate().find_map(|(at, filter)| match filter {
+        Filter::In(column, values) if values.len() > KEYS_MAX && is_key(table, *column) => {
+            let parts =
+                values.chunks(KEYS_MAX).map(|values| translator.criterion(&Filter::In(*column, values.to_vec())));
+            Some((at, parts.collect::<Option<Vec<_>>>()?))
+        }
+        _ => None,
+    });
+    let others = conjuncts.iter().enumerate().filter(|(at, _)| many_keys.as_ref().is_none_or(|(split, _)| split != at));
+    let criteria = others.filter_map(|(_, filter)| translator.criterion(filter)).collect();
+    let query = Query { collection: table.collection, criteria, order: Vec::new(), limit: None };
+    if let Some((_, parts)) = many_keys {
+        let with = |part| Query { criteria: [&[part], &query.criteria[..]].concat(), ..query.clone() };
+        return Pushdown { queries: parts.into_iter().map(with).collect(), has_order: scan.order.is_empty() };
+    }
+    let order: Option<Vec<SortKey>> = scan.order.iter().map(|order| sort_key(table, order)).collect();
+    let limit = scan.limit.filter(|_| translator.is_exact && order.is_some()).and_then(|limit| limit.try_into().ok());
+    Pushdown { has_order: order.is_some(), queries: vec![Query { order: order.unwrap_or_default(), limit, ..query }] }
+}
+
+fn is_key(table: &Table, column: usize) -> bool {
+    let mut unique = table.indexes.iter().filter(|index| index.kind <= IndexKind::Unique && index.id.is_some());
+    table.columns[column].steps.is_empty() && unique.any(|index| index.columns == [column])
+}
+
+fn sort_key(table: &Table, order: &Order) -> Option<SortKey> {
+    let column = Some(&table.columns[order.column]).filter(|column| column.is_ordered && column.steps.is_empty())?;
+    let Start::Field(path) = &column.start else { return None };
+    let direction = if order.descending { Direction::Descending } else { Direction::Ascending };
+    Some(SortKey { path: path.clone(), direction, nulls_first: order.nulls_first })
+}
+
+impl Translator<'_> {
+    /// A criterion that every row of the filter meets; `None` for all rows.
+    fn criterion(&mut self, filter: &Filter) -> Option<Criterion> {
+        let criterion = match filter {
+            Filter::And(filters) => {
+                Some(Criterion::All(filters.iter().filter_map(|each| self.criterion(each)).collect()))
+            }
+            Filter::Or(filters) => {
+                filters.iter().map(|each| self.criterion(each)).collect::<Option<_>>().map(Criterion::Any)
+            }
+            Filter::Compare(at, ..)
+            | Filter::In(at, _)
+            | Filter::IsNull(at)
+            | Filter::IsNotNull(at)
+            | Filter::Prefix(at, _) => self.of_column(&self.table.columns[*at], filter),
+        };
+        self.is_exact &= criterion.is_some();
+        criterion
+    }
+
+    fn of_column(&self, column: &Column, filter: &Filter) -> Option<Criterion> {
+        let is_null = matches!(filter, Filter::IsNull(_));
+        if !column.is_queryable || is_null && self.table.links.is_some() {
+            return None;
+        }
+        let mut relations: Vec<Vec<FieldId>> = match &column.start {
+            Start::Id => Vec::new(),
+            Start::Linked => vec![vec![self.table.links?.field]],
+            Start::Field(path) => vec![path.clone()],
+        };
+        relations.extend(column.steps.iter().map(|step| vec![step.field]));
+        let at_end = match &column.content {
+            _ if is_null && !column.nullable => return Some(Criterion::Any(Vec::new())),
+            Content::Id(collection) => of_id(*collection, filter)?,
+            Content::Value(field) if is_null && field.required && !column.steps.is_empty() => {
+                relations.pop();
+                Criterion::Any(Vec::new())
+            }
+            Content::Value(_) => Criterion::Value(relations.pop()?, self.operator(column, filter)?),
+        };
+        Some(relations.into_iter().rev().fold(at_end, |inner, path| match inner {
+            Criterion::Any(none) if is_null && none.is_empty() => Criterion::Unrelated(path),
+            inner if is_null => {
+                Criterion::Any(vec![Criterion::Unrelated(path.clone()), Criterion::Related(path, Box::new(inner))])
+            }
+            inner => Criterion::Related(path, Box::new(inner)),
+        }))
+    }
+
+    fn operator(&self, column: &Column, filter: &Filter) -> Option<Operator> {
+        Some(match filter {
+            Filter::IsNull(_) => Operator::IsNull(true),
+            Filter::IsNotNull(_) => Operator::IsNull(false),
+            Filter::In(_, values) => {
+                Operator::In(values.iter().map(|value| self.stored(column, value)).collect::<Option<_>>()?)
+            }
+            Filter::Compare(_, Comparison::Equal, value) => Operator::Equal(self.stored(column, value)?),
+            Filter::Compare(_, Comparison::NotEqual, value) => Operator::NotEqual(self.stored(column, value)?),
+            _ if !column.is_ordered => return None,
+            Filter::Compare(_, Comparison::Less, value) => Operator::Less(self.stored(column, value)?),
+            Filter::Compare(_, Comparison::LessOrEqual, value) => Operator::LessOrEqual(self.stored(column, value)?),
+            Filter::Compare(_, Comparison::Greater, value) => Operator::Greater(self.stored(column, value)?),
+            Filter::Compare(_, Comparison::GreaterOrEqual, value) => {
+                Operator::GreaterOrEqual(self.stored(column, value)?)
+            }
+            Filter::Prefix(_, prefix) => Operator::Text(TextOperator::StartsWith(prefix.clone())),
+            Filter::And(_) | Filter::Or(_) => return None,
+        })
+    }
+
+    /// The stored value that reads as exactly this one, if there is any.
+    fn stored(&self, column: &Column, value: &Value) -> Option<Stored> {
+        let Content::Value(field) = &column.content else { return None };
+        let scalar = match (field.kind, value) {
+            (FieldKind::Scalar(scalar), Value::Text(text)) if scalar.representation() == Representation::String => {
+                return Some(Stored::String(text.to_string()));
+            }
+            (FieldKind::Scalar(_), Value::Int(number)) => return Some(Stored::Int(*number)),
+            (FieldKind::Scalar(scalar), _) => scalar,
+            (_, value) => {
+                let Ok(Input::Enum(name)) = column.to_input(self.catalog, value) else { return None };
+                return Some(Stored::Int(self.catalog.enum_type(column.enum_type()?)?.value_named(&name)?.number));
+            }
+        };
+        let stored = scalar::coerce(scalar.filtered_as(), None, &column.to_input(self.catalog, value).ok()?).ok()?;
+        (column.to_sql(self.catalog, stored.scalar()?).ok()? == *value).then_some(stored)
+    }
+}
+
+/// A text that is no id of the collection equals none.
+fn of_id(collection: CollectionId, filter: &Filter) -> Option<Criterion> {
+    let ids = |values: &[Value]| values.iter().filter_map(|value| document_id(collection, value)).collect();
+    Some(match filter {
+        Filter::Compare(_, Comparison::Equal, value) => Criterion::Ids(ids(std::slice::from_ref(value))),
+        Filter::Compare(_, Comparison::NotEqual, value) => Criterion::OtherIds(ids(std::slice::from_ref(value))),
+        Filter::In(_, values) => Criterion::Ids(ids(values)),
+        Filter::IsNull(_) => Criterion::Any(Vec::new()),
+        Filter::IsNotNull(_) => Criterion::All(Vec::new()),
+        _ => return None,
+    })
+}
+
+/// The record of this collection that the value of an id column names.
+pub(crate) fn document_id(collection: CollectionId, value: &Value) -> Option<DocumentId> {
+    let Value::Text(text) = value else { return None };
+    GlobalId::parse(text).filter(|id| id.collection == collection).map(|id| id.document)
+}

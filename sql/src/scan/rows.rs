@@ -1,0 +1,140 @@
+//! Reads the rows of a table in batches. The values of foreign keys are looked up once for each batch and column.
+
+use super::TableSource;
+use super::pushdown::push_down;
+use crate::session::sqlstate::of_failure;
+use crate::tables::{Column, Content, Start, Table};
+use std::collections::VecDeque;
+use vivarium_schema::database::interactive;
+use vivarium_schema::view::Record;
+use vivarium_sql_engine::{Explained, Result, Row, Scan};
+use vivarium_storage::{DocumentId, FieldId, ValueRef};
+
+/// A scan that has been planned, as an iterator of batches.
+pub(crate) struct TableScan {
+    pub is_ordered: bool,
+    source: TableSource,
+    table: String,
+    columns: Vec<usize>,
+    parts: VecDeque<interactive::Scan>,
+}
+
+/// What a row is made of: a record, and in a table of links the id at the other end.
+type Origin<'r> = (&'r Record, Option<DocumentId>);
+
+impl TableScan {
+    pub fn new(source: &TableSource, table: &Table, scan: &Scan) -> Result<TableScan> {
+        let pushdown = push_down(&source.schema.catalog, table, scan);
+        let plan = |query| source.with(|transaction| transaction.scan(query).map_err(of_failure));
+        let parts: VecDeque<_> = pushdown.queries.iter().map(plan).collect::<Result<_>>()?;
+        Ok(TableScan {
+            is_ordered: pushdown.has_order && parts.iter().all(interactive::Scan::is_ordered),
+            source: source.clone(),
+            table: table.name.clone(),
+            columns: scan.columns.clone(),
+            parts,
+        })
+    }
+
+    pub(super) fn explain(&self) -> Result<Explained> {
+        let first = self.parts.front().expect("a scan has a query");
+        let lines = self.source.with(|transaction| transaction.explain(first).map_err(of_failure))?;
+        let description = Vec::from_iter(lines.iter().map(|line| line.trim())).join("; ").replace(":;", ":");
+        Ok(Explained { ordered: self.is_ordered, description })
+    }
+
+    fn read(&mut self) -> Result<Option<Vec<Row>>> {
+        let (source, Some(part)) = (&self.source, self.parts.front_mut()) else { return Ok(None) };
+        let records = source.wait(async |transaction| transaction.next(part).await)?;
+        if records.is_empty() {
+            self.parts.pop_front();
+            return Ok((!self.parts.is_empty()).then(Vec::new));
+        }
+        let table = source.schema.table(&[&self.table])?;
+        let Some(links) = table.links else { return source.rows(table, &self.columns, &records).map(Some) };
+        let linked =
+            source.wait(async |transaction| transaction.links((table.collection, links.field), &records).await)?;
+        let pairs = records.iter().zip(&linked).flat_map(|(record, ids)| ids.iter().map(move |id| (record, Some(*id))));
+        source.rows_from(table, &self.columns, &Vec::from_iter(pairs)).map(Some)
+    }
+}
+
+impl Iterator for TableScan {
+    type Item = Result<Vec<Row>>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.read().inspect_err(|_| self.parts.clear()).transpose()
+    }
+}
+
+impl TableSource {
+    /// These columns of records of the table.
+    pub fn rows(&self, table: &Table, columns: &[usize], records: &[Record]) -> Result<Vec<Row>> {
+        self.rows_from(table, columns, &Vec::from_iter(records.iter().map(|record| (record, None))))
+    }
+
+    fn rows_from(&self, table: &Table, columns: &[usize], origins: &[Origin<'_>]) -> Result<Vec<Row>> {
+        self.context.charge(origins.len())?;
+        let mut rows: Vec<Row> = origins.iter().map(|_| Vec::with_capacity(columns.len())).collect();
+        for column in columns.iter().map(|at| &table.columns[*at]) {
+            let start = |(record, linked): &Origin<'_>| match &column.start {
+                Start::Id => Some(record.id),
+                Start::Linked => *linked,
+                Start::Field(path) => id_of(value_at(record, path)),
+            };
+            match (&column.start, &column.content, column.steps.is_empty()) {
+                (Start::Field(path), Content::Value(_), true) => {
+                    self.append(&mut rows, column, origins.iter().map(|(record, _)| value_at(record, path)))?;
+                }
+                _ => self.append_reference(&mut rows, column, origins.iter().map(start).collect())?,
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Appends a column that begins with an id. A record that the caller does not see makes it null.
+    fn append_reference(&self, rows: &mut [Row], column: &Column, mut ids: Vec<Option<DocumentId>>) -> Result<()> {
+        for (at, step) in column.steps.iter().enumerate() {
+            let records = self.records(step.collection, &ids)?;
+            let values =
+                records.iter().map(|each| each.as_ref().map_or(ValueRef::Null, |each| value_at(each, &[step.field])));
+            if at + 1 == column.steps.len() && matches!(column.content, Content::Value(_)) {
+                return self.append(rows, column, values);
+            }
+            ids = values.map(id_of).collect();
+        }
+        let is_visible = column.steps.is_empty() && !matches!(column.start, Start::Field(_));
+        if let Content::Id(target) = column.content
+            && !is_visible
+            && self.with(|transaction| Ok(transaction.hides(target)))?
+        {
+            ids = self.records(target, &ids)?.iter().map(|record| Some(record.as_ref()?.id)).collect();
+        }
+        self.append(rows, column, ids.into_iter().map(|id| id.map_or(ValueRef::Null, ValueRef::Uuid)))
+    }
+
+    fn records(
+        &self,
+        collection: vivarium_storage::CollectionId,
+        ids: &[Option<DocumentId>],
+    ) -> Result<Vec<Option<Record>>> {
+        let wanted: Vec<DocumentId> = ids.iter().flatten().copied().collect();
+        let mut found = self.wait(async |transaction| transaction.get(collection, &wanted).await)?.into_iter();
+        Ok(ids.iter().map(|id| id.and_then(|_| found.next()?)).collect())
+    }
+
+    fn append<'v>(&self, rows: &mut [Row], column: &Column, values: impl Iterator<Item = ValueRef<'v>>) -> Result<()> {
+        for (row, value) in rows.iter_mut().zip(values) {
+            row.push(column.to_sql(&self.schema.catalog, value)?);
+        }
+        Ok(())
+    }
+}
+
+fn value_at<'r>(record: &'r Record, path: &[FieldId]) -> ValueRef<'r> {
+    vivarium_schema::value_at(record.document(), path)
+}
+
+fn id_of(value: ValueRef<'_>) -> Option<DocumentId> {
+    if let ValueRef::Uuid(id) = value { Some(id) } else { None }
+}

@@ -1,0 +1,138 @@
+//! One transaction as the engine sees it: tables, catalogs, and the functions of the session.
+
+use super::{Schema, TableScan};
+use crate::catalog::SystemCatalog;
+use crate::port::lock;
+use crate::session::{Context, functions};
+use crate::tables::{self, SCHEMA};
+use std::sync::{Arc, Mutex};
+use vivarium_schema::Abort;
+use vivarium_schema::database::interactive::Interactive;
+use vivarium_sql_engine::{
+    Error, Explained, Result, Row, Scan, Scanned, Session, Signature, Source, Table, TimeZone, Type, Value,
+};
+
+/// A handle of an open transaction. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct TableSource {
+    pub context: Arc<Context>,
+    pub schema: Arc<Schema>,
+    /// `None` once it has ended: rows of a held cursor still need the schema to be written.
+    transaction: Arc<Mutex<Option<Interactive>>>,
+    now: i64,
+}
+
+impl TableSource {
+    pub fn new(context: Arc<Context>, transaction: Interactive) -> TableSource {
+        let (schema, now) = (context.port.schemas.of(&transaction), transaction.now_micros());
+        TableSource { context, schema, transaction: Arc::new(Mutex::new(Some(transaction))), now }
+    }
+
+    /// Calls the transaction.
+    pub fn with<T>(&self, call: impl FnOnce(&mut Interactive) -> Result<T>) -> Result<T> {
+        call(lock(&self.transaction).as_mut().ok_or_else(|| Error::new("25000", "the transaction has ended"))?)
+    }
+
+    /// Calls the transaction, and waits for the answer as [`Context::wait`] does.
+    pub fn wait<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, Abort>) -> Result<T> {
+        self.with(|transaction| self.context.wait(call(transaction)))
+    }
+
+    /// Takes the transaction from all handles, to commit or to drop it.
+    pub fn end(&self) -> Option<Interactive> {
+        lock(&self.transaction).take()
+    }
+
+    fn system(&self) -> Arc<SystemCatalog> {
+        self.context.system_catalog(&self.schema)
+    }
+
+    fn describe(&self, table: &tables::Table) -> Result<Table> {
+        let firsts = table.indexes.iter().filter_map(|index| index.columns.first().copied()).chain(table.id_column);
+        let mut indexed: Vec<usize> = firsts.filter(|at| table.columns[*at].is_queryable).collect();
+        indexed.sort_unstable();
+        indexed.dedup();
+        let size = |transaction: &mut Interactive| {
+            Ok(self.schema.size(table.collection, || transaction.estimate(table.collection)))
+        };
+        Ok(Table {
+            schema: SCHEMA.to_owned(),
+            name: table.name.clone(),
+            columns: table.columns.iter().map(|column| column.sql.clone()).collect(),
+            key: table.primary_key().map(|key| key.columns.clone()).unwrap_or_default(),
+            indexed,
+            rows: Some(self.with(size)?),
+        })
+    }
+}
+
+impl Session for TableSource {
+    fn time_zone(&self) -> TimeZone {
+        self.context.time_zone()
+    }
+
+    fn now(&self) -> i64 {
+        self.now
+    }
+
+    fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
+        self.system().object_id(ty, name)
+    }
+
+    fn object_name(&self, ty: Type, oid: u32) -> Option<String> {
+        self.system().object_name(ty, oid)
+    }
+}
+
+impl Source for TableSource {
+    fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
+        if let Some(table) = self.system().table(schema, name) {
+            return Ok(Some(table));
+        }
+        let own = self.schema.tables.table(name).filter(|_| schema.is_none_or(|schema| schema == SCHEMA));
+        own.map(|table| self.describe(table)).transpose()
+    }
+
+    fn named_type(&self, name: &str) -> Option<Type> {
+        self.schema.tables.enum_named(name).map(|_| Type::Text)
+    }
+
+    fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {
+        if table.schema != SCHEMA {
+            let scanned = self.system().scan(table, scan, || self.context.settings().all());
+            return Ok(scanned.expect("a table outside the schema of collections is one of the catalogs"));
+        }
+        let scan = TableScan::new(self, self.schema.table(&[&table.name])?, scan)?;
+        Ok(Scanned { ordered: scan.is_ordered, batches: Box::new(scan) })
+    }
+
+    fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained> {
+        if table.schema != SCHEMA {
+            return Ok(Explained { ordered: scan.order.is_empty(), description: "system catalog".to_owned() });
+        }
+        TableScan::new(self, self.schema.table(&[&table.name])?, scan)?.explain()
+    }
+
+    fn functions(&self, name: &str) -> Vec<Signature> {
+        Some(functions::signatures(name))
+            .filter(|own| !own.is_empty())
+            .unwrap_or_else(|| SystemCatalog::functions(name))
+    }
+
+    fn call(&self, name: &str, arguments: &[Value]) -> Result<Value> {
+        self.context.call(name, arguments)?.map_or_else(|| self.system().call(name, arguments), Ok)
+    }
+
+    /// The catalogs' functions that return rows list objects of which there are none.
+    fn call_rows(&self, _: &str, _: &[Value]) -> Result<Vec<Row>> {
+        Ok(Vec::new())
+    }
+
+    fn random(&self) -> u64 {
+        self.context.port.runtime.random()
+    }
+
+    fn check(&self) -> Result<()> {
+        self.context.check()
+    }
+}

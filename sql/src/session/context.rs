@@ -1,0 +1,162 @@
+//! What a running statement needs of its session: the settings, the deadline, and a way to wait for the database.
+
+use super::settings::Settings;
+use super::sqlstate::{of_abort, of_failure, timed_out};
+use crate::catalog::{Asker, SystemCatalog};
+use crate::port::{Backend, Guard, Permit, Port, lock};
+use crate::scan::Schema;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::Poll;
+use std::time::Duration;
+use vivarium_schema::{Abort, Database};
+use vivarium_sql_engine::{Error, Result, Session, TimeZone};
+use vivarium_storage::runtime::{self, Instant};
+
+/// After this a statement needs one of the slots of long queries, which bound the memory of all together.
+const SHORT_MAX: Duration = Duration::from_millis(100);
+
+/// Shared by a session and the scans of its statements.
+pub(crate) struct Context {
+    pub port: Arc<Port>,
+    pub database: Database,
+    pub database_name: String,
+    pub user: String,
+    pub(super) backend: Arc<Backend>,
+    pub(super) guard: Arc<dyn Guard>,
+    pub(super) settings: Mutex<Settings>,
+    pub(super) turn: Mutex<Turn>,
+    /// The system catalogs of the schema that was used last.
+    pub(super) system: Mutex<Option<(Arc<Schema>, Arc<SystemCatalog>)>>,
+}
+
+/// The time and the admission of the current statement.
+pub(super) struct Turn {
+    began: Instant,
+    began_micros: i64,
+    deadline: Instant,
+    /// `None` once it has a slot of long queries.
+    long_at: Option<Instant>,
+    permit: Option<Permit>,
+    cost: u64,
+    cost_max: Option<u64>,
+}
+
+impl Turn {
+    /// A turn that begins now, without a slot.
+    pub fn new(port: &Port, deadline: Instant) -> Turn {
+        let (began, began_micros) = (runtime::now(), port.runtime.now_micros().cast_signed());
+        Turn { began, began_micros, deadline, long_at: Some(began + SHORT_MAX), permit: None, cost: 0, cost_max: None }
+    }
+}
+
+impl Context {
+    pub fn settings(&self) -> MutexGuard<'_, Settings> {
+        lock(&self.settings)
+    }
+
+    pub fn deadline(&self) -> Instant {
+        lock(&self.turn).deadline
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        runtime::now() - lock(&self.turn).began
+    }
+
+    /// The system catalogs of a schema, as this session sees them.
+    pub fn system_catalog(&self, schema: &Arc<Schema>) -> Arc<SystemCatalog> {
+        let mut cached = lock(&self.system);
+        cached.take_if(|(of, _)| !Arc::ptr_eq(of, schema));
+        let new = || {
+            let is_admin = !schema.catalog.is_restricted;
+            let asker = Asker { database: self.database_name.clone(), user: self.user.clone(), is_admin };
+            (schema.clone(), Arc::new(SystemCatalog::new(schema.tables.clone(), asker)))
+        };
+        cached.get_or_insert_with(new).1.clone()
+    }
+
+    /// Counts rows that a scan has found against the database's quota of cost.
+    pub fn charge(&self, rows: usize) -> Result<()> {
+        let mut turn = lock(&self.turn);
+        turn.cost += rows as u64;
+        match turn.cost_max.filter(|limit| turn.cost > *limit) {
+            Some(limit) => Err(Error::new(
+                "54000",
+                format!("the statement reads more than {limit} rows, the database's quota of cost"),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// The most bytes of rows that a session holds for its client.
+    pub fn held_bytes_max(&self) -> usize {
+        self.database.limits().answer_bytes_max
+    }
+
+    /// Fails once the statement is cancelled or late. A statement that has become long waits here for its slot.
+    pub fn check(&self) -> Result<()> {
+        if !self.is_due() {
+            return Ok(());
+        }
+        if self.backend.cancelled.swap(false, Relaxed) {
+            return Err(Error::new("57014", "canceling statement due to user request"));
+        }
+        let left = self.deadline().checked_duration_since(runtime::now()).ok_or_else(timed_out)?;
+        if lock(&self.turn).long_at.take().is_some() {
+            let long = self.guard.admit_long(left).map_err(of_failure)?;
+            let mut turn = lock(&self.turn);
+            turn.permit = Some(Box::new((turn.permit.take(), long)));
+        }
+        Ok(())
+    }
+
+    /// Waits for a call that may be abandoned, and checks the statement whenever the call yields.
+    pub fn wait<T>(&self, call: impl Future<Output = Result<T, Abort>>) -> Result<T> {
+        let mut call = pin!(call);
+        loop {
+            self.check()?;
+            let step = poll_fn(|waker| match call.as_mut().poll(waker) {
+                Poll::Pending if self.is_due() => Poll::Ready(None),
+                polled => polled.map(Some),
+            });
+            if let Some(result) = self.port.handle.block_on(step) {
+                return result.map_err(of_abort);
+            }
+        }
+    }
+
+    /// Counts the statement against the rate limits, and takes its slots.
+    pub(super) fn admit(&self) -> Result<()> {
+        if lock(&self.turn).permit.is_some() {
+            return Ok(());
+        }
+        let permit = self.guard.admit(self.deadline().saturating_duration_since(runtime::now())).map_err(of_failure)?;
+        let mut turn = lock(&self.turn);
+        turn.cost_max = self.database.quotas().cost;
+        (turn.permit, turn.long_at) = (Some(permit), Some(runtime::now() + SHORT_MAX));
+        Ok(())
+    }
+
+    /// Frees the statement's slots.
+    pub(super) fn leave(&self) {
+        lock(&self.turn).permit = None;
+    }
+
+    fn is_due(&self) -> bool {
+        let (turn, now) = (lock(&self.turn), runtime::now());
+        self.backend.cancelled.load(Relaxed) || now > turn.deadline || turn.long_at.is_some_and(|long_at| now > long_at)
+    }
+}
+
+/// For values that are read and written outside a transaction.
+impl Session for Context {
+    fn time_zone(&self) -> TimeZone {
+        self.settings().zone()
+    }
+
+    fn now(&self) -> i64 {
+        lock(&self.turn).began_micros
+    }
+}

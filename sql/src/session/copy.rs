@@ -1,0 +1,191 @@
+//! `COPY` to and from the client.
+//!
+//! Invariant: no row is written before all data has arrived, so a slow client holds no slot, and a conflict can be retried.
+
+use super::copy_format::{CopyFormat, bad};
+use super::portal::Outcome;
+use super::statement::{Plan, Statement};
+use super::{Session, Step};
+use crate::port::message::{Fields, Message, ROW_BYTES_MAX};
+use crate::port::wire::{Fault, violation};
+use crate::scan::{Schema, TableSource};
+use crate::tables::{SCHEMA, Table, quote};
+use crate::write::{Cells, Insert, Memory, positions};
+use sqlparser::ast::{self, CopySource, CopyTarget};
+use std::rc::Rc;
+use vivarium_schema::database::interactive::Mode;
+use vivarium_sql_engine::{Binder, Error, Execution, Query, Result, Value, object_name, parse};
+
+/// A bound `COPY`.
+pub(super) struct Copy {
+    format: CopyFormat,
+    direction: Direction,
+}
+
+enum Direction {
+    Out(Query),
+    In { table: String, columns: Vec<usize>, insert: Insert },
+}
+
+impl Copy {
+    pub fn bind(syntax: &ast::Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<Copy> {
+        let ast::Statement::Copy { source, to, target, options, legacy_options, values } = syntax else {
+            unreachable!("the caller has matched it")
+        };
+        if !matches!(target, CopyTarget::Stdin | CopyTarget::Stdout) {
+            return Err(
+                Error::unsupported("COPY with a file or a program of the server").with_hint("Use psql's \\copy.")
+            );
+        }
+        // The parser takes whatever follows the statement for its data.
+        if values.iter().flatten().any(|value| !value.trim().is_empty()) {
+            return Err(Error::unsupported("a statement after COPY FROM STDIN in the same text"));
+        }
+        let format = |names: Vec<&str>| CopyFormat::of(options, legacy_options, &names);
+        let query = match source {
+            CopySource::Query(query) => binder.query(query)?,
+            CopySource::Table { table_name, columns } => {
+                let table = schema.table(&object_name(table_name)?)?;
+                let columns = positions(table, columns)?;
+                if !to {
+                    let format = format(columns.iter().map(|at| table.columns[*at].sql.name.as_str()).collect())?;
+                    let insert = Insert::of_table(table, binder)?;
+                    return Ok(Copy {
+                        format,
+                        direction: Direction::In { table: table.name.clone(), columns, insert },
+                    });
+                }
+                let text = format!("SELECT {} FROM {SCHEMA}.{}", table.column_list(&columns), quote(&table.name));
+                let [ast::Statement::Query(query)] = &parse(&text)?[..] else { unreachable!("its names are quoted") };
+                binder.query(query)?
+            }
+        };
+        let format = format(query.columns.iter().map(|column| column.name.as_str()).collect())?;
+        Ok(Copy { format, direction: Direction::Out(query) })
+    }
+
+    /// The number of fields of a line.
+    pub fn width(&self) -> usize {
+        match &self.direction {
+            Direction::Out(query) => query.columns.len(),
+            Direction::In { columns, .. } => columns.len(),
+        }
+    }
+
+    fn read(&self, mut data: &[u8], table: &Table, columns: &[usize], source: &TableSource) -> Result<Vec<Cells>> {
+        let (mut rows, mut memory) = (Vec::new(), Memory::default());
+        let at_line = |line: usize| move |error: Error| error.with_detail(format!("COPY {}, line {line}", table.name));
+        if self.format.has_header {
+            self.format.read(&mut data, columns.len()).map_err(at_line(1))?;
+        }
+        let mut next = || {
+            source.context.check()?;
+            let Some(fields) = self.format.read(&mut data, columns.len())? else { return Ok(None) };
+            if let Some(at) = columns.get(fields.len()) {
+                return Err(bad(format!("missing data for column \"{}\"", table.columns[*at].sql.name)));
+            }
+            let mut cells = vec![None; table.columns.len()];
+            for (at, field) in columns.iter().zip(fields) {
+                let column = &table.columns[*at].sql;
+                let value =
+                    |text: String| Value::from_text(&text, column.ty, source)?.assign(column.ty, column, source);
+                cells[*at] = Some(field.map(value).transpose()?.unwrap_or_default());
+            }
+            memory.add_cells(&cells).map(|()| Some(cells))
+        };
+        while let Some(cells) = next().map_err(at_line(rows.len() + 1 + usize::from(self.format.has_header)))? {
+            rows.push(cells);
+        }
+        Ok(rows)
+    }
+}
+
+impl Session<'_> {
+    pub(super) fn copy_out(
+        &mut self,
+        copy: &Copy,
+        source: &TableSource,
+        execution: &Execution,
+    ) -> Result<Outcome, Fault> {
+        let Direction::Out(query) = &copy.direction else { unreachable!("COPY FROM is received first") };
+        let (rows, mut count) = (execution.rows(query)?, 0_u64);
+        self.wire.output.copy_response(b'H', query.columns.len());
+        if copy.format.has_header {
+            self.copy_line(
+                &copy.format,
+                &Vec::from_iter(query.columns.iter().map(|column| Some(column.name.clone()))),
+            )?;
+        }
+        for row in rows {
+            let (row, mut fields, mut bytes) = (row?, Vec::new(), 0);
+            for (value, column) in row.iter().zip(&query.columns) {
+                let text = (!value.is_null()).then(|| value.to_text(column.ty, source)).transpose()?;
+                bytes += text.as_ref().map_or(0, String::len);
+                if bytes > ROW_BYTES_MAX {
+                    return Err(Error::new("54000", format!("a row is longer than {ROW_BYTES_MAX} bytes")).into());
+                }
+                fields.push(text);
+            }
+            self.copy_line(&copy.format, &fields)?;
+            count += 1;
+        }
+        self.wire.output.message(b'c', &[]);
+        Ok(Outcome::done(format!("COPY {count}")))
+    }
+
+    /// Receives the data of a `COPY FROM`, and leaves its rows to the next step.
+    pub(super) fn copy_in(&mut self, statement: &Rc<Statement>) -> Result<(), Fault> {
+        self.refuse_if_read_only()?;
+        let plan = statement.plan(&self.snapshot(Mode::ReadWrite)?)?;
+        let Plan::Copy(copy) = &*plan else { unreachable!("a plan is that of its statement") };
+        self.wire.output.copy_response(b'G', copy.width());
+        self.send()?;
+        let (mut data, bytes_max) = (Vec::new(), self.context.held_bytes_max());
+        loop {
+            let Message { tag, body } = self.receive()?;
+            match tag {
+                b'd' if data.len() + body.len() > bytes_max => {
+                    let error = Error::new("54000", format!("the data of COPY is longer than {bytes_max} bytes"));
+                    return Err(error.with_hint("Split it, or load large files with `vivarium import`.").into());
+                }
+                b'd' => data.extend(body),
+                b'c' => break,
+                b'f' => {
+                    return Err(
+                        Error::new("57014", format!("COPY from stdin failed: {}", Fields(&body).text()?)).into()
+                    );
+                }
+                // Clients send these after an `Execute`, before they know that it is a `COPY`.
+                b'H' | b'S' => {}
+                b'X' => return Err(Fault::Closed),
+                _ => return Err(violation(format!("unexpected message type {tag} during COPY from stdin"))),
+            }
+        }
+        // If nothing else has happened in the transaction, it can begin anew, and with it a replay.
+        if self.transaction.is_blank() {
+            self.commit()?;
+        }
+        self.steps.push_front(Step::CopyRows(statement.clone(), Rc::new(data)));
+        Ok(())
+    }
+
+    pub(super) fn copy_rows(&mut self, statement: &Statement, data: &[u8]) -> Result<(), Fault> {
+        self.enter();
+        let source = self.snapshot_to_write()?;
+        let plan = statement.plan(&source)?;
+        let Plan::Copy(copy @ Copy { direction: Direction::In { table, columns, insert }, .. }) = &*plan else {
+            unreachable!("a plan is that of its statement")
+        };
+        let table = source.schema.table(&[table])?;
+        let rows = copy.read(data, table, columns, &source)?;
+        let count = insert.copy(&source, table, &self.execution(&source, Vec::new()), rows)?;
+        self.complete_simple(&Outcome::done(format!("COPY {count}")), 0)
+    }
+
+    fn copy_line(&mut self, format: &CopyFormat, fields: &[Option<String>]) -> Result<(), Fault> {
+        let mut line = Vec::new();
+        format.write(fields, &mut line);
+        self.wire.output.message(b'd', &[&line]);
+        self.send_if_large()
+    }
+}

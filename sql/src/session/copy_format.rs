@@ -1,0 +1,291 @@
+//! The text and CSV formats of `COPY`.
+//!
+//! Invariant: what [`CopyFormat::write`] wrote, [`CopyFormat::read`] reads as the same fields.
+
+use crate::port::message::utf8;
+use sqlparser::ast::{CopyLegacyCsvOption, CopyLegacyOption, CopyOption, Ident};
+use vivarium_sql_engine::{Error, Result, identifier};
+
+/// The escapes of the text format, and the bytes that they stand for.
+const ESCAPES: [(u8, u8); 7] =
+    [(b'b', 8), (b'f', 12), (b'n', b'\n'), (b'r', b'\r'), (b't', b'\t'), (b'v', 11), (b'\\', b'\\')];
+
+/// The options of one `COPY`.
+#[derive(Clone, Debug)]
+pub(super) struct CopyFormat {
+    pub has_header: bool,
+    is_csv: bool,
+    delimiter: u8,
+    null: String,
+    quote: u8,
+    escape: u8,
+    /// Positions of columns.
+    force_quote: Vec<usize>,
+    force_not_null: Vec<usize>,
+    force_null: Vec<usize>,
+}
+
+impl CopyFormat {
+    /// Reads the options of a `COPY` of these columns.
+    pub fn of(options: &[CopyOption], legacy: &[CopyLegacyOption], columns: &[&str]) -> Result<CopyFormat> {
+        let options = [options, &modernized(legacy)?].concat();
+        let is_csv =
+            options.iter().any(|option| matches!(option, CopyOption::Format(name) if identifier(name) == "csv"));
+        let (delimiter, null) = if is_csv { (b',', "") } else { (b'\t', "\\N") };
+        let mut format = CopyFormat {
+            has_header: false,
+            is_csv,
+            delimiter,
+            null: null.to_owned(),
+            quote: b'"',
+            escape: 0,
+            force_quote: Vec::new(),
+            force_not_null: Vec::new(),
+            force_null: Vec::new(),
+        };
+        for option in &options {
+            match option {
+                CopyOption::Format(name) if ["text", "csv"].contains(&identifier(name).as_str()) => {}
+                CopyOption::Encoding(name) if name.replace('-', "").eq_ignore_ascii_case("utf8") => {}
+                CopyOption::Freeze(_) => {}
+                CopyOption::Header(has_header) => format.has_header = *has_header,
+                CopyOption::Delimiter(delimiter) => format.delimiter = byte(*delimiter)?,
+                CopyOption::Null(null) => null.clone_into(&mut format.null),
+                CopyOption::Quote(quote) if is_csv => format.quote = byte(*quote)?,
+                CopyOption::Escape(escape) if is_csv => format.escape = byte(*escape)?,
+                CopyOption::ForceQuote(names) if is_csv => format.force_quote = positions(names, columns)?,
+                CopyOption::ForceNotNull(names) if is_csv => format.force_not_null = positions(names, columns)?,
+                CopyOption::ForceNull(names) if is_csv => format.force_null = positions(names, columns)?,
+                other => return Err(unsupported(other)),
+            }
+        }
+        format.escape = if format.escape == 0 { format.quote } else { format.escape };
+        let is_reserved = match format.delimiter {
+            delimiter if is_csv => delimiter == format.quote,
+            delimiter => matches!(delimiter, b'\\' | b'.' | b'a'..=b'z' | b'0'..=b'9'),
+        };
+        if is_reserved || format.null.bytes().any(|byte| [format.delimiter, b'\n', b'\r'].contains(&byte)) {
+            return Err(Error::new("22023", "COPY cannot tell this delimiter from quotes, escapes or nulls"));
+        }
+        Ok(format)
+    }
+
+    /// Appends one line.
+    pub fn write(&self, fields: &[Option<String>], line: &mut Vec<u8>) {
+        for (at, field) in fields.iter().enumerate() {
+            line.extend((at > 0).then_some(self.delimiter));
+            match field {
+                None => line.extend(self.null.bytes()),
+                Some(text) if self.is_csv => self.write_csv(text, at, line),
+                Some(text) => {
+                    for byte in text.bytes() {
+                        match ESCAPES.iter().find(|(_, meant)| *meant == byte) {
+                            Some((letter, _)) => line.extend([b'\\', *letter]),
+                            None if byte == self.delimiter => line.extend([b'\\', byte]),
+                            None => line.push(byte),
+                        }
+                    }
+                }
+            }
+        }
+        line.push(b'\n');
+    }
+
+    /// Takes the next line off `data`, and at most `fields_max` fields of it; `None` at the end.
+    pub fn read(&self, data: &mut &[u8], fields_max: usize) -> Result<Option<Vec<Option<String>>>> {
+        if let Some(rest @ ([] | [b'\n' | b'\r', ..])) = data.strip_prefix(b"\\.") {
+            return if rest.trim_ascii().is_empty() {
+                Ok(None)
+            } else {
+                Err(bad("data follows the end-of-copy marker"))
+            };
+        }
+        if data.is_empty() {
+            return Ok(None);
+        }
+        let mut fields = Vec::new();
+        while fields.len() < fields_max {
+            let before = *data;
+            let bytes = if self.is_csv { self.read_csv(data)? } else { self.read_text(data) };
+            let (is_bare_null, at) = (before[..before.len() - data.len()] == *self.null.as_bytes(), fields.len());
+            let is_null = is_bare_null && !self.force_not_null.contains(&at)
+                || !is_bare_null && self.force_null.contains(&at) && bytes == self.null.as_bytes();
+            fields.push(if is_null { None } else { Some(utf8(&bytes)?.to_owned()) });
+            match data.split_off_first() {
+                Some(&byte) if byte == self.delimiter => continue,
+                Some(b'\r') => *data = data.strip_prefix(b"\n").unwrap_or(data),
+                _ => {}
+            }
+            return Ok(Some(fields));
+        }
+        Err(bad("extra data after last expected column"))
+    }
+
+    fn write_csv(&self, text: &str, at: usize, line: &mut Vec<u8>) {
+        let is_special = |byte: u8| [self.delimiter, self.quote, b'\n', b'\r'].contains(&byte);
+        if !(self.force_quote.contains(&at) || text == self.null || text == "\\." || text.bytes().any(is_special)) {
+            return line.extend(text.bytes());
+        }
+        line.push(self.quote);
+        for byte in text.bytes() {
+            line.extend((byte == self.quote || byte == self.escape).then_some(self.escape));
+            line.push(byte);
+        }
+        line.push(self.quote);
+    }
+
+    /// The next byte of a field, unless the field ends here.
+    fn next_unquoted(&self, data: &mut &[u8]) -> Option<u8> {
+        data.first().filter(|byte| ![self.delimiter, b'\n', b'\r'].contains(byte))?;
+        data.split_off_first().copied()
+    }
+
+    fn read_text(&self, data: &mut &[u8]) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        while let Some(byte) = self.next_unquoted(data) {
+            bytes.push(match (byte, *data) {
+                (b'\\', [b'0'..=b'7', ..]) => number(data, 8, 3),
+                (b'\\', [b'x', digit, ..]) if digit.is_ascii_hexdigit() => {
+                    *data = &data[1..];
+                    number(data, 16, 2)
+                }
+                (b'\\', [next, rest @ ..]) => {
+                    *data = rest;
+                    ESCAPES.iter().find(|(letter, _)| letter == next).map_or(*next, |(_, meant)| *meant)
+                }
+                _ => byte,
+            });
+        }
+        bytes
+    }
+
+    fn read_csv(&self, data: &mut &[u8]) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        while let Some(byte) = self.next_unquoted(data) {
+            if byte != self.quote {
+                bytes.push(byte);
+                continue;
+            }
+            loop {
+                let byte = *data.split_off_first().ok_or_else(|| bad("unterminated CSV quoted field"))?;
+                if byte == self.escape && data.first().is_some_and(|next| [self.quote, self.escape].contains(next)) {
+                    bytes.extend(data.split_off_first());
+                } else if byte == self.quote {
+                    break;
+                } else {
+                    bytes.push(byte);
+                }
+            }
+        }
+        Ok(bytes)
+    }
+}
+
+/// The options of the syntax without parentheses, in today's form.
+fn modernized(legacy: &[CopyLegacyOption]) -> Result<Vec<CopyOption>> {
+    let mut options = Vec::new();
+    for option in legacy {
+        match option {
+            CopyLegacyOption::Delimiter(delimiter) => options.push(CopyOption::Delimiter(*delimiter)),
+            CopyLegacyOption::Null(null) => options.push(CopyOption::Null(null.clone())),
+            CopyLegacyOption::Header => options.push(CopyOption::Header(true)),
+            CopyLegacyOption::Csv(more) => {
+                options.push(CopyOption::Format(Ident::new("csv")));
+                options.extend(more.iter().map(|option| match option {
+                    CopyLegacyCsvOption::Header => CopyOption::Header(true),
+                    CopyLegacyCsvOption::Quote(quote) => CopyOption::Quote(*quote),
+                    CopyLegacyCsvOption::Escape(escape) => CopyOption::Escape(*escape),
+                    CopyLegacyCsvOption::ForceQuote(names) => CopyOption::ForceQuote(names.clone()),
+                    CopyLegacyCsvOption::ForceNotNull(names) => CopyOption::ForceNotNull(names.clone()),
+                }));
+            }
+            other => return Err(unsupported(other)),
+        }
+    }
+    Ok(options)
+}
+
+/// Takes the digits of an escaped byte.
+fn number(data: &mut &[u8], radix: u32, digits_max: usize) -> u8 {
+    let digits = data.iter().take(digits_max).map_while(|byte| char::from(*byte).to_digit(radix));
+    let (count, number) = digits.fold((0, 0), |(count, number), digit| (count + 1, number * radix + digit));
+    *data = &data[count..];
+    number as u8
+}
+
+fn byte(character: char) -> Result<u8> {
+    let byte = u8::try_from(character).ok().filter(|byte| byte.is_ascii() && !b"\0\n\r".contains(byte));
+    byte.ok_or_else(|| {
+        Error::new("22023", "a delimiter, quote or escape of COPY is one ASCII character, and no line end")
+    })
+}
+
+fn positions(names: &[Ident], columns: &[&str]) -> Result<Vec<usize>> {
+    let position = |name: String| {
+        let at = columns.iter().position(|column| *column == name);
+        at.ok_or_else(|| Error::new("42P10", format!("column \"{name}\" is not referenced by COPY")))
+    };
+    names.iter().map(identifier).map(position).collect()
+}
+
+fn unsupported(option: impl std::fmt::Display) -> Error {
+    Error::unsupported(format_args!("COPY with {option}")).with_hint("COPY reads and writes text and CSV, in UTF-8.")
+}
+
+pub(super) fn bad(message: impl Into<String>) -> Error {
+    Error::new("22P04", message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn formats() -> [CopyFormat; 4] {
+        let csv = CopyOption::Format(Ident::new("csv"));
+        let options = [
+            vec![],
+            vec![CopyOption::Delimiter(',')],
+            vec![csv.clone()],
+            vec![csv, CopyOption::Escape('\\'), CopyOption::Null("N".into())],
+        ];
+        options.map(|options| CopyFormat::of(&options, &[], &[]).unwrap())
+    }
+
+    #[test]
+    fn escapes_line_ends_and_the_end_marker_are_read() {
+        let [text, _, csv, _] = formats();
+        let some = |text: &str| Some(text.to_owned());
+        let mut data = &b"\\101\\x42\\q\t\\N\t\\\\N\r\n\\.\n"[..];
+        assert_eq!(text.read(&mut data, 3), Ok(Some(vec![some("ABq"), None, some("\\N")])));
+        assert_eq!(text.read(&mut data, 3), Ok(None));
+        assert_eq!(csv.read(&mut &b"a\"b,\n\"\"\"c,,\"\""[..], 3), Ok(Some(vec![some("ab,\n\"c"), None, some("")])));
+        for data in [&b"\"open"[..], b"a,b", b"\\.\nmore\n"] {
+            assert_eq!(csv.read(&mut &*data, 1).unwrap_err().code, "22P04");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn fields_round_trip(fields in prop::collection::vec(prop::option::of("[N.,\"\\\\\t\n\réx7]{0,5}"), 1..4)) {
+            for format in formats() {
+                let mut line = Vec::new();
+                format.write(&fields, &mut line);
+                let mut data = line.as_slice();
+                prop_assert_eq!(format.read(&mut data, fields.len()), Ok(Some(fields.clone())));
+                prop_assert!(data.is_empty());
+            }
+        }
+
+        #[test]
+        fn any_bytes_are_read_to_an_end(bytes in prop::collection::vec(prop::sample::select(&b"\\.\",\t\r\nx7\xff\0"[..]), 0..20)) {
+            for format in formats() {
+                let (mut data, mut lines) = (bytes.as_slice(), 0);
+                while let Ok(Some(_)) = format.read(&mut data, 5) {
+                    lines += 1;
+                    prop_assert!(lines <= bytes.len());
+                }
+            }
+        }
+    }
+}

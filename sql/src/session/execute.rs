@@ -1,0 +1,176 @@
+//! Runs one statement in the session's transaction, and sends its rows.
+
+use super::portal::{Lifetime, Outcome, State, Tag};
+use super::statement::{Plan, Statement};
+use super::transaction::Block;
+use super::{Session, Step};
+use crate::port::message::Formats;
+use crate::port::wire::Fault;
+use crate::scan::TableSource;
+use crate::{ddl, write};
+use sqlparser::ast;
+use std::rc::Rc;
+use std::sync::Arc;
+use vivarium_schema::database::interactive::Mode;
+use vivarium_sql_engine::{self as engine, Error, Execution, MEMORY_BYTES_MAX, Result, Row, Value, identifier};
+use vivarium_storage::runtime;
+
+impl Session<'_> {
+    /// Runs a statement up to its first row. `None` if a later step answers it.
+    pub(super) fn execute(&mut self, statement: &Rc<Statement>, parameters: Row) -> Result<Option<Outcome>, Fault> {
+        self.refuse_if_failed(statement)?;
+        self.enter();
+        let Some(syntax) = statement.syntax() else { return Ok(Some(Outcome::default())) };
+        Ok(Some(match syntax {
+            ast::Statement::Execute { .. } => {
+                let (prepared, arguments) = self.arguments(syntax)?;
+                return self.execute(&prepared, arguments);
+            }
+            ast::Statement::Copy { to: false, .. } => return self.copy_in(statement).map(|()| None),
+            ast::Statement::Truncate(truncate) => {
+                write::truncate(truncate, &self.snapshot_to_write()?)?;
+                Outcome::done("TRUNCATE TABLE")
+            }
+            _ if statement.is_planned() => self.run_plan(statement, syntax, parameters)?,
+            _ if ddl::is_ddl(syntax) => {
+                self.refuse_if_read_only()?;
+                Outcome::done(self.define(syntax)?)
+            }
+            _ => self.utility(statement, syntax)?,
+        }))
+    }
+
+    /// Sends at most `rows_max` rows, and returns how many.
+    pub(super) fn send_rows(
+        &mut self,
+        outcome: &mut Outcome,
+        formats: &Formats,
+        rows_max: usize,
+    ) -> Result<usize, Fault> {
+        let (source, context, mut sent) = (outcome.source.clone(), self.context.clone(), 0);
+        let session = source.as_ref().map_or(&*context as &dyn engine::Session, |source| source);
+        let columns = outcome.columns().cloned().unwrap_or_default();
+        while sent < rows_max
+            && let Some(row) = outcome.next()?
+        {
+            self.wire.output.row(&row, &columns, formats, session)?;
+            self.send_if_large()?;
+            sent += 1;
+        }
+        Ok(sent)
+    }
+
+    /// Sends the tag of a statement that has ended.
+    pub(super) fn complete(&mut self, outcome: &Outcome, sent: usize) {
+        match &outcome.tag {
+            Tag::Empty => self.wire.output.message(b'I', &[]),
+            Tag::Fixed(tag) => self.wire.output.texts(b'C', &[tag]),
+            Tag::Counted(verb) => self.wire.output.texts(b'C', &[&format!("{verb} {sent}")]),
+        }
+        self.context.guard.executed(self.context.elapsed());
+    }
+
+    /// Prepares for further rows of a portal that has begun.
+    pub(super) fn continue_portal(&mut self, is_running: bool) -> Result<()> {
+        if self.transaction.block == Block::Failed {
+            return Err(failed_block());
+        }
+        self.enter();
+        // Applying DDL would end the snapshot that the portal reads, so that waits.
+        let pending = self.transaction.schema_change.take();
+        let resumed = if is_running { self.snapshot_to_run(Mode::ReadWrite).map(drop) } else { Ok(()) };
+        self.transaction.schema_change = pending;
+        resumed
+    }
+
+    pub(super) fn refuse_if_failed(&self, statement: &Statement) -> Result<()> {
+        let ends_block =
+            matches!(statement.syntax(), None | Some(ast::Statement::Commit { .. } | ast::Statement::Rollback { .. }));
+        if self.transaction.block == Block::Failed && !ends_block { Err(failed_block()) } else { Ok(()) }
+    }
+
+    /// The snapshot for a statement that writes rows.
+    pub(super) fn snapshot_to_write(&mut self) -> Result<TableSource> {
+        self.refuse_if_read_only()?;
+        let source = self.snapshot_to_run(Mode::ReadWrite)?;
+        self.portals.hold_all(self.context.held_bytes_max())?;
+        self.transaction.has_written = true;
+        Ok(source)
+    }
+
+    pub(super) fn execution(&self, source: &TableSource, parameters: Row) -> Execution {
+        let bytes_max = MEMORY_BYTES_MAX.min(self.context.database.limits().memory_bytes_max);
+        Execution::with_memory(Arc::new(source.clone()), parameters, bytes_max)
+    }
+
+    pub(super) fn refuse_if_read_only(&self) -> Result<()> {
+        if self.context.settings().is_read_only() {
+            return Err(Error::new("25006", "cannot write in a read-only transaction"));
+        }
+        Ok(())
+    }
+
+    fn run_plan(&mut self, statement: &Statement, syntax: &ast::Statement, parameters: Row) -> Result<Outcome, Fault> {
+        let source = match syntax {
+            ast::Statement::Insert(_) | ast::Statement::Update(_) | ast::Statement::Delete(_) => {
+                self.snapshot_to_write()?
+            }
+            // No write can follow the last statement, so its reads need not be recorded.
+            _ if self.is_last_statement() => self.snapshot_to_run(Mode::ReadOnly)?,
+            _ => self.snapshot_to_run(Mode::ReadWrite)?,
+        };
+        let (plan, execution) = (statement.plan(&source)?, self.execution(&source, parameters));
+        Ok(match (&*plan, syntax) {
+            (Plan::Query(query), _) => Outcome::selecting(&query.columns, execution.rows(query)?, source),
+            (Plan::Write(write), _) => {
+                let written = write.run(&source, &execution)?;
+                let mut outcome = Outcome::done(written.tag);
+                outcome.source = Some(source);
+                if let Some(columns) = write.columns() { outcome.with_rows(columns, written.rows) } else { outcome }
+            }
+            (Plan::Explain { plan: explained, analyze }, _) => {
+                if !source.with(|open| Ok(open.has_diagnostics()))? {
+                    return Err(Error::new("42501", "permission denied: only admins may see plans").into());
+                }
+                let lines = explain(explained, &execution, *analyze)?.into_iter().map(|line| vec![Value::text(line)]);
+                Outcome::done("EXPLAIN").with_rows(plan.columns().unwrap_or_default(), lines.collect())
+            }
+            (Plan::Declare(query), ast::Statement::Declare { stmts }) => {
+                let lifetime = if stmts[0].hold == Some(true) { Lifetime::Holdable } else { Lifetime::Transaction };
+                if lifetime == Lifetime::Transaction {
+                    self.transaction.require_block("DECLARE CURSOR")?;
+                }
+                let state = State::Executed(Outcome::selecting(&query.columns, execution.rows(query)?, source));
+                self.portals.open(&identifier(&stmts[0].names[0]), state, Formats::default(), lifetime)?;
+                self.portals.check_bounds(self.context.held_bytes_max())?;
+                Outcome::done("DECLARE CURSOR")
+            }
+            (Plan::Copy(copy), _) => self.copy_out(copy, &source, &execution)?,
+            (Plan::Declare(_), _) => unreachable!("a plan is that of its statement"),
+        })
+    }
+
+    fn is_last_statement(&self) -> bool {
+        let ends = self.steps.front().map_or(self.wire.peek() == Some(b'S'), |next| matches!(next, Step::End));
+        ends && self.transaction.block == Block::None
+    }
+}
+
+fn explain(plan: &Plan, execution: &Execution, analyze: bool) -> Result<Vec<String>> {
+    let query = match plan {
+        Plan::Query(query) => query,
+        Plan::Write(write) => return write.explain(execution),
+        _ => unreachable!("only queries and writes are explained"),
+    };
+    let (mut lines, began) = (execution.explain(query)?, runtime::now());
+    if analyze {
+        let rows = execution.rows(query)?.try_fold(0_u64, |rows, row| row.map(|_| rows + 1))?;
+        let millis = (runtime::now() - began).as_secs_f64() * 1e3;
+        lines.extend([format!("Rows: {rows}"), format!("Execution Time: {millis:.3} ms")]);
+    }
+    Ok(lines)
+}
+
+fn failed_block() -> Error {
+    Error::new("25P02", "current transaction is aborted, commands ignored until end of transaction block")
+}

@@ -1,0 +1,147 @@
+//! The messages of the extended query protocol.
+
+use super::Session;
+use super::portal::{Lifetime, Outcome, State};
+use super::statement::Statement;
+use crate::port::message::{Fields, Format, Formats, utf8};
+use crate::port::wire::Fault;
+use std::rc::Rc;
+use vivarium_schema::database::interactive::Mode;
+use vivarium_sql_engine::{Error, Result, Row, Type, Value, parse};
+
+impl Session<'_> {
+    pub(super) fn parse(&mut self, mut fields: Fields<'_>) -> Result<()> {
+        let (name, text, count) = (fields.text()?, fields.text()?, fields.count()?);
+        // A type that is not known here is read as that of the parameter's place.
+        let declared = |_| Ok(Type::from_oid(fields.int()?.cast_unsigned()).unwrap_or(Type::Unknown));
+        let declared = (0..count).map(declared).collect::<Result<_>>()?;
+        fields.end()?;
+        if name.is_empty() {
+            self.statements.close(name);
+        }
+        let mut statements = parse(text)?;
+        if statements.len() > 1 {
+            return Err(Error::syntax("cannot insert multiple commands into a prepared statement"));
+        }
+        self.prepare(name, Statement::new(statements.pop(), text.len(), declared))?;
+        self.wire.output.message(b'1', &[]);
+        Ok(())
+    }
+
+    pub(super) fn prepare(&mut self, name: &str, mut statement: Statement) -> Result<()> {
+        self.refuse_if_failed(&statement)?;
+        if statement.is_planned() {
+            statement.prepare(&self.snapshot(Mode::ReadWrite)?)?;
+        }
+        statement.parameters.iter_mut().filter(|ty| **ty == Type::Unknown).for_each(|ty| *ty = Type::Text);
+        self.statements.insert(name, statement)
+    }
+
+    pub(super) fn bind(&mut self, mut fields: Fields<'_>) -> Result<()> {
+        let (portal, statement) = (fields.text()?, self.statements.get(fields.text()?)?);
+        self.refuse_if_failed(&statement)?;
+        let (formats, count, wanted) = (fields.formats()?, fields.count()?, statement.parameters.len());
+        if count != wanted {
+            let message =
+                format!("bind message supplies {count} parameters, but the prepared statement requires {wanted}");
+            return Err(Error::new("08P01", message));
+        }
+        formats.check(count, "parameters")?;
+        let value = |(at, ty): (usize, &Type)| self.parameter(fields.value()?, *ty, formats.of(at));
+        let parameters: Row = statement.parameters.iter().enumerate().map(value).collect::<Result<_>>()?;
+        let formats = fields.formats()?;
+        fields.end()?;
+        if let Some(columns) = statement.columns() {
+            formats.check(columns.len(), "columns")?;
+        }
+        self.portals.open(portal, State::Bound(statement, parameters), formats, Lifetime::Transaction)?;
+        self.portals.check_bounds(self.context.held_bytes_max())?;
+        self.wire.output.message(b'2', &[]);
+        Ok(())
+    }
+
+    fn parameter(&mut self, bytes: Option<&[u8]>, ty: Type, format: Format) -> Result<Value> {
+        let names_object =
+            matches!(ty.element().unwrap_or(ty), Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegRole);
+        match (bytes, format) {
+            (None, _) => Ok(Value::Null),
+            (Some(bytes), Format::Binary) => Value::from_binary(bytes, ty),
+            (Some(bytes), Format::Text) if names_object => {
+                Value::from_text(utf8(bytes)?, ty, &self.snapshot(Mode::ReadWrite)?)
+            }
+            (Some(bytes), Format::Text) => Value::from_text(utf8(bytes)?, ty, &*self.context),
+        }
+    }
+
+    pub(super) fn describe(&mut self, mut fields: Fields<'_>) -> Result<()> {
+        let (kind, name) = (fields.byte()?, fields.text()?);
+        fields.end()?;
+        let (columns, formats) = match kind {
+            b'S' => {
+                let statement = self.statements.get(name)?;
+                self.wire.output.parameter_description(&statement.parameters);
+                (self.columns_of(&statement), Formats::default())
+            }
+            b'P' => {
+                let portal = self.portals.get(name)?;
+                let formats = portal.formats.clone();
+                match &portal.state {
+                    State::Executed(outcome) => (outcome.columns().map(|columns| columns.to_vec()), formats),
+                    State::Bound(statement, _) => {
+                        let statement = Rc::clone(statement);
+                        (self.columns_of(&statement), formats)
+                    }
+                }
+            }
+            _ => return Err(Error::new("08P01", "invalid kind of DESCRIBE message")),
+        };
+        match columns {
+            Some(columns) => self.wire.output.row_description(&columns, &formats),
+            None => self.wire.output.message(b'n', &[]),
+        }
+        Ok(())
+    }
+
+    pub(super) fn execute_portal(&mut self, mut fields: Fields<'_>) -> Result<(), Fault> {
+        let (name, rows_max) = (fields.text()?, fields.int()?);
+        let rows_max = usize::try_from(rows_max).ok().filter(|rows| *rows > 0).unwrap_or(usize::MAX);
+        fields.end()?;
+        if self.portals.is_held(name) {
+            self.replay = None;
+        }
+        let mut portal = self.portals.take(name)?;
+        let mut outcome: Outcome = match portal.state {
+            State::Bound(statement, parameters) => match self.execute(&statement, parameters)? {
+                Some(outcome) => outcome,
+                None => return Ok(()),
+            },
+            State::Executed(outcome) => {
+                self.continue_portal(outcome.is_running())?;
+                outcome
+            }
+        };
+        match self.send_rows(&mut outcome, &portal.formats, rows_max)? {
+            sent if sent == rows_max => self.wire.output.message(b's', &[]),
+            sent => self.complete(&outcome, sent),
+        }
+        // A statement that has ended its transaction has closed its own portal too.
+        if self.transaction.began.is_some() {
+            portal.state = State::Executed(outcome);
+            self.portals.put_back(name, portal);
+            self.portals.check_bounds(self.context.held_bytes_max())?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn close(&mut self, mut fields: Fields<'_>) -> Result<()> {
+        match (fields.byte()?, fields.text()?) {
+            (b'S', name) => self.statements.close(name),
+            // Closing what does not exist is no error.
+            (b'P', name) => drop(self.portals.take(name)),
+            _ => return Err(Error::new("08P01", "invalid kind of CLOSE message")),
+        }
+        fields.end()?;
+        self.wire.output.message(b'3', &[]);
+        Ok(())
+    }
+}

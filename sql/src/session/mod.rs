@@ -1,0 +1,307 @@
+//! One session: it takes a client's messages in turn, and keeps its statements, portals, settings and transaction.
+//!
+//! Invariant: a transaction outside a block runs again after a conflict only while the client has seen nothing of it.
+
+mod context;
+mod copy;
+mod copy_format;
+mod execute;
+mod extended;
+pub(crate) mod functions;
+mod portal;
+mod replay;
+mod schema_change;
+mod settings;
+pub(crate) mod sqlstate;
+mod statement;
+mod transaction;
+mod utility;
+
+pub(crate) use context::Context;
+
+use crate::port::message::{Fields, Formats, Message, Severity};
+use crate::port::startup::SignedIn;
+use crate::port::wire::{Fault, Wire, violation};
+use crate::port::{Backend, Guard, Port, lock, shutting_down};
+use context::Turn;
+use portal::{Outcome, Portals};
+use replay::Replay;
+use settings::{REPORTED, Settings};
+use statement::{Statement, Statements};
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use transaction::{Block, Transaction};
+use vivarium_sql_engine::{Error, parse};
+use vivarium_storage::runtime::{self, Instant};
+
+/// Output that is sent without waiting for the end of the statement.
+const SENT_BYTES_MIN: usize = 64 << 10;
+
+/// A session whose caller has signed in.
+pub(crate) struct Session<'w> {
+    wire: &'w mut Wire,
+    context: Arc<Context>,
+    /// What each transaction confirms anew.
+    credential: vivarium_schema::Session,
+    statements: Statements,
+    portals: Portals,
+    transaction: Transaction,
+    /// What is to be done before the next message is read.
+    steps: VecDeque<Step>,
+    replay: Option<Replay>,
+    /// After an error, all is skipped up to the next `Sync` or the end of the simple query.
+    is_skipping: bool,
+    /// The values of [`REPORTED`] that the client knows.
+    reported: [Option<String>; REPORTED.len()],
+}
+
+/// A unit of work.
+#[derive(Clone)]
+enum Step {
+    Message(Rc<Message>),
+    /// A statement of a simple query.
+    Statement(Rc<Statement>),
+    /// A `COPY FROM` with all its data.
+    CopyRows(Rc<Statement>, Rc<Vec<u8>>),
+    /// A `Sync`, or the end of a simple query.
+    End,
+}
+
+impl<'w> Session<'w> {
+    pub fn new(
+        port: &Arc<Port>,
+        backend: &Arc<Backend>,
+        guard: Arc<dyn Guard>,
+        SignedIn { database, session, is_admin, startup }: SignedIn,
+        wire: &'w mut Wire,
+    ) -> Result<Session<'w>, Error> {
+        let context = Context {
+            settings: Mutex::new(Settings::new(&startup.user, is_admin, &startup.settings)?),
+            turn: Mutex::new(Turn::new(port, runtime::now())),
+            system: Mutex::default(),
+            port: port.clone(),
+            database,
+            database_name: startup.database,
+            user: startup.user,
+            backend: backend.clone(),
+            guard,
+        };
+        Ok(Session {
+            wire,
+            context: Arc::new(context),
+            credential: session,
+            statements: Statements::default(),
+            portals: Portals::default(),
+            transaction: Transaction::default(),
+            steps: VecDeque::new(),
+            replay: None,
+            is_skipping: false,
+            reported: Default::default(),
+        })
+    }
+
+    /// Serves the client until it leaves. An open transaction is then rolled back.
+    pub fn run(mut self) -> Result<(), Fault> {
+        let Backend { id, secret, .. } = *self.context.backend;
+        self.report_settings();
+        self.wire.output.message(b'K', &[&id.to_be_bytes(), &secret.to_be_bytes()]);
+        self.ready()?;
+        loop {
+            let step = match self.steps.pop_front() {
+                Some(step) => step,
+                None => match self.receive()? {
+                    Message { tag: b'X', .. } => return Ok(()),
+                    Message { tag: b'S', .. } => Step::End,
+                    message => Step::Message(Rc::new(message)),
+                },
+            };
+            if self.is_skipping && !matches!(step, Step::End) {
+                continue;
+            }
+            self.record(&step);
+            let result = self.perform(&step);
+            self.context.leave();
+            match result {
+                Err(Fault::Failed(error)) if self.replay_after(&error) => continue,
+                Err(Fault::Failed(error)) => self.fail(error)?,
+                result => result?,
+            }
+            if matches!(step, Step::End) {
+                self.ready()?;
+            } else {
+                self.send_if_large()?;
+            }
+        }
+    }
+
+    fn perform(&mut self, step: &Step) -> Result<(), Fault> {
+        self.begin_turn();
+        let message = match step {
+            Step::Message(message) => message,
+            Step::Statement(statement) => return self.simple(statement),
+            Step::CopyRows(statement, data) => return self.copy_rows(statement, data),
+            Step::End => return Ok(self.end_implicit()?),
+        };
+        let fields = Fields(&message.body);
+        match message.tag {
+            b'Q' => self.query(fields)?,
+            b'P' => self.parse(fields)?,
+            b'B' => self.bind(fields)?,
+            b'D' => self.describe(fields)?,
+            b'E' => self.execute_portal(fields)?,
+            b'C' => self.close(fields)?,
+            b'H' => self.send()?,
+            // The rest of a `COPY` that has failed.
+            b'd' | b'c' | b'f' => {}
+            b'F' => {
+                self.steps.push_front(Step::End);
+                return Err(Error::unsupported("the function call message").into());
+            }
+            tag => return Err(violation(format!("invalid frontend message type {tag}"))),
+        }
+        Ok(())
+    }
+
+    fn query(&mut self, mut fields: Fields<'_>) -> Result<(), Error> {
+        self.steps.push_front(Step::End);
+        self.statements.close("");
+        let text = fields.text()?;
+        fields.end()?;
+        let statements = parse(text)?;
+        if statements.is_empty() {
+            self.wire.output.message(b'I', &[]);
+        }
+        for syntax in statements.into_iter().rev() {
+            self.steps.push_front(Step::Statement(Rc::new(Statement::simple(syntax))));
+        }
+        Ok(())
+    }
+
+    fn simple(&mut self, statement: &Rc<Statement>) -> Result<(), Fault> {
+        let Some(mut outcome) = self.execute(statement, Vec::new())? else { return Ok(()) };
+        if let Some(columns) = outcome.columns() {
+            self.wire.output.row_description(columns, &Formats::default());
+        }
+        let sent = self.send_rows(&mut outcome, &Formats::default(), usize::MAX)?;
+        self.complete_simple(&outcome, sent)
+    }
+
+    /// As in PostgreSQL, the last statement of a simple query gets its tag only if its transaction commits.
+    fn complete_simple(&mut self, outcome: &Outcome, rows: usize) -> Result<(), Fault> {
+        if matches!(self.steps.front(), Some(Step::End)) {
+            self.end_implicit()?;
+        }
+        self.complete(outcome, rows);
+        Ok(())
+    }
+
+    /// Waits for the next message, for as long as the state of the transaction allows.
+    fn receive(&mut self) -> Result<Message, Fault> {
+        let context = self.context.clone();
+        if self.wire.peek().is_some() {
+            return self.wire.read(runtime::now())?.ok_or(Fault::Closed);
+        }
+        self.transaction.release_unused();
+        let is_idle = self.transaction.began.is_none();
+        context.backend.is_idle.store(is_idle, SeqCst);
+        if is_idle && context.port.is_stopping() {
+            return Err(Fault::Fatal(shutting_down()));
+        }
+        let (deadline, code, setting) = self.idle_limit();
+        let message = self.wire.read(deadline)?.ok_or_else(|| {
+            Fault::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
+        })?;
+        context.backend.is_idle.store(false, SeqCst);
+        // A cancel request that came while nothing ran is not meant for what follows.
+        context.backend.cancelled.store(false, SeqCst);
+        Ok(message)
+    }
+
+    /// Until when the client may be silent, with the error and the setting that say so.
+    fn idle_limit(&self) -> (Instant, &'static str, &'static str) {
+        let (options, now) = (&self.context.port.options, runtime::now());
+        let Some(began) = self.transaction.began else { return (now + options.idle_max, "57P05", "sql.idle_ms_max") };
+        let own = self.context.settings().timeout("idle_in_transaction_session_timeout");
+        let limits = [
+            (began + options.transaction_max, "25P04", "sql.transaction_ms_max"),
+            (now + options.idle_in_transaction_max, "25P03", "sql.idle_in_transaction_ms_max"),
+        ];
+        let own = own.map(|own| (now + own, "25P03", "idle_in_transaction_session_timeout"));
+        limits.into_iter().chain(own).min().expect("there are two limits at least")
+    }
+
+    fn statement_max(&self) -> Duration {
+        let longest = Duration::from_millis(self.context.database.limits().timeout_ms);
+        self.context.settings().timeout("statement_timeout").map_or(longest, |own| own.min(longest))
+    }
+
+    fn begin_turn(&mut self) {
+        let (port, deadline) = (&self.context.port, runtime::now() + self.statement_max());
+        let deadline =
+            self.transaction.began.map_or(deadline, |began| deadline.min(began + port.options.transaction_max));
+        *lock(&self.context.turn) = Turn::new(port, deadline);
+    }
+
+    /// Reports an error. A block is failed from now on, and any other transaction is rolled back.
+    fn fail(&mut self, error: Error) -> Result<(), Fault> {
+        if error.code == sqlstate::REVOKED {
+            return Err(Fault::Fatal(error));
+        }
+        self.context.guard.failed(error.code);
+        self.abort();
+        self.wire.output.report(Severity::Error, &error);
+        self.is_skipping = true;
+        // A client that waits for the answer to a `Flush` has to get the error, although that message is skipped.
+        if self.steps.is_empty() && self.wire.peek() != Some(b'S') { self.send() } else { Ok(()) }
+    }
+
+    fn notify(&mut self, severity: Severity, report: &Error) {
+        let is_hidden = match self.context.settings().value("client_min_messages").to_ascii_lowercase().as_str() {
+            "error" => true,
+            "warning" => severity == Severity::Notice,
+            _ => false,
+        };
+        if !is_hidden {
+            self.wire.output.report(severity, report);
+        }
+    }
+
+    fn ready(&mut self) -> Result<(), Fault> {
+        self.is_skipping = false;
+        self.report_settings();
+        let status = match self.transaction.block {
+            Block::None => b'I',
+            Block::Open => b'T',
+            Block::Failed => b'E',
+        };
+        self.wire.output.message(b'Z', &[&[status]]);
+        self.send()
+    }
+
+    fn report_settings(&mut self) {
+        let settings = self.context.settings();
+        for (name, reported) in REPORTED.into_iter().zip(&mut self.reported) {
+            let value = settings.value(name);
+            if reported.as_deref() != Some(value) {
+                self.wire.output.texts(b'S', &[name, value]);
+                *reported = Some(value.to_owned());
+            }
+        }
+    }
+
+    /// Sends the output, which no replay can take back then.
+    fn send(&mut self) -> Result<(), Fault> {
+        self.replay = None;
+        let wait_max = self.context.port.options.arrival_max;
+        self.wire.flush(self.context.deadline().max(runtime::now() + wait_max))
+    }
+
+    fn send_if_large(&mut self) -> Result<(), Fault> {
+        let may_conflict = self.replay.is_some() && self.transaction.has_written;
+        let bytes_max = if may_conflict { self.context.held_bytes_max() } else { SENT_BYTES_MIN };
+        if self.wire.output.len() >= bytes_max { self.send() } else { Ok(()) }
+    }
+}

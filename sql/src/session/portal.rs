@@ -1,0 +1,266 @@
+//! Portals and cursors, which share their names. Their rows are computed as the client asks for them.
+//!
+//! Invariant: a portal's rows are those of the moment when it was opened: before a write, all portals compute theirs.
+
+use super::statement::Statement;
+use super::transaction::check_name;
+use crate::port::message::Formats;
+use crate::scan::TableSource;
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+use vivarium_sql_engine::{Column, Error, Result, Row, Rows, Value};
+
+/// Open portals of one session.
+const PORTALS_MAX: usize = 100;
+/// Those of them that are in the middle of their query, each of which may hold a statement's memory.
+const RUNNING_MAX: usize = 4;
+
+/// What a statement answers.
+#[derive(Default)]
+pub(super) struct Outcome {
+    pub tag: Tag,
+    columns: Option<Rc<[Column]>>,
+    /// Needed to write the names of objects.
+    pub source: Option<TableSource>,
+    held: VecDeque<Row>,
+    held_bytes: usize,
+    /// The rows after those that are held.
+    rest: Option<Rows>,
+    /// Why the rest cannot be computed.
+    failure: Option<Error>,
+}
+
+#[derive(Default)]
+pub(super) enum Tag {
+    /// The text had no statement.
+    #[default]
+    Empty,
+    Fixed(String),
+    /// The number of rows follows it.
+    Counted(&'static str),
+}
+
+pub(super) struct Portal {
+    pub state: State,
+    pub formats: Formats,
+    lifetime: Lifetime,
+    number: u64,
+}
+
+pub(super) enum State {
+    /// With the values of its parameters.
+    Bound(Rc<Statement>, Row),
+    Executed(Outcome),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lifetime {
+    Transaction,
+    /// `WITH HOLD`, until its transaction commits.
+    Holdable,
+    Session,
+}
+
+#[derive(Default)]
+pub(super) struct Portals {
+    open: BTreeMap<String, Portal>,
+    next_number: u64,
+}
+
+impl Outcome {
+    pub fn done(tag: impl Into<String>) -> Outcome {
+        Outcome { tag: Tag::Fixed(tag.into()), ..Outcome::default() }
+    }
+
+    /// Rows that have been computed.
+    pub fn with_rows(self, columns: impl Into<Rc<[Column]>>, rows: Vec<Row>) -> Outcome {
+        Outcome { columns: Some(columns.into()), held_bytes: rows.iter().map(size).sum(), held: rows.into(), ..self }
+    }
+
+    /// The rows of a query.
+    pub fn selecting(columns: &[Column], rows: Rows, source: TableSource) -> Outcome {
+        let (tag, columns) = (Tag::Counted("SELECT"), Some(columns.into()));
+        Outcome { tag, columns, source: Some(source), rest: Some(rows), ..Outcome::default() }
+    }
+
+    pub fn columns(&self) -> Option<&Rc<[Column]>> {
+        self.columns.as_ref()
+    }
+
+    /// Whether further rows come from the transaction.
+    pub fn is_running(&self) -> bool {
+        self.rest.is_some()
+    }
+
+    pub fn next(&mut self) -> Result<Option<Row>> {
+        let Some(row) = self.held.pop_front() else { return self.compute() };
+        self.held_bytes -= size(&row);
+        Ok(Some(row))
+    }
+
+    /// Takes the next `count` rows, for a `FETCH`.
+    pub fn split(&mut self, count: usize, bytes_max: usize) -> Result<Outcome> {
+        let (tag, columns, source) = (Tag::Counted("FETCH"), self.columns.clone(), self.source.clone());
+        let mut taken = Outcome { tag, columns, source, ..Outcome::default() };
+        if count == usize::MAX {
+            (taken.held, taken.held_bytes) = (std::mem::take(&mut self.held), std::mem::take(&mut self.held_bytes));
+            (taken.rest, taken.failure) = (self.rest.take(), self.failure.clone());
+            return Ok(taken);
+        }
+        while taken.held.len() < count
+            && let Some(row) = self.next()?
+        {
+            taken.push(row, bytes_max).inspect_err(|error| self.failure = Some(error.clone()))?;
+        }
+        Ok(taken)
+    }
+
+    /// Computes all its rows.
+    fn hold(&mut self, bytes_max: usize) -> Result<()> {
+        while self.is_running()
+            && let Some(row) = self.compute()?
+        {
+            self.push(row, bytes_max)?;
+        }
+        Ok(())
+    }
+
+    /// A query that has failed keeps failing: after a rollback to a savepoint, its rows must not seem to have ended.
+    fn compute(&mut self) -> Result<Option<Row>> {
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
+        }
+        let row = self.rest.as_mut().and_then(Iterator::next).transpose();
+        if !matches!(row, Ok(Some(_))) {
+            (self.rest, self.failure) = (None, row.clone().err());
+        }
+        row
+    }
+
+    fn push(&mut self, row: Row, bytes_max: usize) -> Result<()> {
+        self.held_bytes += size(&row);
+        self.held.push_back(row);
+        if self.held_bytes <= bytes_max {
+            return Ok(());
+        }
+        (self.rest, self.failure, self.held, self.held_bytes) = (None, Some(too_large()), VecDeque::new(), 0);
+        Err(too_large())
+    }
+}
+
+impl Portal {
+    fn outcome(&mut self) -> Option<&mut Outcome> {
+        if let State::Executed(outcome) = &mut self.state { Some(outcome) } else { None }
+    }
+
+    fn bytes(&self) -> usize {
+        match &self.state {
+            State::Bound(_, parameters) => size(parameters),
+            State::Executed(outcome) => outcome.held_bytes,
+        }
+    }
+}
+
+impl Portals {
+    /// Whether the transaction has no portal.
+    pub fn is_empty(&self) -> bool {
+        self.open.values().all(|portal| portal.lifetime == Lifetime::Session)
+    }
+
+    pub fn next_number(&self) -> u64 {
+        self.next_number
+    }
+
+    pub fn get(&mut self, name: &str) -> Result<&mut Portal> {
+        self.open.get_mut(name).ok_or_else(|| missing(name))
+    }
+
+    /// Whether it outlives its transaction, so that no rollback undoes a use of it.
+    pub fn is_held(&self, name: &str) -> bool {
+        self.open.get(name).is_some_and(|portal| portal.lifetime == Lifetime::Session)
+    }
+
+    pub fn open(&mut self, name: &str, state: State, formats: Formats, lifetime: Lifetime) -> Result<()> {
+        check_name(name)?;
+        if !name.is_empty() && self.open.contains_key(name) {
+            return Err(Error::new("42P03", format!("cursor \"{name}\" already exists")));
+        }
+        // The unnamed portal is always there for the statement that closes another.
+        if !name.is_empty() && self.open.len() >= PORTALS_MAX {
+            return Err(Error::new("54000", format!("a session has at most {PORTALS_MAX} open cursors")));
+        }
+        self.open.insert(name.to_owned(), Portal { state, formats, lifetime, number: self.next_number });
+        self.next_number += 1;
+        Ok(())
+    }
+
+    /// Takes a portal out while it runs.
+    pub fn take(&mut self, name: &str) -> Result<Portal> {
+        self.open.remove(name).ok_or_else(|| missing(name))
+    }
+
+    pub fn put_back(&mut self, name: &str, portal: Portal) {
+        self.open.insert(name.to_owned(), portal);
+    }
+
+    pub fn close_all(&mut self) {
+        self.open.clear();
+    }
+
+    /// Closes the portals of the transaction from this number on.
+    pub fn close_from(&mut self, number: u64) {
+        self.open.retain(|_, portal| portal.lifetime == Lifetime::Session || portal.number < number);
+    }
+
+    pub fn has_holdable(&self) -> bool {
+        self.open.values().any(|portal| portal.lifetime == Lifetime::Holdable)
+    }
+
+    pub fn commit(&mut self) {
+        self.open.retain(|_, portal| portal.lifetime != Lifetime::Transaction);
+        self.open.values_mut().for_each(|portal| portal.lifetime = Lifetime::Session);
+    }
+
+    pub fn hold_all(&mut self, bytes_max: usize) -> Result<()> {
+        self.hold(bytes_max, |_| true)
+    }
+
+    pub fn hold_holdable(&mut self, bytes_max: usize) -> Result<()> {
+        self.hold(bytes_max, |portal| portal.lifetime == Lifetime::Holdable)
+    }
+
+    /// Keeps the memory of all portals within bounds. Called after one has been added.
+    pub fn check_bounds(&mut self, bytes_max: usize) -> Result<()> {
+        let running =
+            self.open.values_mut().filter_map(|portal| portal.outcome()?.is_running().then_some(portal.number));
+        let mut running: Vec<u64> = running.collect();
+        running.sort_unstable();
+        let newest = &running[running.len().saturating_sub(RUNNING_MAX)..];
+        self.hold(bytes_max, |portal| !newest.contains(&portal.number))?;
+        let named = self.open.iter().filter(|(name, _)| !name.is_empty());
+        if named.map(|(_, portal)| portal.bytes()).sum::<usize>() > bytes_max { Err(too_large()) } else { Ok(()) }
+    }
+
+    fn hold(&mut self, bytes_max: usize, is_chosen: impl Fn(&Portal) -> bool) -> Result<()> {
+        let mut left = bytes_max.saturating_sub(self.open.values().map(Portal::bytes).sum());
+        for outcome in self.open.values_mut().filter(|portal| is_chosen(portal)).filter_map(Portal::outcome) {
+            let before = outcome.held_bytes;
+            outcome.hold(before + left)?;
+            left -= outcome.held_bytes - before;
+        }
+        Ok(())
+    }
+}
+
+fn size(row: &Row) -> usize {
+    size_of::<Row>() + row.iter().map(Value::size).sum::<usize>()
+}
+
+fn missing(name: &str) -> Error {
+    Error::new("34000", format!("cursor \"{name}\" does not exist"))
+}
+
+fn too_large() -> Error {
+    Error::new("53200", "out of memory: the rows that wait for the client exceed limits.answer_bytes_max")
+        .with_hint("Fetch fewer at once, and close cursors before you write or commit.")
+}

@@ -1,0 +1,69 @@
+//! Runs a transaction outside a block again when it conflicts: its output is taken back, and its steps are repeated.
+//!
+//! Invariant: a replay exists only while all that its steps did can be undone. Sending output ends it.
+
+use super::settings::Settings;
+use super::sqlstate::CONFLICT;
+use super::statement::Statements;
+use super::{Session, Step};
+use vivarium_schema::database::interactive::Attempts;
+use vivarium_sql_engine::Error;
+use vivarium_storage::runtime::{self, Instant};
+
+/// The steps of a transaction, and the state before them.
+pub(super) struct Replay {
+    pub attempts: Attempts,
+    steps: Vec<Step>,
+    bytes: usize,
+    output_bytes: usize,
+    statements: Statements,
+    settings: Settings,
+    /// No attempt begins after this.
+    deadline: Instant,
+}
+
+impl Session<'_> {
+    /// Notes a step that is about to be performed, and begins a replay if it is the first of a transaction.
+    pub(super) fn record(&mut self, step: &Step) {
+        let bytes = match step {
+            // The statements that it is parsed into are recorded instead.
+            Step::Message(message) if message.tag == b'Q' => return,
+            Step::Message(message) => message.body.len(),
+            Step::CopyRows(_, data) => data.len(),
+            Step::Statement(_) | Step::End => 0,
+        };
+        if self.replay.is_none() && self.transaction.began.is_none() && self.portals.is_empty() {
+            let settings = self.context.settings().clone();
+            self.replay = Some(Replay {
+                attempts: Attempts::default(),
+                steps: Vec::new(),
+                bytes: 0,
+                output_bytes: self.wire.output.len(),
+                statements: self.statements.clone(),
+                settings,
+                deadline: runtime::now() + self.statement_max(),
+            });
+        }
+        let Some(replay) = &mut self.replay else { return };
+        replay.steps.push(step.clone());
+        replay.bytes += bytes + size_of::<Step>();
+        if replay.bytes > self.context.held_bytes_max() {
+            self.replay = None;
+        }
+    }
+
+    /// Prepares another attempt, if this error is a conflict and there can be one.
+    pub(super) fn replay_after(&mut self, error: &Error) -> bool {
+        let is_possible = |replay: &Replay| error.code == CONFLICT && runtime::now() < replay.deadline;
+        let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };
+        self.roll_back();
+        self.wire.output.truncate(replay.output_bytes);
+        self.statements = replay.statements.clone();
+        *self.context.settings() = replay.settings.clone();
+        replay.bytes = 0;
+        replay.steps.drain(..).rev().for_each(|step| self.steps.push_front(step));
+        self.context.port.handle.block_on(replay.attempts.back_off(&self.context.database));
+        self.replay = Some(replay);
+        true
+    }
+}

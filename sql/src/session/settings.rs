@@ -1,0 +1,267 @@
+//! The settings of a session: `SET`, `SHOW`, and the startup message.
+//!
+//! Invariant: a value that would change how values are read or written is honoured or refused, never ignored.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_sql_engine::{Error, Result, TimeZone, time_zone};
+
+/// The release of PostgreSQL whose protocol and catalogs clients may assume.
+pub(crate) const SERVER_VERSION: &str = concat!("15.0 (Vivarium ", env!("CARGO_PKG_VERSION"), ")");
+/// The settings of which a client is told at the start, and when they change.
+pub(super) const REPORTED: [&str; 13] = [
+    "application_name",
+    "client_encoding",
+    "DateStyle",
+    "default_transaction_read_only",
+    "in_hot_standby",
+    "integer_datetimes",
+    "IntervalStyle",
+    "is_superuser",
+    "server_encoding",
+    "server_version",
+    "session_authorization",
+    "standard_conforming_strings",
+    "TimeZone",
+];
+/// Settings that a session may have set, those that applications name themselves included.
+const VALUES_MAX: usize = 200;
+/// Bytes of a setting's name and value.
+const BYTES_MAX: usize = 8 << 10;
+
+/// Which values a setting takes.
+#[derive(Clone, Copy)]
+enum Kind {
+    /// None: the server sets it.
+    Fixed,
+    /// Any. Nothing depends on it that a client could notice.
+    Free,
+    /// These spellings of its default.
+    Only(&'static [&'static str]),
+    /// Any isolation level, for which it gets the strictest.
+    Isolation,
+    Boolean,
+    Millis,
+    Encoding,
+    DateStyle,
+    TimeZone,
+}
+
+const KNOWN: &[(&str, &str, Kind)] = &[
+    ("application_name", "", Kind::Free),
+    ("bytea_output", "hex", Kind::Only(&["hex"])),
+    ("check_function_bodies", "on", Kind::Boolean),
+    ("client_encoding", "UTF8", Kind::Encoding),
+    ("client_min_messages", "notice", Kind::Free),
+    ("DateStyle", "ISO, MDY", Kind::DateStyle),
+    ("default_table_access_method", "heap", Kind::Free),
+    ("default_tablespace", "", Kind::Free),
+    ("default_transaction_deferrable", "off", Kind::Boolean),
+    ("default_transaction_isolation", "serializable", Kind::Isolation),
+    ("default_transaction_read_only", "off", Kind::Boolean),
+    ("extra_float_digits", "1", Kind::Free),
+    ("idle_in_transaction_session_timeout", "0", Kind::Millis),
+    ("in_hot_standby", "off", Kind::Fixed),
+    ("integer_datetimes", "on", Kind::Fixed),
+    ("IntervalStyle", "postgres", Kind::Only(&["postgres"])),
+    ("is_superuser", "off", Kind::Fixed),
+    ("jit", "off", Kind::Boolean),
+    ("lc_collate", "C", Kind::Fixed),
+    ("lc_ctype", "C", Kind::Fixed),
+    ("lc_messages", "C", Kind::Free),
+    ("lock_timeout", "0", Kind::Millis),
+    ("max_identifier_length", "63", Kind::Fixed),
+    ("max_index_keys", "32", Kind::Fixed),
+    ("row_security", "on", Kind::Boolean),
+    ("search_path", "\"$user\", public", Kind::Free),
+    ("server_encoding", "UTF8", Kind::Fixed),
+    ("server_version", SERVER_VERSION, Kind::Fixed),
+    ("server_version_num", "150000", Kind::Fixed),
+    ("session_authorization", "", Kind::Fixed),
+    ("standard_conforming_strings", "on", Kind::Only(&["on", "true", "1"])),
+    ("statement_timeout", "0", Kind::Millis),
+    ("synchronous_commit", "on", Kind::Free),
+    ("TimeZone", "UTC", Kind::TimeZone),
+    ("transaction_isolation", "serializable", Kind::Isolation),
+    ("transaction_read_only", "off", Kind::Boolean),
+    ("work_mem", "256MB", Kind::Free),
+    ("xmloption", "content", Kind::Free),
+];
+
+/// How long a value holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
+    Session,
+    /// Until the transaction ends.
+    Local,
+}
+
+type Values = Arc<BTreeMap<String, String>>;
+
+/// The values of one session. Cheap to clone, which is how a rollback restores them.
+#[derive(Clone)]
+pub(crate) struct Settings {
+    /// What `RESET` returns to.
+    initial: Values,
+    session: Values,
+    local: Values,
+    zone: TimeZone,
+}
+
+impl Settings {
+    /// The defaults, then what the startup message gives.
+    pub(super) fn new(user: &str, is_admin: bool, given: &[(String, String)]) -> Result<Settings> {
+        let empty = Values::default();
+        let mut settings =
+            Settings { initial: empty.clone(), session: empty.clone(), local: empty, zone: TimeZone::UTC };
+        for (name, value) in given {
+            settings.set(name, Some(value), Scope::Session)?;
+        }
+        settings.end_transaction();
+        let values = Arc::make_mut(&mut settings.session);
+        values.insert("session_authorization".to_owned(), user.to_owned());
+        values.insert("is_superuser".to_owned(), on_off(is_admin).to_owned());
+        Ok(Settings { initial: settings.session.clone(), ..settings })
+    }
+
+    /// A setting's name as `SHOW` spells it, and its value.
+    pub(super) fn get(&self, name: &str) -> Result<(String, &str)> {
+        let known = known(name);
+        let name = known.map_or_else(|| name.to_ascii_lowercase(), |(name, ..)| (*name).to_owned());
+        let value = self.given(&name).or(known.map(|(_, default, _)| *default)).ok_or_else(|| unrecognized(&name))?;
+        Ok((name, value))
+    }
+
+    /// The value of one of the server's own settings.
+    pub(super) fn value(&self, name: &'static str) -> &str {
+        self.given(name).or_else(|| known(name).map(|(_, default, _)| *default)).expect("the table has this setting")
+    }
+
+    /// The server's own settings, by name.
+    pub(crate) fn all(&self) -> Vec<(String, String)> {
+        KNOWN.iter().map(|(name, ..)| ((*name).to_owned(), self.value(name).to_owned())).collect()
+    }
+
+    /// Sets a value; `None` is the initial one.
+    pub(super) fn set(&mut self, name: &str, value: Option<&str>, scope: Scope) -> Result<()> {
+        if name.len() + value.map_or(0, str::len) > BYTES_MAX || self.session.len() + self.local.len() >= VALUES_MAX {
+            return Err(Error::new(
+                "54000",
+                format!("a session has at most {VALUES_MAX} settings of {BYTES_MAX} bytes"),
+            ));
+        }
+        let (name, default, kind) = match known(name) {
+            Some((name, default, kind)) => ((*name).to_owned(), *default, *kind),
+            None if name.contains('.') => (name.to_ascii_lowercase(), "", Kind::Free),
+            None => return Err(unrecognized(name)),
+        };
+        let value = value.or(self.initial.get(&name).map(String::as_str)).unwrap_or(default);
+        let value = kind.normalize(&name, value, default)?;
+        let scope = if name == "transaction_read_only" { Scope::Local } else { scope };
+        if scope == Scope::Session && self.local.contains_key(&name) {
+            Arc::make_mut(&mut self.local).remove(&name);
+        }
+        Arc::make_mut(if scope == Scope::Local { &mut self.local } else { &mut self.session }).insert(name, value);
+        self.load_zone();
+        Ok(())
+    }
+
+    pub(super) fn reset_all(&mut self) {
+        self.session = self.initial.clone();
+        self.load_zone();
+    }
+
+    /// Forgets the local values.
+    pub(super) fn end_transaction(&mut self) {
+        if !self.local.is_empty() {
+            self.local = Values::default();
+            self.load_zone();
+        }
+    }
+
+    pub(crate) fn zone(&self) -> TimeZone {
+        self.zone.clone()
+    }
+
+    /// A timeout, if it is set.
+    pub(super) fn timeout(&self, name: &'static str) -> Option<Duration> {
+        self.given(name).and_then(millis).filter(|millis| *millis > 0).map(Duration::from_millis)
+    }
+
+    /// Whether the transaction may not write.
+    pub(super) fn is_read_only(&self) -> bool {
+        self.given("transaction_read_only") == Some("on")
+    }
+
+    /// Sets that for the current transaction.
+    pub(super) fn set_access_mode(&mut self, is_read_only: bool) {
+        Arc::make_mut(&mut self.local).insert("transaction_read_only".to_owned(), on_off(is_read_only).to_owned());
+    }
+
+    fn given(&self, name: &str) -> Option<&str> {
+        let given = self.local.get(name).or(self.session.get(name)).map(String::as_str);
+        given.or_else(|| self.given(Some("default_transaction_read_only").filter(|_| name == "transaction_read_only")?))
+    }
+
+    fn load_zone(&mut self) {
+        self.zone = self.given("TimeZone").and_then(|name| time_zone(name).ok()).unwrap_or(TimeZone::UTC);
+    }
+}
+
+impl Kind {
+    fn normalize(self, name: &str, value: &str, default: &str) -> Result<String> {
+        let invalid = || Error::new("22023", format!("invalid value for parameter \"{name}\": \"{value}\""));
+        let only =
+            || Error::unsupported(format_args!("{name} \"{value}\"")).with_hint(format!("It is always {default}."));
+        let lower = value.trim().to_ascii_lowercase();
+        Ok(match (self, lower.as_str()) {
+            (Kind::Fixed, _) => return Err(Error::new("55P02", format!("parameter \"{name}\" cannot be changed"))),
+            (Kind::Free, _) => value.to_owned(),
+            (Kind::Only(spellings), value) if spellings.contains(&value) => default.to_owned(),
+            (Kind::Only(_), _) => return Err(only()),
+            (Kind::Isolation, "serializable" | "repeatable read" | "read committed" | "read uncommitted") => {
+                default.to_owned()
+            }
+            (Kind::Boolean, "on" | "true" | "yes" | "1") => "on".to_owned(),
+            (Kind::Boolean, "off" | "false" | "no" | "0") => "off".to_owned(),
+            (Kind::Isolation | Kind::Boolean, _) => return Err(invalid()),
+            (Kind::Millis, value) => match millis(value).ok_or_else(invalid)? {
+                0 => "0".to_owned(),
+                millis if millis % 1_000 == 0 => format!("{}s", millis / 1_000),
+                millis => format!("{millis}ms"),
+            },
+            (Kind::Encoding, value) => match value.replace(|letter: char| !letter.is_ascii_alphanumeric(), "").as_str()
+            {
+                "utf8" | "unicode" => default.to_owned(),
+                // What psql asks for in the C locale: no conversion.
+                "sqlascii" => "SQL_ASCII".to_owned(),
+                _ => return Err(only()),
+            },
+            (Kind::DateStyle, value) if value.split(',').all(|part| ["iso", "mdy", "us"].contains(&part.trim())) => {
+                default.to_owned()
+            }
+            (Kind::DateStyle, _) => return Err(only()),
+            (Kind::TimeZone, _) => time_zone(value)?.iana_name().unwrap_or(value).to_owned(),
+        })
+    }
+}
+
+fn known(name: &str) -> Option<&'static (&'static str, &'static str, Kind)> {
+    KNOWN.iter().find(|(known, ..)| known.eq_ignore_ascii_case(name))
+}
+
+fn millis(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len()));
+    let units = [("", 1), ("ms", 1), ("s", 1_000), ("min", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
+    let (_, factor) = units.into_iter().find(|(name, _)| *name == unit.trim())?;
+    Some(u64::from(number.parse::<u32>().ok()?) * factor)
+}
+
+fn on_off(is_on: bool) -> &'static str {
+    if is_on { "on" } else { "off" }
+}
+
+fn unrecognized(name: &str) -> Error {
+    Error::new("42704", format!("unrecognized configuration parameter \"{name}\""))
+}

@@ -1,0 +1,227 @@
+//! Statements, their plans, and those that a session has prepared.
+//!
+//! Invariant: a plan runs only with the schema that it was made for, and a prepared statement keeps its types.
+
+use super::copy::Copy;
+use crate::scan::{Schema, TableSource};
+use crate::write::Write;
+use sqlparser::ast;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::{Arc, Weak};
+use vivarium_sql_engine::{Binder, Column, Error, Query, Result, TEXT_BYTES_MAX, Type};
+
+/// Named statements of one session. Drivers keep up to some hundred.
+const PREPARED_MAX: usize = 1_000;
+/// Bytes of their texts together. Trees and plans take a hundred times as much.
+const PREPARED_BYTES_MAX: usize = TEXT_BYTES_MAX / 8;
+/// Columns of a result, as in PostgreSQL.
+const COLUMNS_MAX: usize = 1_664;
+/// Parameters that a `Bind` can give.
+const PARAMETERS_MAX: usize = u16::MAX as usize;
+
+/// A parsed statement.
+pub(super) struct Statement {
+    /// `None` for an empty text.
+    syntax: Option<Rc<ast::Statement>>,
+    /// It is the statement inside the `PREPARE` of `syntax`.
+    is_inner: bool,
+    /// The size of its text, if it is prepared.
+    bytes: usize,
+    /// The types of its parameters.
+    pub parameters: Vec<Type>,
+    /// What its client was told of its result.
+    described: Option<Vec<Column>>,
+    plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
+}
+
+/// A statement on tables, bound to them.
+pub(super) enum Plan {
+    Query(Query),
+    Write(Write),
+    Explain { plan: Box<Plan>, analyze: bool },
+    Declare(Query),
+    Copy(Copy),
+}
+
+/// The prepared statements of a session. Cheap to clone.
+#[derive(Clone, Default)]
+pub(super) struct Statements {
+    unnamed: Option<Rc<Statement>>,
+    named: Rc<BTreeMap<Rc<str>, Rc<Statement>>>,
+}
+
+impl Statement {
+    /// A statement of a simple query.
+    pub fn simple(syntax: ast::Statement) -> Statement {
+        Statement::new(Some(syntax), 0, Vec::new())
+    }
+
+    /// A statement of a `Parse`. [`Statement::prepare`] finds the types that are `Unknown`.
+    pub fn new(syntax: Option<ast::Statement>, bytes: usize, parameters: Vec<Type>) -> Statement {
+        Statement {
+            syntax: syntax.map(Rc::new),
+            is_inner: false,
+            bytes,
+            parameters,
+            described: None,
+            plan: RefCell::default(),
+        }
+    }
+
+    /// The statement that this `PREPARE` names.
+    pub fn inner(&self, bytes: usize, parameters: Vec<Type>) -> Statement {
+        Statement { syntax: self.syntax.clone(), is_inner: true, ..Statement::new(None, bytes, parameters) }
+    }
+
+    pub fn syntax(&self) -> Option<&ast::Statement> {
+        match self.syntax.as_deref()? {
+            ast::Statement::Prepare { statement, .. } if self.is_inner => Some(statement),
+            syntax => Some(syntax),
+        }
+    }
+
+    /// Whether it has a [`Plan`].
+    pub fn is_planned(&self) -> bool {
+        use ast::Statement::{Copy, Declare, Delete, Explain, Insert, Query, Update};
+        matches!(
+            self.syntax(),
+            Some(Query(_) | Insert(_) | Update(_) | Delete(_) | Explain { .. } | Declare { .. } | Copy { .. })
+        )
+    }
+
+    /// Plans it, and settles the types of its parameters and its result.
+    pub fn prepare(&mut self, source: &TableSource) -> Result<()> {
+        let (plan, parameters) = self.bind(source)?;
+        (self.parameters, self.described) = (parameters, plan.columns());
+        *self.plan.get_mut() = Some((Arc::downgrade(&source.schema), Rc::new(plan)));
+        Ok(())
+    }
+
+    /// The columns of a prepared statement that has a plan.
+    pub fn columns(&self) -> Option<&[Column]> {
+        self.described.as_deref()
+    }
+
+    /// Its plan for the schema of this snapshot.
+    pub fn plan(&self, source: &TableSource) -> Result<Rc<Plan>> {
+        let mut cached = self.plan.borrow_mut();
+        if let Some((_, plan)) = cached.as_ref().filter(|(schema, _)| schema.as_ptr() == Arc::as_ptr(&source.schema)) {
+            return Ok(plan.clone());
+        }
+        let (plan, parameters) = self.bind(source)?;
+        if parameters.len() > self.parameters.len() {
+            return Err(Error::new("42P02", format!("there is no parameter ${}", parameters.len())));
+        }
+        let shape = |columns: &[Column]| Vec::from_iter(columns.iter().map(|each| (each.name.clone(), each.ty)));
+        if self.columns().is_some_and(|described| plan.columns().as_deref().map(shape) != Some(shape(described))) {
+            return Err(Error::new("0A000", "cached plan must not change result type")
+                .with_hint("Prepare the statement again."));
+        }
+        Ok(cached.insert((Arc::downgrade(&source.schema), Rc::new(plan))).1.clone())
+    }
+
+    fn bind(&self, source: &TableSource) -> Result<(Plan, Vec<Type>)> {
+        let mut binder = Binder::new(source, &self.parameters);
+        let plan = Plan::of(self.syntax().expect("an empty statement has no plan"), source, &mut binder)?;
+        let parameters = binder.parameters();
+        let widest = match &plan {
+            Plan::Query(query) | Plan::Declare(query) => query.columns.len(),
+            Plan::Copy(copy) => copy.width(),
+            plan => plan.columns().map_or(0, |columns| columns.len()),
+        };
+        if widest > COLUMNS_MAX || parameters.len() > PARAMETERS_MAX {
+            let message = format!("a statement has at most {COLUMNS_MAX} columns and {PARAMETERS_MAX} parameters");
+            return Err(Error::new("54011", message));
+        }
+        Ok((plan, parameters))
+    }
+}
+
+impl Plan {
+    fn of(syntax: &ast::Statement, source: &TableSource, binder: &mut Binder<'_>) -> Result<Plan> {
+        Ok(match syntax {
+            ast::Statement::Query(query) => Plan::Query(binder.query(query)?),
+            ast::Statement::Copy { .. } => Plan::Copy(Copy::bind(syntax, &source.schema, binder)?),
+            ast::Statement::Declare { stmts } => match &stmts[..] {
+                [ast::Declare { for_query: Some(query), binary: None | Some(false), .. }] => {
+                    Plan::Declare(binder.query(query)?)
+                }
+                _ => return Err(Error::unsupported("a binary cursor, or a variable,")),
+            },
+            ast::Statement::Explain { statement, analyze, format, options, .. } => {
+                let mut analyze = *analyze;
+                for ast::UtilityOption { name, arg } in options.iter().flatten() {
+                    let value = arg.as_ref().map(|arg| arg.to_string().to_ascii_lowercase());
+                    match (name.value.to_ascii_lowercase().as_str(), value.as_deref()) {
+                        ("analyze", value) => analyze = !matches!(value, Some("false" | "off" | "0")),
+                        ("format", Some("text")) | ("costs" | "verbose" | "buffers" | "timing" | "summary", _) => {}
+                        _ => {
+                            return Err(Error::unsupported(format_args!("this value of the option {name} of EXPLAIN")));
+                        }
+                    }
+                }
+                let plan = Plan::of(statement, source, binder)?;
+                if format.is_some() || !matches!((&plan, analyze), (Plan::Query(_), _) | (Plan::Write(_), false)) {
+                    return Err(Error::unsupported("this EXPLAIN")
+                        .with_hint("It explains queries and writes, and analyzes queries."));
+                }
+                Plan::Explain { plan: Box::new(plan), analyze }
+            }
+            other => match Write::bind(other, &source.schema, binder)? {
+                Some(write) => Plan::Write(write),
+                None => return Err(Error::syntax("only a query or a write can be explained")),
+            },
+        })
+    }
+
+    /// The columns of its result, if it has rows.
+    pub fn columns(&self) -> Option<Vec<Column>> {
+        match self {
+            Plan::Query(query) => Some(query.columns.clone()),
+            Plan::Write(write) => write.columns(),
+            Plan::Explain { .. } => Some(vec![Column::new("QUERY PLAN", Type::Text)]),
+            Plan::Declare(_) | Plan::Copy(_) => None,
+        }
+    }
+}
+
+impl Statements {
+    pub fn get(&self, name: &str) -> Result<Rc<Statement>> {
+        let found = if name.is_empty() { self.unnamed.as_ref() } else { self.named.get(name) };
+        found.cloned().ok_or_else(|| Error::new("26000", format!("prepared statement \"{name}\" does not exist")))
+    }
+
+    pub fn insert(&mut self, name: &str, statement: Statement) -> Result<()> {
+        super::transaction::check_name(name)?;
+        if name.is_empty() {
+            self.unnamed = Some(Rc::new(statement));
+            return Ok(());
+        }
+        if self.named.contains_key(name) {
+            return Err(Error::new("42P05", format!("prepared statement \"{name}\" already exists")));
+        }
+        let bytes = statement.bytes + self.named.values().map(|each| each.bytes).sum::<usize>();
+        if self.named.len() == PREPARED_MAX || bytes > PREPARED_BYTES_MAX {
+            let message = format!(
+                "a session has at most {PREPARED_MAX} prepared statements of {PREPARED_BYTES_MAX} bytes together"
+            );
+            return Err(Error::new("54000", message).with_hint("Deallocate some, or make the driver's cache smaller."));
+        }
+        Rc::make_mut(&mut self.named).insert(name.into(), Rc::new(statement));
+        Ok(())
+    }
+
+    pub fn close(&mut self, name: &str) {
+        if name.is_empty() {
+            self.unnamed = None;
+        } else {
+            Rc::make_mut(&mut self.named).remove(name);
+        }
+    }
+
+    pub fn close_named(&mut self) {
+        self.named = Rc::default();
+    }
+}

@@ -1,0 +1,266 @@
+//! The transaction of a session: a block, or the statements up to the next `Sync`. Its snapshot is taken at its first use.
+//!
+//! Invariant: while there is a snapshot, it has one savepoint for each of the block's.
+
+use super::Session;
+use super::schema_change::SchemaChange;
+use super::settings::Settings;
+use super::sqlstate::of_abort;
+use crate::port::message::Severity;
+use crate::scan::TableSource;
+use sqlparser::ast::{TransactionAccessMode, TransactionMode};
+use vivarium_schema::database::interactive::{Interactive, Mode};
+use vivarium_sql_engine::{Error, Result};
+use vivarium_storage::runtime::{self, Instant};
+
+/// Savepoints of one block. Clients that set one for each statement release it again.
+const SAVEPOINTS_MAX: usize = 1_000;
+/// Bytes of the name of a savepoint, a portal or a prepared statement.
+const NAME_BYTES_MAX: usize = 256;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Block {
+    #[default]
+    None,
+    Open,
+    /// Only a rollback is accepted.
+    Failed,
+}
+
+#[derive(Default)]
+pub(super) struct Transaction {
+    pub block: Block,
+    /// When its first statement began.
+    pub began: Option<Instant>,
+    /// It may have written rows.
+    pub has_written: bool,
+    /// DDL that has not been applied yet.
+    pub schema_change: Option<SchemaChange>,
+    /// How often DDL has been applied, which no rollback undoes.
+    pub schema_changes: usize,
+    snapshot: Option<TableSource>,
+    /// A statement has run in the snapshot, and was not only planned in it.
+    is_snapshot_used: bool,
+    savepoints: Vec<Savepoint>,
+    settings_before: Option<Settings>,
+}
+
+struct Savepoint {
+    name: String,
+    settings: Settings,
+    schema_change: Option<SchemaChange>,
+    schema_changes: usize,
+    /// The portals from this number on were opened after it.
+    next_portal: u64,
+}
+
+impl Transaction {
+    /// Whether it is no block, and has neither read nor written.
+    pub fn is_blank(&self) -> bool {
+        self.block == Block::None && !self.is_snapshot_used && self.schema_change.is_none()
+    }
+
+    pub fn has_writes(&self) -> bool {
+        self.snapshot.as_ref().is_some_and(|source| source.with(|open| Ok(open.has_writes())) == Ok(true))
+    }
+
+    /// Drops a snapshot in which nothing has run. A statement that the client sends later must see later commits.
+    pub fn release_unused(&mut self) {
+        if !self.is_snapshot_used {
+            self.release();
+        }
+    }
+
+    /// Drops the snapshot and its writes.
+    pub fn release(&mut self) -> Option<Interactive> {
+        self.is_snapshot_used = false;
+        self.snapshot.take()?.end()
+    }
+
+    /// Drops the DDL that savepoints would return to, once that has been applied.
+    pub fn forget_drafts(&mut self) {
+        self.savepoints.iter_mut().for_each(|savepoint| savepoint.schema_change = None);
+    }
+
+    fn depth(&self, name: &str) -> Result<usize> {
+        self.require_block("a savepoint")?;
+        let depth = self.savepoints.iter().rposition(|savepoint| savepoint.name == name);
+        depth.ok_or_else(|| Error::new("3B001", format!("savepoint \"{name}\" does not exist")))
+    }
+
+    pub fn require_block(&self, what: &str) -> Result<()> {
+        if self.block == Block::None {
+            return Err(Error::new("25P01", format!("{what} can only be used in transaction blocks")));
+        }
+        Ok(())
+    }
+
+    fn with_snapshot(&self, call: impl FnOnce(&mut Interactive) -> Result<()>) -> Result<()> {
+        self.snapshot.as_ref().map_or(Ok(()), |source| source.with(call))
+    }
+}
+
+impl Drop for Transaction {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+impl Session<'_> {
+    /// Notes that a statement begins.
+    pub(super) fn enter(&mut self) {
+        if self.transaction.began.is_none() {
+            self.transaction.began = Some(runtime::now());
+            self.transaction.settings_before = Some(self.context.settings().clone());
+        }
+    }
+
+    /// The snapshot, to plan a statement in. Pending DDL is applied first.
+    pub(super) fn snapshot(&mut self, mode: Mode) -> Result<TableSource> {
+        self.apply_schema_change()?;
+        if let Some(source) = &self.transaction.snapshot {
+            return Ok(source.clone());
+        }
+        let mut open =
+            self.context.wait(self.context.database.begin(&self.credential, mode, self.context.deadline()))?;
+        for _ in &self.transaction.savepoints {
+            open.savepoint().map_err(of_abort)?;
+        }
+        Ok(self.transaction.snapshot.insert(TableSource::new(self.context.clone(), open)).clone())
+    }
+
+    /// The snapshot, to run a statement in. The caller is confirmed, and the statement takes its slots.
+    pub(super) fn snapshot_to_run(&mut self, mode: Mode) -> Result<TableSource> {
+        self.apply_schema_change()?;
+        self.context.admit()?;
+        let (is_old, source) = (self.transaction.snapshot.is_some(), self.snapshot(mode)?);
+        if is_old {
+            source.wait(async |open| open.resume(self.context.deadline()).await)?;
+        }
+        self.transaction.is_snapshot_used = true;
+        Ok(source)
+    }
+
+    pub(super) fn begin(&mut self, modes: &[TransactionMode]) {
+        if self.transaction.block != Block::None {
+            self.notify(Severity::Warning, &Error::new("25001", "there is already a transaction in progress"));
+        }
+        (self.transaction.block, self.replay) = (Block::Open, None);
+        if let Some(is_read_only) = access_mode(modes) {
+            self.context.settings().set_access_mode(is_read_only);
+        }
+    }
+
+    /// Commits the transaction unless it is a block.
+    pub(super) fn end_implicit(&mut self) -> Result<()> {
+        if self.transaction.block == Block::None { self.commit() } else { Ok(()) }
+    }
+
+    /// Commits. If that fails, the caller has to roll back.
+    pub(super) fn commit(&mut self) -> Result<()> {
+        self.transaction.block = Block::None;
+        self.apply_schema_change()?;
+        if self.portals.has_holdable() {
+            self.snapshot_to_run(Mode::ReadWrite)?;
+            self.portals.hold_holdable(self.context.held_bytes_max())?;
+        }
+        if let Some(open) = self.transaction.release().filter(Interactive::has_writes) {
+            self.context.check()?;
+            // A commit is not abandoned when the statement is cancelled: its outcome would be unknown.
+            let attempts = self.replay.as_mut().map(|replay| &mut replay.attempts);
+            let deadline = runtime::now() + std::time::Duration::from_millis(self.context.database.limits().timeout_ms);
+            self.context.port.handle.block_on(open.commit(attempts, deadline)).map_err(of_abort)?;
+        }
+        (self.transaction, self.replay) = (Transaction::default(), None);
+        self.portals.commit();
+        self.context.settings().end_transaction();
+        Ok(())
+    }
+
+    pub(super) fn roll_back(&mut self) {
+        self.warn_of_applied(0);
+        if let Some(settings) = self.transaction.settings_before.take() {
+            *self.context.settings() = settings;
+        }
+        (self.transaction, self.replay) = (Transaction::default(), None);
+        self.portals.close_from(0);
+    }
+
+    /// Ends the transaction after an error. A block stays, and keeps its writes for a rollback to a savepoint.
+    pub(super) fn abort(&mut self) {
+        if self.transaction.block == Block::None {
+            return self.roll_back();
+        }
+        self.transaction.block = Block::Failed;
+        if self.transaction.savepoints.is_empty() {
+            self.transaction.release();
+        }
+    }
+
+    pub(super) fn set_savepoint(&mut self, name: String) -> Result<()> {
+        let transaction = &mut self.transaction;
+        transaction.require_block("SAVEPOINT")?;
+        check_name(&name)?;
+        if transaction.savepoints.len() == SAVEPOINTS_MAX {
+            let error = Error::new("54000", format!("a transaction has at most {SAVEPOINTS_MAX} savepoints"));
+            return Err(error.with_hint("Release those that are no longer needed."));
+        }
+        transaction.with_snapshot(|open| open.savepoint().map(drop).map_err(of_abort))?;
+        transaction.savepoints.push(Savepoint {
+            name,
+            settings: self.context.settings().clone(),
+            schema_change: transaction.schema_change.clone(),
+            schema_changes: transaction.schema_changes,
+            next_portal: self.portals.next_number(),
+        });
+        Ok(())
+    }
+
+    pub(super) fn release_savepoint(&mut self, name: &str) -> Result<()> {
+        let depth = self.transaction.depth(name)?;
+        self.transaction.savepoints.truncate(depth);
+        self.transaction.with_snapshot(|open| {
+            open.release(depth);
+            Ok(())
+        })
+    }
+
+    pub(super) fn roll_back_to(&mut self, name: &str) -> Result<()> {
+        let depth = self.transaction.depth(name)?;
+        self.warn_of_applied(self.transaction.savepoints[depth].schema_changes);
+        let transaction = &mut self.transaction;
+        transaction.with_snapshot(|open| {
+            open.roll_back_to(depth);
+            Ok(())
+        })?;
+        transaction.savepoints.truncate(depth + 1);
+        let savepoint = &transaction.savepoints[depth];
+        *self.context.settings() = savepoint.settings.clone();
+        self.portals.close_from(savepoint.next_portal);
+        (transaction.block, transaction.schema_change) = (Block::Open, savepoint.schema_change.clone());
+        Ok(())
+    }
+
+    fn warn_of_applied(&mut self, since: usize) {
+        if self.transaction.schema_changes > since {
+            let warning = Error::new("01000", "the changes of the schema are not rolled back")
+                .with_detail("They were applied before the first other statement that followed them.");
+            self.notify(Severity::Warning, &warning);
+        }
+    }
+}
+
+/// Whether these modes make a transaction read-only, if they say. Every isolation level is serializable.
+pub(super) fn access_mode(modes: &[TransactionMode]) -> Option<bool> {
+    modes.iter().rev().find_map(|mode| match mode {
+        TransactionMode::AccessMode(mode) => Some(*mode == TransactionAccessMode::ReadOnly),
+        TransactionMode::IsolationLevel(_) => None,
+    })
+}
+
+pub(super) fn check_name(name: &str) -> Result<()> {
+    if name.len() > NAME_BYTES_MAX {
+        return Err(Error::new("42622", format!("a name is longer than {NAME_BYTES_MAX} bytes")));
+    }
+    Ok(())
+}

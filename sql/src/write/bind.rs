@@ -1,0 +1,240 @@
+//! Binds the statements that write: finds their table and columns, and has the engine bind their expressions.
+
+use super::insert::{Insert, OnConflict, Rows, Upsert};
+use super::{Action, Assignments, Write};
+use crate::scan::Schema;
+use crate::tables::{Filled, IndexKind, Table};
+use sqlparser::ast::{self, Expr, Ident, SetExpr, Statement};
+use vivarium_sql_engine::{
+    Binder, Column, Error, Expression, Relation, Result, Type, identifier, is_default, object_name, parse,
+};
+
+impl Write {
+    /// Binds a statement; `None` if it is no `INSERT`, `UPDATE` or `DELETE`.
+    pub fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<Option<Write>> {
+        let (table, action, scope, returning) = match statement {
+            Statement::Insert(insert) => {
+                let ast::TableObject::TableName(name) = &insert.table else { return Err(other_dialect()) };
+                let table = schema.table(&object_name(name)?)?;
+                let alias = insert.table_alias.as_ref().map(|alias| identifier(&alias.alias));
+                let scope = relation(alias.unwrap_or_else(|| table.name.clone()), table);
+                (table, Action::Insert(bind_insert(insert, table, &scope, binder)?), vec![scope], &insert.returning)
+            }
+            Statement::Update(update) => {
+                let table = target(schema, &update.table)?;
+                let others = match &update.from {
+                    _ if update.or.is_some() || update.limit.is_some() || update.output.is_some() => {
+                        return Err(other_dialect());
+                    }
+                    Some(ast::UpdateTableFromKind::AfterSet(from) | ast::UpdateTableFromKind::BeforeSet(from)) => {
+                        &from[..]
+                    }
+                    None => &[],
+                };
+                let (query, scope) = binder.matching(&update.table, others, update.selection.as_ref())?;
+                let assignments = assignments(&update.assignments, table, &scope, binder)?;
+                (table, Action::Update(query, assignments), scope, &update.returning)
+            }
+            Statement::Delete(delete) => {
+                let (ast::FromTable::WithFromKeyword(from) | ast::FromTable::WithoutKeyword(from)) = &delete.from;
+                let ([from], [], None, None) = (&from[..], &delete.tables[..], &delete.limit, &delete.output) else {
+                    return Err(other_dialect());
+                };
+                let table = target(schema, from)?;
+                let others = delete.using.as_deref().unwrap_or_default();
+                let (query, scope) = binder.matching(from, others, delete.selection.as_ref())?;
+                (table, Action::Delete(query), scope, &delete.returning)
+            }
+            _ => return Ok(None),
+        };
+        let returning = returning.as_ref().map(|items| binder.returning(items, &scope)).transpose()?;
+        Ok(Some(Write { table: table.name.clone(), action, returning }))
+    }
+}
+
+impl Insert {
+    /// An insert of rows that come from elsewhere, as those of `COPY` do.
+    pub fn of_table(table: &Table, binder: &mut Binder<'_>) -> Result<Insert> {
+        let mut defaults = Vec::new();
+        for (at, column) in table.columns.iter().enumerate() {
+            if let Some(text) = &column.insert_default {
+                defaults.push((at, bind_text(text, &column.sql, binder)?));
+            }
+        }
+        Ok(Insert { columns: Vec::new(), rows: Rows::Values(vec![Vec::new()]), defaults, conflict: None })
+    }
+}
+
+/// The positions of the columns of these names, or of all that `*` shows if there is no name.
+pub(crate) fn positions<'i>(table: &Table, names: impl IntoIterator<Item = &'i Ident>) -> Result<Vec<usize>> {
+    let mut positions = Vec::new();
+    for name in names.into_iter().map(identifier) {
+        let missing = || format!("column \"{name}\" of relation \"{}\" does not exist", table.name);
+        let at = table.position(&name).ok_or_else(|| Error::new("42703", missing()))?;
+        if positions.contains(&at) {
+            return Err(Error::new("42701", format!("column \"{name}\" specified more than once")));
+        }
+        positions.push(at);
+    }
+    if positions.is_empty() {
+        positions.extend((0..table.columns.len()).filter(|at| !table.columns[*at].sql.hidden));
+    }
+    Ok(positions)
+}
+
+fn bind_insert(insert: &ast::Insert, table: &Table, scope: &Relation, binder: &mut Binder<'_>) -> Result<Insert> {
+    let is_foreign = insert.or.is_some() || insert.ignore || insert.overwrite || insert.replace_into;
+    if is_foreign || !insert.assignments.is_empty() || insert.partitioned.is_some() || insert.output.is_some() {
+        return Err(other_dialect());
+    }
+    let columns = positions(table, insert.columns.iter().map(column_name).collect::<Result<Vec<_>>>()?)?;
+    let targets: Vec<Column> = columns.iter().map(|at| table.columns[*at].sql.clone()).collect();
+    let check_width = |width: usize| match width {
+        _ if width > targets.len() => Err(Error::syntax("INSERT has more expressions than target columns")),
+        _ if width < insert.columns.len() => Err(Error::syntax("INSERT has more target columns than expressions")),
+        _ => Ok(()),
+    };
+    let rows = match insert.source.as_deref().map(|query| (query, bare_values(query))) {
+        None => Rows::Values(vec![Vec::new()]),
+        Some((query, None)) => {
+            let query = binder.query_into(query, &targets)?;
+            check_width(query.columns.len())?;
+            Rows::Query(query)
+        }
+        Some((_, Some(values))) => {
+            let mut rows = Vec::with_capacity(values.rows.len());
+            for row in &values.rows {
+                check_width(row.len())?;
+                if row.len() != values.rows[0].len() {
+                    return Err(Error::syntax("VALUES lists must all be the same length"));
+                }
+                let cell =
+                    |(value, target)| (!is_default(value)).then(|| binder.assignment(value, &[], target)).transpose();
+                rows.push(row.iter().zip(&targets).map(cell).collect::<Result<_>>()?);
+            }
+            Rows::Values(rows)
+        }
+    };
+    let conflict = match &insert.on {
+        None => None,
+        Some(ast::OnInsert::OnConflict(conflict)) => Some(on_conflict(conflict, table, scope, binder)?),
+        Some(_) => return Err(Error::unsupported("ON DUPLICATE KEY").with_hint("Use ON CONFLICT (...) DO UPDATE.")),
+    };
+    Ok(Insert { columns, rows, conflict, ..Insert::of_table(table, binder)? })
+}
+
+fn bare_values(query: &ast::Query) -> Option<&ast::Values> {
+    let is_bare =
+        query.with.is_none() && query.order_by.is_none() && query.limit_clause.is_none() && query.fetch.is_none();
+    if let (SetExpr::Values(values), true) = (&*query.body, is_bare) { Some(values) } else { None }
+}
+
+fn on_conflict(
+    conflict: &ast::OnConflict,
+    table: &Table,
+    scope: &Relation,
+    binder: &mut Binder<'_>,
+) -> Result<OnConflict> {
+    let mut keys = table.indexes.iter().filter(|index| index.kind <= IndexKind::Unique);
+    let key = match (&conflict.conflict_target, &conflict.action) {
+        (None, ast::OnConflictAction::DoNothing) => return Ok(OnConflict::SkipAny),
+        (None, _) => {
+            return Err(Error::syntax("ON CONFLICT DO UPDATE requires inference specification or constraint name"));
+        }
+        (Some(ast::ConflictTarget::Columns(names)), _) => {
+            let columns = positions(table, names)?;
+            keys.find(|key| key.columns.len() == columns.len() && columns.iter().all(|at| key.columns.contains(at)))
+        }
+        (Some(ast::ConflictTarget::OnConstraint(name)), _) => {
+            let name = object_name(name)?;
+            keys.find(|key| name == [key.name.as_str()])
+        }
+    };
+    let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
+    let key = key.ok_or_else(|| Error::new("42P10", message))?.id;
+    let ast::OnConflictAction::DoUpdate(update) = &conflict.action else { return Ok(OnConflict::Skip(key)) };
+    let scope = [scope.clone(), relation("excluded".to_owned(), table)];
+    let assignments = assignments(&update.assignments, table, &scope, binder)?;
+    let condition =
+        update.selection.as_ref().map(|each| binder.assignment(each, &scope, &Column::new("WHERE", Type::Bool)));
+    let condition = condition.transpose()?;
+    let default = |column: &crate::tables::Column| match &column.filled {
+        Filled::Default(text) => bind_text(text, &column.sql, binder).map(Some),
+        _ => Ok(None),
+    };
+    let defaults = table.columns.iter().map(default).collect::<Result<_>>()?;
+    Ok(OnConflict::Update(key, Upsert { assignments, condition, defaults }))
+}
+
+fn assignments(
+    given: &[ast::Assignment],
+    table: &Table,
+    scope: &[Relation],
+    binder: &mut Binder<'_>,
+) -> Result<Assignments> {
+    if table.links.is_some() {
+        return Err(Error::unsupported("updating a table of links").with_hint("Delete the row, and insert another."));
+    }
+    let (mut names, mut values) = (Vec::new(), Vec::new());
+    for ast::Assignment { target, value } in given {
+        match (target, value) {
+            (ast::AssignmentTarget::ColumnName(name), value) => {
+                names.push(name);
+                values.push(value);
+            }
+            (ast::AssignmentTarget::Tuple(tuple), Expr::Tuple(row)) if tuple.len() == row.len() => {
+                names.extend(tuple);
+                values.extend(row);
+            }
+            _ => {
+                return Err(Error::unsupported("assigning several columns at once").with_hint("Assign each by itself."));
+            }
+        }
+    }
+    let columns = positions(table, names.into_iter().map(column_name).collect::<Result<Vec<_>>>()?)?;
+    let bind = |(at, value): (usize, &Expr)| {
+        let column = &table.columns[at];
+        let expression = match (&column.insert_default, &column.filled) {
+            _ if !is_default(value) => Some(binder.assignment(value, scope, &column.sql)?),
+            (Some(text), _) | (_, Filled::Default(text)) => Some(bind_text(text, &column.sql, binder)?),
+            (None, Filled::Not) => None,
+            _ => return Err(Error::unsupported(format_args!("setting column \"{}\" to DEFAULT", column.sql.name))),
+        };
+        Ok((at, expression))
+    };
+    columns.into_iter().zip(values).map(bind).collect::<Result<_>>().map(Assignments)
+}
+
+/// Binds a default of the schema.
+fn bind_text(text: &str, column: &Column, binder: &mut Binder<'_>) -> Result<Expression> {
+    let statements = parse(&format!("VALUES ({text})"))?;
+    let values = if let [Statement::Query(query)] = &statements[..] { bare_values(query) } else { None };
+    match values.map(|values| &values.rows[..]) {
+        Some([row]) if row.len() == 1 => binder.assignment(&row[0], &[], column),
+        _ => Err(Error::syntax(format!("the default of column \"{}\" is not one expression", column.name))),
+    }
+}
+
+fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins) -> Result<&'s Table> {
+    match &from.relation {
+        ast::TableFactor::Table { name, args: None, alias, .. }
+            if from.joins.is_empty() && alias.as_ref().is_none_or(|alias| alias.columns.is_empty()) =>
+        {
+            schema.table(&object_name(name)?)
+        }
+        _ => Err(other_dialect()),
+    }
+}
+
+fn relation(name: String, table: &Table) -> Relation {
+    Relation { name, columns: table.columns.iter().map(|column| column.sql.clone()).collect() }
+}
+
+fn column_name(name: &ast::ObjectName) -> Result<&Ident> {
+    let single = if let [part] = &name.0[..] { part.as_ident() } else { None };
+    single.ok_or_else(|| Error::new("42703", format!("{name} is no column: name it without its table")))
+}
+
+fn other_dialect() -> Error {
+    Error::syntax("syntax error: the statement has a clause that PostgreSQL's dialect lacks")
+}

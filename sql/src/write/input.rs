@@ -1,0 +1,228 @@
+//! The cells of a row as inputs of the writer: columns become fields, embedded values and references again.
+
+use super::Cells;
+use super::target::Target;
+use crate::scan::{TableScan, document_id};
+use crate::tables::{Column, ForeignKey, Start};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_schema::catalog::{Field, FieldKind, Scalar};
+use vivarium_schema::write::Edit;
+use vivarium_schema::{GlobalId, Input};
+use vivarium_sql_engine::{Comparison, Error, Filter, Result, Row, Scan, Utc, Value};
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// For each foreign key of a table, the records that the values of its columns lead to.
+pub(super) struct Referenced(Vec<BTreeMap<Row, DocumentId>>);
+
+/// The input of each field that a row gives, by its path.
+type Leaves<'t> = BTreeMap<&'t [FieldId], Input>;
+type Members = Vec<(String, Input)>;
+
+impl Referenced {
+    /// The record that a row refers to through the foreign key at this position.
+    pub fn get(&self, at: usize, key: &[Value]) -> Option<DocumentId> {
+        self.0[at].get(key).copied()
+    }
+}
+
+/// The values that a row gives the columns of a foreign key; `None` if it leaves all out or makes all null.
+pub(super) fn key_of(foreign_key: &ForeignKey, cells: &Cells) -> Option<Row> {
+    let key: Row = foreign_key.columns.iter().map(|at| cells[*at].clone().unwrap_or_default()).collect();
+    key.iter().any(|value| !value.is_null()).then_some(key)
+}
+
+impl Target<'_> {
+    /// Looks up what these rows refer to.
+    pub fn referenced(&self, rows: &[Cells]) -> Result<Referenced> {
+        let look_up = |foreign_key| {
+            let keys = rows.iter().filter_map(|cells| key_of(foreign_key, cells));
+            self.look_up(foreign_key, keys.filter(|key| !key.iter().any(Value::is_null)).collect())
+        };
+        self.table.foreign_keys.iter().map(look_up).collect::<Result<_>>().map(Referenced)
+    }
+
+    /// An input of the collection's Create type.
+    pub fn create_input(&self, cells: &Cells, referenced: &Referenced) -> Result<Input> {
+        let mut members = self.members(self.fields(), &[], &self.leaves(cells, referenced)?, None)?;
+        if let Some(id @ Value::Text(text)) = self.table.id_column.and_then(|at| cells[at].as_ref()) {
+            if document_id(self.table.collection, id).is_none() {
+                let error = Error::new("22P02", format!("\"{text}\" is no id of table \"{}\"", self.table.name));
+                return Err(error.with_hint("Leave the column out, and the server makes an id."));
+            }
+            members.push(("id".to_owned(), Input::String(text.to_string())));
+        }
+        Ok(Input::Object(members))
+    }
+
+    /// The edit that gives the row `before` these cells. Embedded values are merged, so that members without a column stay.
+    pub fn edit(&self, before: &[Value], cells: &Cells, referenced: &Referenced) -> Result<Edit<'static>> {
+        if self.table.id_column.is_some_and(|at| cells[at].as_ref().is_some_and(|id| *id != before[at])) {
+            return Err(Error::unsupported("changing the id of a record")
+                .with_hint("Insert a new row, and delete the old one."));
+        }
+        let after: Vec<&Value> =
+            cells.iter().zip(before).map(|(cell, before)| cell.as_ref().unwrap_or(before)).collect();
+        let members = self.members(self.fields(), &[], &self.leaves(cells, referenced)?, Some(&after))?;
+        let is_merged = |(name, input): &(String, Input)| {
+            *input != Input::Null && self.fields().iter().any(|field| field.name == *name && is_embedded(field))
+        };
+        let (merge, data): (Members, Members) = members.into_iter().partition(is_merged);
+        let merge = (!merge.is_empty()).then_some(Cow::Owned(Input::Object(merge)));
+        Ok(Edit { merge, ..Edit::of(Input::Object(data)) })
+    }
+
+    /// The error for a row that refers to nothing.
+    pub fn dangling(&self, foreign_key: &ForeignKey, key: &[Value]) -> Error {
+        let text = |(at, value): (&usize, &Value)| match value {
+            Value::Null => "null".to_owned(),
+            value => value.to_text(self.table.columns[*at].sql.ty, &Utc).unwrap_or_default(),
+        };
+        let (table, values) =
+            (&self.table.name, Vec::from_iter(foreign_key.columns.iter().zip(key).map(text)).join(", "));
+        let (columns, target) = (self.table.column_list(&foreign_key.columns), &foreign_key.target_table);
+        let message =
+            format!("insert or update on table \"{table}\" violates foreign key constraint \"{}\"", foreign_key.name);
+        Error::new("23503", message)
+            .with_detail(format!("Key ({columns})=({values}) is not present in table \"{target}\"."))
+    }
+
+    /// The field of the record itself in which a column begins.
+    pub fn outer_field(&self, column: &Column) -> Option<&Field> {
+        let Start::Field(path) = &column.start else { return None };
+        self.fields().iter().find(|field| field.id == path[0])
+    }
+
+    fn look_up(&self, foreign_key: &ForeignKey, keys: BTreeSet<Row>) -> Result<BTreeMap<Row, DocumentId>> {
+        if keys.is_empty() || self.table.columns[foreign_key.columns[0]].steps.is_empty() {
+            // The key is the id. The writer finds out whether there is such a record.
+            let with_id = |key: Row| Some((key.clone(), document_id(foreign_key.target, &key[0])?));
+            return Ok(keys.into_iter().filter_map(with_id).collect());
+        }
+        let denied = || Error::new("42501", format!("permission denied for table {}", foreign_key.target_table));
+        let target = self.source.schema.tables.table(&foreign_key.target_table).ok_or_else(denied)?;
+        let columns = foreign_key.target_columns.iter().map(|name| target.position(name)).chain([target.id_column]);
+        let columns: Vec<usize> = columns.collect::<Option<_>>().ok_or_else(denied)?;
+        let equal = |(at, value): (&usize, Value)| Filter::Compare(*at, Comparison::Equal, value);
+        let filters = match columns[..] {
+            [column, _] => vec![Filter::In(column, keys.into_iter().flatten().collect())],
+            _ => keys.into_iter().map(|key| Filter::And(columns.iter().zip(key).map(equal).collect())).collect(),
+        };
+        let mut found = BTreeMap::new();
+        for filter in filters {
+            let scan = Scan { columns: columns.clone(), filter: Some(filter), ..Scan::default() };
+            for rows in TableScan::new(self.source, target, &scan)? {
+                for mut row in rows? {
+                    let value =
+                        |column| &row[columns.iter().position(|at| *at == column).expect("the scan has the column")];
+                    if scan.filter.as_ref().is_some_and(|filter| filter.matches(&value)) {
+                        let id = row.pop().and_then(|id| document_id(target.collection, &id));
+                        found.extend(id.map(|id| (row, id)));
+                    }
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    fn leaves(&self, cells: &Cells, referenced: &Referenced) -> Result<Leaves<'_>> {
+        let mut leaves = Leaves::new();
+        for (at, (column, cell)) in self.table.columns.iter().zip(cells).enumerate() {
+            let (Start::Field(path), Some(value)) = (&column.start, cell) else { continue };
+            if self.outer_field(column).is_some_and(|field| !field.is_written()) {
+                let error = Error::new("428C9", format!("column \"{}\" is set by the server", column.sql.name));
+                return Err(error.with_hint("Leave it out."));
+            }
+            let input = match self.table.foreign_keys.iter().enumerate().find(|(_, key)| key.columns.contains(&at)) {
+                None => column.to_input(&self.source.schema.catalog, value)?,
+                Some((position, foreign_key)) => match key_of(foreign_key, cells) {
+                    None => Input::Null,
+                    Some(key) => {
+                        let id = referenced.get(position, &key).ok_or_else(|| self.dangling(foreign_key, &key))?;
+                        match path.len() {
+                            1 => object("connect", key_input(foreign_key.target, id)),
+                            _ => id_input(foreign_key.target, id),
+                        }
+                    }
+                },
+            };
+            leaves.insert(path, input);
+        }
+        Ok(leaves)
+    }
+
+    /// The members that a row gives the record, or the embedded value at `outer`. `after` is the whole row of an update.
+    fn members(
+        &self,
+        fields: &[Field],
+        outer: &[FieldId],
+        leaves: &Leaves<'_>,
+        after: Option<&[&Value]>,
+    ) -> Result<Members> {
+        let mut members = Members::new();
+        for field in fields {
+            let path = [outer, &[field.id]].concat();
+            let input = match field.kind {
+                FieldKind::Embedded(id) if is_embedded(field) => {
+                    let embedded = self.source.schema.catalog.embedded(id).expect("a catalog resolves its own types");
+                    let inner = self.members(&embedded.fields, &path, leaves, after)?;
+                    let is_given = leaves.keys().any(|leaf| leaf.starts_with(&path));
+                    let is_needed = after.is_none() && field.required && field.default.is_none() && !field.hidden;
+                    match self.is_void(field, &path, leaves, after) {
+                        _ if !is_given && !is_needed => None,
+                        true => Some(Input::Null),
+                        false => Some(Input::Object(inner)),
+                    }
+                }
+                _ => leaves.get(&path[..]).cloned(),
+            };
+            let is_patch = field.kind == FieldKind::Scalar(Scalar::Json) && matches!(input, Some(Input::Object(_)));
+            if is_patch && after.is_some() && !outer.is_empty() {
+                let error = Error::unsupported(format_args!(
+                    "replacing the JSON object {} inside an embedded value",
+                    field.name
+                ));
+                return Err(error.with_hint("Replace the embedded value through GraphQL or REST."));
+            }
+            members.extend(input.map(|input| (field.name.clone(), input)));
+        }
+        Ok(members)
+    }
+
+    /// Whether an embedded value is absent because all its columns are null.
+    fn is_void(&self, field: &Field, path: &[FieldId], leaves: &Leaves<'_>, after: Option<&[&Value]>) -> bool {
+        let is_inside = |column: &Column| matches!(&column.start, Start::Field(own) if own.starts_with(path));
+        !field.required
+            && match after {
+                None => leaves.iter().all(|(leaf, input)| !leaf.starts_with(path) || *input == Input::Null),
+                // A value that rules mask reads as null, and is not.
+                Some(after) => {
+                    let mut columns = self.table.columns.iter().zip(after).filter(|(column, _)| is_inside(column));
+                    columns.all(|(column, value)| {
+                        value.is_null() && self.outer_field(column).is_some_and(Field::is_queryable)
+                    })
+                }
+            }
+    }
+
+    pub fn fields(&self) -> &[Field] {
+        &self.source.schema.catalog.collection(self.table.collection).expect("a table is made of a collection").fields
+    }
+}
+
+/// An input of a collection's Key type.
+pub(super) fn key_input(collection: CollectionId, document: DocumentId) -> Input {
+    object("id", id_input(collection, document))
+}
+
+pub(super) fn object(name: &str, value: Input) -> Input {
+    Input::Object(vec![(name.to_owned(), value)])
+}
+
+fn id_input(collection: CollectionId, document: DocumentId) -> Input {
+    Input::String(GlobalId { collection, document }.to_string())
+}
+
+fn is_embedded(field: &Field) -> bool {
+    matches!(field.kind, FieldKind::Embedded(_)) && field.list.is_none()
+}

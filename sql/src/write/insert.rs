@@ -1,0 +1,224 @@
+//! Inserts rows: defaults, references between the rows of one statement, and `ON CONFLICT`.
+
+use super::input::key_of;
+use super::target::Target;
+use super::{Assignments, Cells, Memory};
+use crate::scan::TableSource;
+use crate::session::sqlstate::{UNIQUE_VIOLATION, of_abort};
+use crate::tables::{Filled, ForeignKey, Table};
+use std::collections::BTreeSet;
+use std::slice;
+use vivarium_schema::database::interactive::Inserted;
+use vivarium_sql_engine::{Error, Execution, Expression, Query, Result, Row, Value};
+use vivarium_storage::{DocumentId, IndexId};
+
+/// Rows whose inputs are built at once.
+const BATCH: usize = 1_000;
+
+/// A bound `INSERT` or `COPY FROM`.
+pub(crate) struct Insert {
+    /// The position in the table of each value of a row.
+    pub(super) columns: Vec<usize>,
+    pub(super) rows: Rows,
+    /// The defaults that SQL evaluates, by column. The writer fills in all others.
+    pub(super) defaults: Vec<(usize, Expression)>,
+    pub(super) conflict: Option<OnConflict>,
+}
+
+pub(super) enum Rows {
+    /// `None` is `DEFAULT`.
+    Values(Vec<Vec<Option<Expression>>>),
+    Query(Query),
+}
+
+/// What becomes of a row whose key is taken. A key is a unique index, or `None` for the id.
+pub(super) enum OnConflict {
+    SkipAny,
+    Skip(Option<IndexId>),
+    Update(Option<IndexId>, Upsert),
+}
+
+/// `DO UPDATE`. Its expressions see the existing row, and then `excluded`.
+pub(super) struct Upsert {
+    pub assignments: Assignments,
+    pub condition: Option<Expression>,
+    /// What `excluded` has in each column that the row leaves out.
+    pub defaults: Vec<Option<Expression>>,
+}
+
+/// What an insert has written.
+pub(super) enum NewRows {
+    Records(Vec<DocumentId>),
+    Links(Vec<Row>),
+}
+
+impl Insert {
+    /// Inserts the rows of a `COPY`.
+    pub fn copy(&self, source: &TableSource, table: &Table, execution: &Execution, rows: Vec<Cells>) -> Result<usize> {
+        Ok(self.write(&Target { source, table }, execution, rows)?.len())
+    }
+
+    pub(super) fn query(&self) -> Option<&Query> {
+        if let Rows::Query(query) = &self.rows { Some(query) } else { None }
+    }
+
+    /// Computes the statement's rows.
+    pub(super) fn rows(&self, table: &Table, execution: &Execution) -> Result<Vec<Cells>> {
+        let mut memory = Memory::default();
+        let mut placed = |values: Cells| {
+            let mut cells = vec![None; table.columns.len()];
+            self.columns.iter().zip(values).for_each(|(at, value)| cells[*at] = value);
+            memory.add_cells(&cells).map(|()| cells)
+        };
+        let evaluate = |cell: &Option<Expression>| cell.as_ref().map(|cell| execution.evaluate(cell, &[])).transpose();
+        match &self.rows {
+            Rows::Values(rows) => {
+                rows.iter().map(|row| placed(row.iter().map(evaluate).collect::<Result<_>>()?)).collect()
+            }
+            Rows::Query(query) => {
+                execution.rows(query)?.map(|row| placed(row?.into_iter().map(Some).collect())).collect()
+            }
+        }
+    }
+
+    pub(super) fn write(&self, target: &Target<'_>, execution: &Execution, mut rows: Vec<Cells>) -> Result<NewRows> {
+        for cells in &mut rows {
+            for (at, default) in &self.defaults {
+                if cells[*at].is_none() {
+                    cells[*at] = Some(execution.evaluate(default, &[])?);
+                }
+            }
+            target.check_nulls(cells, |filled| *filled == Filled::Not)?;
+        }
+        if let Some(links) = target.table.links {
+            return target.link(links, rows, self.conflict.as_ref()).map(NewRows::Links);
+        }
+        let Some(conflict) = &self.conflict else { return target.create(rows).map(NewRows::Records) };
+        let (mut ids, mut written) = (Vec::new(), BTreeSet::new());
+        for cells in rows {
+            let id = match conflict {
+                OnConflict::SkipAny => target.create_if_unique(cells)?,
+                OnConflict::Skip(key) | OnConflict::Update(key, _) => {
+                    match (target.create_unless(&cells, *key)?, conflict) {
+                        (Inserted::New(id), _) => Some(id),
+                        (Inserted::Existing(id), OnConflict::Update(..)) if written.contains(&id) => {
+                            return Err(Error::new(
+                                "21000",
+                                "ON CONFLICT DO UPDATE command cannot affect row a second time",
+                            ));
+                        }
+                        (Inserted::Existing(id), OnConflict::Update(_, upsert)) => {
+                            upsert.apply(target, execution, id, cells)?
+                        }
+                        (Inserted::Existing(_), _) => None,
+                    }
+                }
+            };
+            ids.extend(id);
+            written.extend(id);
+        }
+        Ok(NewRows::Records(ids))
+    }
+}
+
+impl Upsert {
+    fn apply(
+        &self,
+        target: &Target<'_>,
+        execution: &Execution,
+        id: DocumentId,
+        cells: Cells,
+    ) -> Result<Option<DocumentId>> {
+        let mut row = target.read(&[id])?.concat();
+        for (cell, default) in cells.into_iter().zip(&self.defaults) {
+            row.push(match (cell, default) {
+                (None, Some(default)) => execution.evaluate(default, &[])?,
+                (cell, _) => cell.unwrap_or_default(),
+            });
+        }
+        if let Some(condition) = &self.condition
+            && execution.evaluate(condition, &row)? != Value::Bool(true)
+        {
+            return Ok(None);
+        }
+        let change = self.assignments.evaluate(target.table, execution, &row)?;
+        target.update(&[row], &[change])?.pop().map(Some).ok_or_else(|| target.denied())
+    }
+}
+
+impl NewRows {
+    pub fn len(&self) -> usize {
+        match self {
+            NewRows::Records(ids) => ids.len(),
+            NewRows::Links(rows) => rows.len(),
+        }
+    }
+
+    pub fn rows(&self, target: &Target<'_>) -> Result<Vec<Row>> {
+        match self {
+            NewRows::Records(ids) => target.read(ids),
+            NewRows::Links(rows) => Ok(rows.clone()),
+        }
+    }
+}
+
+impl Target<'_> {
+    pub fn denied(&self) -> Error {
+        Error::new("42501", format!("permission denied to change this row of table {}", self.table.name))
+    }
+
+    /// Creates a record for each row. A row may refer to an earlier one; if the reference may be null, to any.
+    fn create(&self, mut rows: Vec<Cells>) -> Result<Vec<DocumentId>> {
+        let (mut ids, mut later) = (Vec::with_capacity(rows.len()), Vec::new());
+        let mut size = BATCH;
+        while ids.len() < rows.len() {
+            let end = rows.len().min(ids.len() + size);
+            let batch = &mut rows[ids.len()..end];
+            let referenced = self.referenced(batch)?;
+            let is_open = |cells: &Cells, (at, key): &(usize, &ForeignKey)| {
+                key.target == self.table.collection
+                    && key_of(key, cells).is_some_and(|key| referenced.get(*at, &key).is_none())
+            };
+            let keys = || self.table.foreign_keys.iter().enumerate();
+            // All earlier rows exist, so what the first one lacks can only come later.
+            let mut postponed = vec![None; self.table.columns.len()];
+            let open: Vec<_> = keys().filter(|key| is_open(&batch[0], key)).flat_map(|(_, key)| &key.columns).collect();
+            for at in open.into_iter().filter(|at| self.table.columns[**at].nullable) {
+                postponed[*at] = batch[0][*at].replace(Value::Null);
+            }
+            if postponed.iter().any(Option::is_some) {
+                later.push((ids.len(), postponed));
+            }
+            let ready = 1 + batch[1..].iter().take_while(|cells| !keys().any(|key| is_open(cells, &key))).count();
+            let inputs: Vec<_> =
+                batch[..ready].iter().map(|cells| self.create_input(cells, &referenced)).collect::<Result<_>>()?;
+            ids.extend(self.write(async |transaction| transaction.create(self.table.collection, &inputs).await)?);
+            size = BATCH.min(2 * ready);
+        }
+        for (at, cells) in later {
+            self.update(&self.read(&ids[at..=at])?, &[cells])?.pop().ok_or_else(|| self.denied())?;
+        }
+        Ok(ids)
+    }
+
+    fn create_unless(&self, cells: &Cells, key: Option<IndexId>) -> Result<Inserted> {
+        let input = self.create_input(cells, &self.referenced(slice::from_ref(cells))?)?;
+        self.write(async |transaction| transaction.create_unless(self.table.collection, &input, key).await)
+    }
+
+    fn create_if_unique(&self, cells: Cells) -> Result<Option<DocumentId>> {
+        let depth = self.source.with(|transaction| transaction.savepoint().map_err(of_abort))?;
+        let created = self.create(vec![cells]);
+        self.source.with(|transaction| {
+            if created.is_err() {
+                transaction.roll_back_to(depth);
+            }
+            transaction.release(depth);
+            Ok(())
+        })?;
+        match created {
+            Err(error) if error.code == UNIQUE_VIOLATION => Ok(None),
+            created => Ok(created?.pop()),
+        }
+    }
+}

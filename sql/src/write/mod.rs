@@ -1,0 +1,173 @@
+//! `INSERT`, `UPDATE`, `DELETE` and `TRUNCATE`: the engine computes the rows, and the database's writer applies them.
+//!
+//! Invariant: a statement has computed all its rows before it writes the first, so it never reads its own writes.
+
+mod bind;
+mod input;
+mod insert;
+mod links;
+mod target;
+mod truncate;
+
+pub(crate) use bind::positions;
+pub(crate) use insert::Insert;
+pub(crate) use truncate::truncate;
+
+use crate::scan::TableSource;
+use crate::tables::Table;
+use std::collections::BTreeSet;
+use target::Target;
+use vivarium_sql_engine::{Column, Error, Execution, Expression, MEMORY_BYTES_MAX, Query, Result, Row, Value};
+
+/// The value that a statement gives each column of a row; `None` where it gives none.
+pub(crate) type Cells = Vec<Option<Value>>;
+
+/// A bound statement that writes one table.
+pub(crate) struct Write {
+    table: String,
+    action: Action,
+    returning: Option<Vec<Expression>>,
+}
+
+enum Action {
+    Insert(Insert),
+    /// The query's rows begin with all columns of the table.
+    Update(Query, Assignments),
+    Delete(Query),
+}
+
+/// Positions of columns, and their new values; `None` is null.
+struct Assignments(Vec<(usize, Option<Expression>)>);
+
+/// What a statement has done.
+pub(crate) struct Written {
+    pub tag: String,
+    /// Those of `RETURNING`.
+    pub rows: Vec<Row>,
+}
+
+/// Counts the memory of the rows that a statement holds.
+#[derive(Default)]
+pub(crate) struct Memory(usize);
+
+impl Write {
+    /// The columns of `RETURNING`.
+    pub fn columns(&self) -> Option<Vec<Column>> {
+        Some(self.returning.as_ref()?.iter().map(|expression| expression.column.clone()).collect())
+    }
+
+    /// The lines of `EXPLAIN`.
+    pub fn explain(&self, execution: &Execution) -> Result<Vec<String>> {
+        let (verb, query) = match &self.action {
+            Action::Insert(insert) => ("Insert", insert.query()),
+            Action::Update(query, _) => ("Update", Some(query)),
+            Action::Delete(query) => ("Delete", Some(query)),
+        };
+        let below = query.map(|query| execution.explain(query)).transpose()?.unwrap_or_default();
+        Ok([format!("{verb} on {}", self.table)]
+            .into_iter()
+            .chain(below.iter().map(|line| format!("  {line}")))
+            .collect())
+    }
+
+    pub fn run(&self, source: &TableSource, execution: &Execution) -> Result<Written> {
+        let target = Target { source, table: source.schema.table(&[&self.table])? };
+        let (verb, count, rows) = match &self.action {
+            Action::Insert(insert) => {
+                let written = insert.write(&target, execution, insert.rows(target.table, execution)?)?;
+                ("INSERT 0", written.len(), self.returned(execution, || written.rows(&target))?)
+            }
+            Action::Update(query, assignments) => {
+                let (count, rows) =
+                    self.update(&target, execution, matching(target.table, execution, query)?, assignments)?;
+                ("UPDATE", count, rows)
+            }
+            Action::Delete(query) => {
+                let deleted = target.delete(matching(target.table, execution, query)?)?;
+                ("DELETE", deleted.len(), self.returned(execution, || Ok(deleted))?)
+            }
+        };
+        Ok(Written { tag: format!("{verb} {count}"), rows })
+    }
+
+    fn update(
+        &self,
+        target: &Target<'_>,
+        execution: &Execution,
+        mut rows: Vec<Row>,
+        assignments: &Assignments,
+    ) -> Result<(usize, Vec<Row>)> {
+        let mut memory = Memory::default();
+        let change = |row: &Row| {
+            let cells = assignments.evaluate(target.table, execution, row)?;
+            memory.add(cells.iter().flatten()).map(|()| cells)
+        };
+        let changes: Vec<Cells> = rows.iter().map(change).collect::<Result<_>>()?;
+        let ids = target.update(&rows, &changes)?;
+        let returned = self.returned(execution, || {
+            let updated = BTreeSet::from_iter(ids.iter().copied());
+            rows.retain(|row| updated.contains(&target.id(row)));
+            for (row, new) in rows.iter_mut().zip(target.read(&ids)?) {
+                row.splice(..new.len(), new);
+            }
+            Ok(rows)
+        })?;
+        Ok((ids.len(), returned))
+    }
+
+    fn returned(&self, execution: &Execution, rows: impl FnOnce() -> Result<Vec<Row>>) -> Result<Vec<Row>> {
+        let (Some(expressions), mut memory) = (&self.returning, Memory::default()) else { return Ok(Vec::new()) };
+        let evaluate = |row: Row| {
+            let returned: Row = expressions.iter().map(|each| execution.evaluate(each, &row)).collect::<Result<_>>()?;
+            memory.add(&returned).map(|()| returned)
+        };
+        rows()?.into_iter().map(evaluate).collect()
+    }
+}
+
+impl Assignments {
+    fn evaluate(&self, table: &Table, execution: &Execution, row: &[Value]) -> Result<Cells> {
+        let mut cells = vec![None; table.columns.len()];
+        for (column, value) in &self.0 {
+            cells[*column] =
+                Some(value.as_ref().map(|value| execution.evaluate(value, row)).transpose()?.unwrap_or_default());
+        }
+        Ok(cells)
+    }
+}
+
+impl Memory {
+    /// Fails with 53200 beyond a statement's memory.
+    pub fn add<'v>(&mut self, values: impl IntoIterator<Item = &'v Value>) -> Result<()> {
+        self.add_bytes(size_of::<Row>() + values.into_iter().map(Value::size).sum::<usize>())
+    }
+
+    /// As [`Memory::add`], for a row that has room for every column.
+    pub fn add_cells(&mut self, cells: &Cells) -> Result<()> {
+        self.add_bytes(size_of_val(&cells[..]))?;
+        self.add(cells.iter().flatten())
+    }
+
+    fn add_bytes(&mut self, bytes: usize) -> Result<()> {
+        self.0 += bytes;
+        if self.0 <= MEMORY_BYTES_MAX {
+            return Ok(());
+        }
+        let message = format!("out of memory: the rows to write take more than {} MiB", MEMORY_BYTES_MAX >> 20);
+        Err(Error::new("53200", message).with_hint("Write them in several transactions."))
+    }
+}
+
+/// The rows that a statement meets. Of those that a join repeats, the first counts.
+fn matching(table: &Table, execution: &Execution, query: &Query) -> Result<Vec<Row>> {
+    let key = table.id_column.map_or(0..table.columns.len(), |id| id..id + 1);
+    let (mut seen, mut memory, mut rows) = (BTreeSet::new(), Memory::default(), Vec::new());
+    for row in execution.rows(query)? {
+        let row = row?;
+        if seen.insert(row[key.clone()].to_vec()) {
+            memory.add(&row)?;
+            rows.push(row);
+        }
+    }
+    Ok(rows)
+}

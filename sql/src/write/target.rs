@@ -1,0 +1,126 @@
+//! The table that a statement writes: its rows as records of the transaction, and its violations in SQL's names.
+
+use super::Cells;
+use crate::scan::{TableSource, document_id};
+use crate::session::sqlstate::{of_abort, of_failure};
+use crate::tables::{Filled, Start, Table};
+use vivarium_schema::database::interactive::Interactive;
+use vivarium_schema::{Abort, Code, Failure};
+use vivarium_sql_engine::{Error, Result, Row, Value};
+use vivarium_storage::DocumentId;
+
+/// Records that are read back at once.
+const READ_AT_ONCE: usize = 1_000;
+
+/// A table in a transaction.
+pub(super) struct Target<'a> {
+    pub source: &'a TableSource,
+    pub table: &'a Table,
+}
+
+impl Target<'_> {
+    /// The id of the record that a row was read from.
+    pub fn id(&self, row: &[Value]) -> DocumentId {
+        let id = self.table.id_column.and_then(|at| document_id(self.table.collection, &row[at]));
+        id.expect("a row of a collection has its id")
+    }
+
+    /// The rows of records that have been written.
+    pub fn read(&self, ids: &[DocumentId]) -> Result<Vec<Row>> {
+        let (columns, mut rows) = (Vec::from_iter(0..self.table.columns.len()), Vec::with_capacity(ids.len()));
+        for ids in ids.chunks(READ_AT_ONCE) {
+            let records = self.source.wait(async |transaction| transaction.get(self.table.collection, ids).await)?;
+            let records: Vec<_> = records.into_iter().collect::<Option<_>>().ok_or_else(|| {
+                let message = format!("permission denied to read a row of table {} as it was written", self.table.name);
+                Error::new("42501", message).with_hint("Leave RETURNING out.")
+            })?;
+            rows.extend(self.source.rows(self.table, &columns, &records)?);
+        }
+        Ok(rows)
+    }
+
+    /// Gives each row its cells. Returns the records that rules let the caller change, in the order of the rows.
+    pub fn update(&self, rows: &[Row], changes: &[Cells]) -> Result<Vec<DocumentId>> {
+        let mut changes = changes.to_vec();
+        for (row, cells) in rows.iter().zip(&mut changes) {
+            // A reference is one field, however many columns show it.
+            for key in &self.table.foreign_keys {
+                if key.columns.iter().any(|at| cells[*at].is_some()) {
+                    for at in &key.columns {
+                        cells[*at].get_or_insert_with(|| row[*at].clone());
+                    }
+                }
+            }
+            self.check_nulls(cells, |_| false)?;
+        }
+        let referenced = self.referenced(&changes)?;
+        let edit = |(row, cells): (&Row, &Cells)| Ok((self.id(row), self.edit(row, cells, &referenced)?));
+        let edits: Vec<_> = rows.iter().zip(&changes).map(edit).collect::<Result<_>>()?;
+        self.write(async |transaction| transaction.update(self.table.collection, &edits).await)
+    }
+
+    /// Deletes those of the rows that rules let the caller delete, and returns them.
+    pub fn delete(&self, mut rows: Vec<Row>) -> Result<Vec<Row>> {
+        if let Some(links) = self.table.links {
+            return self.unlink(links, rows);
+        }
+        let (collection, ids) = (self.table.collection, rows.iter().map(|row| self.id(row)).collect());
+        let ids = self.write(async |transaction| transaction.deletable(collection, ids).await)?;
+        self.write(async |transaction| transaction.delete(collection, &ids).await)?;
+        rows.retain(|row| ids.binary_search(&self.id(row)).is_ok());
+        Ok(rows)
+    }
+
+    /// Refuses a null in a required column, by the column's name. `is_null` says that of a column that a row leaves out.
+    pub fn check_nulls(&self, cells: &Cells, is_null: impl Fn(&Filled) -> bool) -> Result<()> {
+        for (column, cell) in self.table.columns.iter().zip(cells) {
+            let is_required = match &column.start {
+                Start::Field(path) => path.len() == 1 && self.outer_field(column).is_some_and(|field| field.required),
+                Start::Id | Start::Linked => true,
+            };
+            if is_required && cell.as_ref().map_or_else(|| is_null(&column.filled), Value::is_null) {
+                let (column, table) = (&column.sql.name, &self.table.name);
+                let message =
+                    format!("null value in column \"{column}\" of relation \"{table}\" violates not-null constraint");
+                return Err(Error::new("23502", message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes a call that writes.
+    pub fn write<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, Abort>) -> Result<T> {
+        self.source.wait(async |transaction| Ok(call(transaction).await))?.map_err(|abort| match abort {
+            Abort::Failed(failure) => self.violation(*failure),
+            abort => of_abort(abort),
+        })
+    }
+
+    /// Words a violation as PostgreSQL does, because clients read its messages. The database's own message is the detail.
+    fn violation(&self, failure: Failure) -> Error {
+        let constraint =
+            failure.extra.iter().find(|(name, _)| *name == "constraint").and_then(|(_, name)| name.as_str());
+        let table = &self.table.name;
+        let message = match failure.code {
+            Code::UniqueViolation => {
+                let name = constraint.and_then(|name| self.key_name(name)).map(|name| format!(" \"{name}\""));
+                format!("duplicate key value violates unique constraint{}", name.unwrap_or_default())
+            }
+            Code::CheckViolation => format!("new row for relation \"{table}\" violates check constraint"),
+            Code::ReferenceViolation => format!("the change of table \"{table}\" violates a foreign key constraint"),
+            Code::NotFound => format!("insert or update on table \"{table}\" violates a foreign key constraint"),
+            _ => return of_failure(failure),
+        };
+        let error = of_failure(failure);
+        Error::new(error.code, message).with_detail(error.message)
+    }
+
+    /// The name in SQL of the unique index `Type.name`.
+    fn key_name(&self, constraint: &str) -> Option<&str> {
+        let collection = self.source.schema.catalog.collection(self.table.collection)?;
+        let name = constraint.strip_prefix(&collection.name)?.strip_prefix('.')?;
+        let id = collection.indexes.iter().find(|index| index.name == name).map(|index| index.id);
+        let found = self.table.indexes.iter().find(|index| index.id == id && (id.is_some() || name == "id"));
+        found.map(|index| index.name.as_str())
+    }
+}
