@@ -154,3 +154,15 @@ fn a_join_token_needs_a_list_and_a_fixed_port() {
     let misplaced = TokenFlags { token: None, token_file: Some(token.to_string().into()) };
     assert!(!misplaced.read().unwrap_err().message.contains(&token.to_string()));
 }
+
+#[test]
+fn the_sql_port_needs_a_build_that_has_it() {
+    let flags = Flags { sql_listen: Some("localhost:5432".into()), ..Flags::default() };
+    let resolved = with_file("sql.listen = \"127.0.0.1:1\"", flags);
+    if cfg!(feature = "sql") {
+        assert_eq!(resolved.unwrap().sql.address().unwrap(), Some("127.0.0.1:5432".parse().unwrap()));
+    } else {
+        let failure = resolved.unwrap_err();
+        assert!(failure.exit == Exit::Usage && failure.message.contains("--features sql"), "{failure}");
+    }
+}

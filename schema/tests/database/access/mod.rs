@@ -4,6 +4,7 @@ mod callers;
 mod fields;
 pub mod fixture;
 mod indexes;
+mod interactive;
 mod planted_bugs;
 mod reads;
 mod requests;
