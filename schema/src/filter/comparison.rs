@@ -5,6 +5,7 @@ use super::predicate::Truth;
 use regex::Regex;
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::ops::RangeInclusive;
 use vivarium_storage::{Value, ValueRef};
 
 /// All operators of one filter object. Every one has to hold.
@@ -51,6 +52,8 @@ pub enum TextOperator {
     EndsWith(String),
     /// Matches this regular expression.
     Matches(Regex),
+    /// Has so many characters.
+    Length(RangeInclusive<usize>),
 }
 
 impl Test {
@@ -113,6 +116,7 @@ impl TextOperator {
             TextOperator::StartsWith(part) => text.starts_with(part.as_str()),
             TextOperator::EndsWith(part) => text.ends_with(part.as_str()),
             TextOperator::Matches(regex) => regex.is_match(text),
+            TextOperator::Length(bounds) => bounds.contains(&text.chars().count()),
         }
     }
 }

@@ -43,3 +43,18 @@ fn a_put_creates_and_replaces_under_the_key_of_its_path() {
     assert_eq!(answer(&admin.put("/rest/users/7", json!({ "no": 7, "name": "Bo" })), 201)["no"], "7");
     assert_eq!(admin.read("/rest/pages")["nodes"], json!([page]));
 }
+
+#[test]
+fn another_key_or_name_is_a_breaking_change() {
+    let app = start(SCHEMA);
+    let sdl = SCHEMA
+        .replace(r#"@table(key: "slug")"#, "")
+        .replace(r#"@table(key: "no")"#, r#"@table(name: "people", key: "no")"#)
+        .replace("text: String", r#"text: String @column(name: "body")"#)
+        .replace("a: Int!", r#"a: Int! @column(type: "smallint")"#);
+    let diff =
+        format!("{{ diffSchema(sdl: {}) {{ ... on SchemaDiff {{ changes {{ coordinate safety }} }} }} }}", json!(sdl));
+    let expected = [("User", "BREAKING"), ("Page.text", "BREAKING"), ("Page", "BREAKING"), ("Pair.a", "SAFE")];
+    let expected = expected.map(|(coordinate, safety)| json!({ "coordinate": coordinate, "safety": safety }));
+    assert_eq!(app.administer("", &diff)["diffSchema"]["changes"], json!(expected));
+}

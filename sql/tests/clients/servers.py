@@ -21,8 +21,9 @@ POSTGRES_BIN = Path(os.environ["POSTGRES_BIN"])
 class Server:
     """A running server with the database `main`, which the user `admin` enters without a password."""
 
-    name: str
     port: int
+    # Only Vivarium has one.
+    http_port: int = 0
 
     def url(self, scheme: str = "postgresql") -> str:
         return f"{scheme}://admin@127.0.0.1:{self.port}/main"
@@ -41,16 +42,17 @@ def run(command: list[str], stdin: str = "") -> str:
 
 @contextmanager
 def vivarium() -> Iterator[Server]:
-    server = Server("vivarium", free_port())
+    server = Server(free_port(), free_port())
     with tempfile.TemporaryDirectory() as folder:
-        options = [f"--data={folder}/data", "--listen=127.0.0.1:0", f"--sql-listen=127.0.0.1:{server.port}"]
+        listen = [f"--listen=127.0.0.1:{server.http_port}", f"--sql-listen=127.0.0.1:{server.port}"]
+        options = [f"--data={folder}/data", *listen]
         with serving(server, [os.environ["SERVER_BINARY"], "serve", *options], Path(folder), None):
             yield server
 
 
 @contextmanager
 def postgres() -> Iterator[Server]:
-    server = Server("postgres", free_port())
+    server = Server(free_port())
     # PostgreSQL refuses to run as root.
     user = "nobody" if os.getuid() == 0 else None
     with tempfile.TemporaryDirectory() as folder:

@@ -1,8 +1,11 @@
 """psql's commands print what they print for PostgreSQL."""
 
+import os
+from pathlib import Path
+
 import pytest
 
-from servers import Server
+from servers import Server, run
 
 
 @pytest.mark.parametrize(
@@ -59,3 +62,12 @@ def test_postgres_imports_the_tables_as_foreign_ones(vivarium: Server, postgres:
         "ROLLBACK",
     )
     assert "Ann\t2\nBo\t1\n" in printed
+
+
+def test_postgres_makes_the_same_tables_of_the_printed_schema(vivarium: Server, postgres: Server) -> None:
+    url = f"--url=http://127.0.0.1:{vivarium.http_port}"
+    printed = run([os.environ["SERVER_BINARY"], "schema", "print", "--sql", url])
+    shop = (Path(__file__).parent.parent / "tables" / "shop.sql").read_text()
+    describe = [r"\set QUIET", r"\d+ authors", r"\d+ books", r'\d+ "Shelf Places"']
+    anew = [r"\set QUIET", "BEGIN", "DROP SCHEMA public CASCADE", "CREATE SCHEMA public", printed, shop]
+    assert postgres.psql(*anew, *describe, "ROLLBACK") == postgres.psql(*describe)

@@ -2,6 +2,7 @@
 
 use super::declare;
 use vivarium_schema::catalog::FieldKind;
+use vivarium_schema::filter::CompiledCheck;
 use vivarium_schema::{Catalog, scalar};
 use vivarium_sql::tables::{Content, Start, Tables};
 use vivarium_sql_engine::{Utc, Value};
@@ -142,4 +143,23 @@ fn what_no_field_holds_is_refused() {
     for (field, text, code) in cases {
         assert_eq!(stored_and_read(field, text), Err(code.to_owned()), "{field} {text}");
     }
+}
+
+#[test]
+fn a_limit_on_the_length_holds_as_its_regex_does() {
+    let holds = |regex: &str, text: &str| {
+        let catalog =
+            declare(&format!("type T @collection {{ id: ID! a: String @check(expr: {{ regex: \"{regex}\" }}) }}"));
+        let collection = &catalog.collections[0];
+        let check = CompiledCheck::compile(&catalog, collection, &collection.checks[0]).expect("it was declared");
+        let mut builder = DocumentBuilder::new();
+        builder.set(FieldId(1), vivarium_storage::Value::String(text.to_owned()));
+        check.holds(Document::trusted(&builder.finish(1, None).expect("the document is small")))
+    };
+    let longest = "é".repeat(1_000);
+    let cases = [("0,2", ""), ("0,2", "é\n"), ("0,2", "ab\n"), ("2,", "😀"), ("2,", "abc"), ("0,1000", &longest)];
+    // With a group, the pattern is compiled as a regex, as an older release compiles every one.
+    let found = ["(?s)^.{}$", "(?s)^(?:.){}$"]
+        .map(|regex| cases.map(|(bounds, text)| holds(&regex.replace("{}", &format!("{{{bounds}}}")), text)));
+    assert_eq!(found, [[true, true, false, false, true, true]; 2]);
 }

@@ -8,6 +8,7 @@ use crate::filter::predicate::{ListTest, Predicate};
 use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
 use crate::{Failure, GlobalId, Input, PathItem, scalar};
 use regex::RegexBuilder;
+use std::ops::RangeInclusive;
 use vivarium_storage::{CollectionId, FieldId, Value};
 
 /// Bytes that a compiled regex may take: linear in its text unless repetitions are nested.
@@ -194,6 +195,9 @@ impl Compiler<'_> {
                 if self.regexes > REGEXES_MAX {
                     return Err(self.failure(format!("The filter has more than {REGEXES_MAX} regexes.")));
                 }
+                if let Some(bounds) = length_bounds(text).filter(|_| !fold) {
+                    return Ok(TextOperator::Length(bounds));
+                }
                 let mut builder = RegexBuilder::new(text);
                 let limited = builder.size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_BYTES_MAX);
                 let regex = limited.case_insensitive(fold).build();
@@ -266,6 +270,16 @@ impl Compiler<'_> {
         };
         self.operands(input)?.iter().map(name).collect()
     }
+}
+
+/// The bounds of a regex that only limits the length, as the check of a `varchar` does. The writer compiles checks for
+/// each call, and this one grows with its bound.
+fn length_bounds(regex: &str) -> Option<RangeInclusive<usize>> {
+    /// Releases without this shortcut compile the regex, and must not find it too large.
+    const BOUND_MAX: usize = 1_000;
+    let bound = |digits: &str| digits.parse().ok().filter(|bound| *bound <= BOUND_MAX && !digits.starts_with('+'));
+    let (least, most) = regex.strip_prefix("(?s)^.{")?.strip_suffix("}$")?.split_once(',')?;
+    Some(bound(least)?..=if most.is_empty() { usize::MAX } else { bound(most)? }).filter(|bounds| !bounds.is_empty())
 }
 
 /// What type an operand has.
