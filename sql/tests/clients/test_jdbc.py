@@ -15,8 +15,8 @@ def metadata(server: Server) -> list[str]:
 
 def test_metadata_is_that_of_postgres(vivarium: Server, postgres: Server) -> None:
     found, expected = metadata(vivarium), metadata(postgres)
-    # PostgreSQL has more types and databases.
-    more = ("type ", "catalog ")
+    # PostgreSQL has more types and databases, and a row type for each table.
+    more = ("type ", "catalog ", "udt ")
     assert [line for line in found if not line.startswith(more)] == [it for it in expected if not it.startswith(more)]
     assert "catalog main" in found
     assert any(line.startswith("type numeric|2|") for line in found)

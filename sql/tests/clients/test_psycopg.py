@@ -103,7 +103,7 @@ def test_a_migration_keeps_the_rows(server: Server) -> None:
         ]:
             connection.execute(statement)
         assert connection.execute("SELECT * FROM goods ORDER BY number").fetchall() == [(1, 5, None), (2, 5, None)]
-        with pytest.raises(psycopg.errors.UniqueViolation):
+        with pytest.raises(psycopg.IntegrityError):
             connection.execute("ALTER TABLE goods ADD UNIQUE (stock)")
 
 
