@@ -28,7 +28,7 @@ const LIKES: [Token; 4] = [
 pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
     // How many tokens are left when each parenthesis that was added must be closed.
-    let mut closings = Vec::new();
+    let (mut closings, mut statement) = (Vec::new(), 0);
     while let Some(mut token) = rest.next() {
         let is_foreign = is(Some(&token), FOREIGN);
         match (&mut token.token, out.last_mut()) {
@@ -43,9 +43,14 @@ pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             }
             _ => {}
         }
+        if token.token == Token::SemiColon {
+            statement = out.len() + 1;
+        }
         let (previous, this, next, word) = (out.last(), Some(&token), rest.as_slice().first(), Token::make_keyword);
         let follows = |tokens: &[Token]| previous.is_some_and(|previous| tokens.contains(&previous.token));
-        let replacement = if is(this, "table") && (previous.is_none() || follows(&[Token::SemiColon, Token::LParen])) {
+        let replacement = if let Some(replacement) = option(out.get(statement..).unwrap_or_default(), &token, next) {
+            replacement
+        } else if is(this, "table") && (previous.is_none() || follows(&[Token::SemiColon, Token::LParen])) {
             vec![word("SELECT"), Token::Mul, word("FROM")]
         } else if is(this, "isnull") && !is(previous, "as") && !follows(&[Token::Period]) {
             vec![word("IS"), word("NULL")]
@@ -71,6 +76,28 @@ pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
     }
     out
+}
+
+/// Respells an option of a statement that is no query, given the tokens of the statement so far.
+fn option(before: &[TokenWithSpan], token: &TokenWithSpan, next: Option<&TokenWithSpan>) -> Option<Vec<Token>> {
+    let (head, this) = (before.first(), Some(token));
+    // A transaction that only reads never has to wait, and there is nothing to vacuum: these words change nothing.
+    let defers = is(this, "deferrable") || (is(next, "deferrable") && (is(this, "not") || token.token == Token::Comma));
+    let negates = token.token == Token::Comma && is(next, "not");
+    if (is(head, "begin start set") && (defers || negates))
+        || (is(head, "vacuum") && is(this, "analyze freeze verbose"))
+    {
+        return Some(Vec::new());
+    }
+    let [.., opening, name] = before else { return None };
+    if !is(head, "copy") || !is(Some(name), "header freeze") || !matches!(opening.token, Token::LParen | Token::Comma) {
+        return None;
+    }
+    match token.to_string().to_lowercase().trim_matches('\'') {
+        "on" | "1" | "true" => Some(vec![Token::make_keyword("TRUE")]),
+        "off" | "0" | "false" => Some(vec![Token::make_keyword("FALSE")]),
+        _ => None,
+    }
 }
 
 /// Returns a clause of PostgreSQL's that would explain a syntax error.

@@ -1,4 +1,4 @@
-//! The parts of `INSERT`, `UPDATE` and `DELETE`, as a host binds and evaluates them.
+//! The parts of `INSERT`, `UPDATE` and `DELETE`, as a host binds and evaluates them, and other statements' syntax.
 
 use sqlparser::ast::{Expr, Statement};
 use vivarium_sql_engine::{
@@ -93,4 +93,18 @@ fn tables_may_be_defined_in_mysqls_dialect_and_queries_may_not() {
         assert!(parse(sql).unwrap()[0].to_string().contains("AUTO_INCREMENT"), "{sql}");
     }
     assert_eq!(parse("SELECT 1 FROM `t`").unwrap_err().code, "42601");
+}
+
+#[test]
+fn options_that_the_parser_lacks_are_read() {
+    let same = [
+        ("BEGIN READ ONLY, NOT DEFERRABLE; START TRANSACTION DEFERRABLE", "BEGIN READ ONLY; START TRANSACTION"),
+        ("SET TRANSACTION READ ONLY, DEFERRABLE", "SET TRANSACTION READ ONLY"),
+        ("COPY t TO STDOUT (HEADER off, FREEZE 1)", "COPY t TO STDOUT (HEADER false, FREEZE true)"),
+        ("VACUUM ANALYZE t", "VACUUM t"),
+    ];
+    for (written, meant) in same {
+        assert_eq!(parse(written).unwrap(), parse(meant).unwrap());
+    }
+    assert!(parse("BEGIN; CREATE TABLE t (a int UNIQUE DEFERRABLE)").unwrap()[1].to_string().contains("DEFERRABLE"));
 }
