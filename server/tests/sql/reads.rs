@@ -75,7 +75,10 @@ fn pushed_filters_orders_and_limits_change_no_result() {
         ("SELECT * FROM things ORDER BY rank LIMIT 3", "[= null]"),
     ] {
         let plan = session.rows(&format!("EXPLAIN {query}"));
-        assert!(plan.contains(path) && !plan.contains("Sort"), "{query}: {plan}");
+        assert!(
+            plan.contains(path) && !plan.contains("warning") && plan.contains("Sort") == plan.contains("Sort (skipped"),
+            "{query}: {plan}"
+        );
     }
 }
 

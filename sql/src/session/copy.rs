@@ -127,6 +127,7 @@ impl Session<'_> {
                 fields.push(text);
             }
             self.copy_line(&copy.format, &fields)?;
+            self.context.check()?;
             count += 1;
         }
         self.wire.output.message(b'c', &[]);

@@ -55,6 +55,8 @@ impl Session<'_> {
         {
             self.wire.output.row(&row, &columns, formats, session)?;
             self.send_if_large()?;
+            // A client that reads slowly must not hold the statement's slots beyond its deadline.
+            context.check()?;
             sent += 1;
         }
         Ok(sent)

@@ -184,7 +184,9 @@ impl ScanPlanner<'_> {
             let with =
                 |is_null| [criteria, &[Criterion::Value(order[0].path.clone(), Operator::IsNull(is_null))]].concat();
             keys[0].natural_nulls = true;
-            let values = self.part(&with(false), keys)?;
+            let mut values = self.part(&with(false), keys)?;
+            // Skipping the nulls is no filter that lacks an index.
+            values.plan.access_path.scans &= !criteria.is_empty();
             if values.plan.access_path.streams()
                 && let Some(mut parts) = self.ordered(&with(true), &order[1..])?
             {
