@@ -2,8 +2,9 @@
 
 use super::server_args::ServerArgs;
 use crate::client::Client;
+use crate::import::read::is_dump;
 use crate::import::{
-    Destination, ImportError, Job, Options, ReadOptions, Rejects, Source, SourceIdentity, Summary, import,
+    Destination, Job, Options, ReadOptions, Rejects, Source, SourceIdentity, Summary, Tell, import,
 };
 use crate::terminal::{Exit, Failure, output};
 use clap::{Args, ValueEnum};
@@ -14,7 +15,7 @@ use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::{OnConflict, in_import_order};
 use vivarium_schema::{Catalog, sdl};
 
-/// Create records from files: CSV, JSON lines, JSON arrays.
+/// Create records from CSV and JSON files, or take over a PostgreSQL database.
 #[derive(Args)]
 pub struct Import {
     #[command(flatten)]
@@ -23,7 +24,7 @@ pub struct Import {
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
     /// Files, in any order; - reads standard input
-    #[arg(required = true)]
+    #[arg(required_unless_present = "from")]
     files: Vec<PathBuf>,
     #[command(flatten)]
     read: ReadOptions,
@@ -39,6 +40,21 @@ pub struct Import {
     /// Print a JSON summary, one line per file
     #[arg(long)]
     json: bool,
+    /// Import this PostgreSQL database, schema and rows: postgres://user@host/name. The password is in PGPASSWORD or ~/.pgpass
+    #[arg(long, value_name = "URL", conflicts_with_all = ["files", "collection"], help_heading = "PostgreSQL")]
+    from: Option<String>,
+    /// Write the schema to NAME.graphql and say what is not carried over; import nothing
+    #[arg(long, help_heading = "PostgreSQL")]
+    dry_run: bool,
+    /// Refuse a database of which something is not carried over as it is
+    #[arg(long, help_heading = "PostgreSQL")]
+    strict: bool,
+    /// Then apply every change of the database, until Ctrl-C. The same command goes on where it stopped
+    #[arg(long, requires = "from", conflicts_with_all = ["files", "dry_run", "keep_going", "on_conflict"], help_heading = "PostgreSQL")]
+    follow: bool,
+    /// Follow anew: delete all records of the database's tables here, and copy them again
+    #[arg(long, requires = "follow", help_heading = "PostgreSQL")]
+    restart: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -50,12 +66,55 @@ enum Conflict {
 }
 
 impl Import {
-    /// Imports file after file.
+    /// Imports files, or a database.
     ///
     /// # Errors
-    /// A file, the server, or a line that does not fit.
+    /// A file, a server, or a line that does not fit.
     pub fn run(self) -> Result<(), Failure> {
         let client = self.server.client()?;
+        let mut rejected = 0;
+        let mut tell = |summary: &Summary| {
+            rejected += summary.rejected;
+            self.print_summary(summary)
+        };
+        let dumps = self.files.iter().filter(|file| is_dump(file, &self.read)).count();
+        match (self.from.is_some() || dumps > 0, self.dry_run || self.strict) {
+            (true, _) if dumps < self.files.len() || self.collection.is_some() => {
+                let message = "A dump names its own tables. Import it without other files, and without --collection.";
+                return Err(Failure::new(Exit::Usage, message));
+            }
+            (true, _) => self.import_postgres(&client, &mut tell)?,
+            (false, true) => return Err(Failure::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from.")),
+            (false, false) => self.import_files(client, &mut tell)?,
+        }
+        let message = match rejected {
+            0 => return Ok(()),
+            1 => "1 line did not fit. It is in the rejects file, with its reason.".to_owned(),
+            _ => format!("{rejected} lines did not fit. They are in the rejects files, each with its reason."),
+        };
+        Err(Failure::new(Exit::Refused, message))
+    }
+
+    #[cfg(feature = "sql")]
+    fn import_postgres(&self, client: &Client, tell: Tell<'_>) -> Result<(), Failure> {
+        use crate::import::postgres::{Settings, import_database, import_files};
+        let Import { keep_going, dry_run, strict, follow, restart, .. } = *self;
+        let (read, on_conflict) = (self.read.clone(), self.on_conflict());
+        let settings = Settings { read, on_conflict, keep_going, dry_run, strict, follow, restart };
+        match &self.from {
+            Some(url) => import_database(client, url, &settings, tell),
+            None => import_files(client, &self.files, &settings, tell),
+        }
+    }
+
+    #[cfg(not(feature = "sql"))]
+    fn import_postgres(&self, _: &Client, _: Tell<'_>) -> Result<(), Failure> {
+        let message = "This program was built without SQL, which an import from PostgreSQL needs. Install a package of a release, or \
+                       build with `--features sql`.";
+        Err(Failure::new(Exit::Usage, message))
+    }
+
+    fn import_files(&self, client: Client, tell: Tell<'_>) -> Result<(), Failure> {
         let catalog = fetch_catalog(&client)?;
         let mut files: Vec<(&Path, &Collection)> = Vec::with_capacity(self.files.len());
         for file in &self.files {
@@ -81,28 +140,19 @@ impl Import {
                 Rejects::to(PathBuf::from(format!("{}.rejects.jsonl", base.display())))
             });
             let rejects = rejects.transpose()?;
-            jobs.push(Job { collection: collection.id, source, rejects });
+            jobs.push(Job { collection: collection.id, source, rejects, parser: None });
         }
-        let on_conflict = match self.on_conflict {
+        let options = Options { read: self.read.clone(), on_conflict: self.on_conflict(), ..Options::default() };
+        import(&Destination::Server(client), &catalog, jobs, &options, |summary, _| tell(summary))
+            .map_err(|(ended, records)| ended.failure(records))
+    }
+
+    fn on_conflict(&self) -> OnConflict {
+        match self.on_conflict {
             None => OnConflict::Refuse,
             Some(Conflict::Ignore) => OnConflict::Ignore,
             Some(Conflict::Update) => OnConflict::Update,
-        };
-        let options = Options { read: self.read.clone(), on_conflict, ..Options::default() };
-        let mut rejected = 0;
-        let ended = import(&Destination::Server(client), &catalog, jobs, &options, |summary, _| {
-            rejected += summary.rejected;
-            self.print_summary(summary)
-        });
-        ended.map_err(|(ended, records)| import_failure(ended, records))?;
-        if rejected > 0 {
-            let message = match rejected {
-                1 => "1 line did not fit. It is in the rejects file, with its reason.".to_owned(),
-                _ => format!("{rejected} lines did not fit. They are in the rejects files, each with its reason."),
-            };
-            return Err(Failure::new(Exit::Refused, message));
         }
-        Ok(())
     }
 
     fn collection<'c>(&self, catalog: &'c Catalog, file: &Path) -> Result<&'c Collection, Failure> {
@@ -127,6 +177,10 @@ impl Import {
         let Summary {
             collection, source, records, created, there, differ, updated, seconds, is_known_by_lines, ..
         } = summary;
+        if let Some(links) = summary.links {
+            output::print_info(&format!("{collection}: {links} links from {source} in {seconds:.1} s"));
+            return Ok(());
+        }
         let rate = *records as f64 / seconds.max(0.001);
         let parts = [(created, "new"), (there, "there already"), (updated, "updated")];
         let parts: Vec<String> =
@@ -147,30 +201,6 @@ impl Import {
             ));
         }
         Ok(())
-    }
-}
-
-/// Converts an import error to a failure with location and advice.
-fn import_failure(ended: ImportError, records: u64) -> Failure {
-    let resume = match records {
-        0 => "Nothing is in yet.".to_owned(),
-        _ => format!("{records} records are in; run the same command again and none of them is imported twice."),
-    };
-    match ended {
-        ImportError::Row(problem, name, option) => {
-            let field = if problem.field.is_empty() { String::new() } else { format!(", field {}", problem.field) };
-            let way_out = match option {
-                Some(_) => String::new(),
-                None => "Correct the line where it stands, or collect such lines with --keep-going. ".to_owned(),
-            };
-            let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
-            Failure::new(Exit::Refused, message)
-        }
-        ImportError::InputError(input_error, name) => {
-            let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
-            Failure::new(exit, format!("{name}: {}", input_error.reason))
-        }
-        ImportError::Fatal(failure) => Failure::new(failure.exit, format!("{}\n{resume}", failure.message)),
     }
 }
 

@@ -75,7 +75,7 @@ enum Command {
     /// Inspect and resume the deletion of expired data
     #[command(subcommand)]
     Expiry(expiry::Expiry),
-    /// Create records from files: CSV, JSON lines, JSON arrays
+    /// Create records from CSV and JSON files, or take over a PostgreSQL database
     Import(import::Import),
     /// Export records as JSON lines or CSV, in the form that `import` reads
     Export(export::Export),

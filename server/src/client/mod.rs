@@ -224,6 +224,15 @@ impl Client {
         self.post("/admin/import", body, None)
     }
 
+    /// Sends changes of another database.
+    ///
+    /// # Errors
+    /// As [`Client::import`].
+    #[cfg(feature = "sql")]
+    pub fn import_changes(&self, body: &[u8]) -> Result<Response, Failure> {
+        self.post("/admin/import/changes", body, None)
+    }
+
     /// Whether the server's readiness probe succeeds.
     pub fn is_ready(&self) -> bool {
         matches!(self.not_ready_reason(), Ok(None))

@@ -15,9 +15,10 @@ use bytes::Bytes;
 use futures_util::stream;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions};
+use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions, ChangeBatch};
 use vivarium_schema::{Code, Database, Failure, Session};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
@@ -72,11 +73,27 @@ pub async fn export(
 }
 
 /// Writes a batch of records and reports each rejected one.
-pub async fn import(
+pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
+    write(context, caller, request, |database, batch: BulkBatch| async move { database.bulk_write(&batch).await }).await
+}
+
+/// Replays changes of another database, all or none.
+pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
+    write(context, caller, request, |database, batch: ChangeBatch| async move { database.bulk_change(&batch).await }).await
+}
+
+/// Reads a batch, and answers with the result of writing it.
+async fn write<Batch, Written, Work>(
     context: &RequestContext<'_>,
     mut caller: Caller,
     mut request: Request,
-) -> Result<Response, Refusal> {
+    work: fn(Database, Batch) -> Work,
+) -> Result<Response, Refusal>
+where
+    Batch: DeserializeOwned + Send + 'static,
+    Written: Serialize + Send + 'static,
+    Work: Future<Output = Result<Written, Failure>> + Send + 'static,
+{
     let service = context.service;
     only_post(&request)?;
     require_json(request.headers())?;
@@ -88,10 +105,10 @@ pub async fn import(
     let written = offload(
         parse_time(&body),
         Box::pin(async move {
-            let batch: BulkBatch = serde_json::from_slice(&body)
+            let batch: Batch = serde_json::from_slice(&body)
                 .map_err(|error| Refusal::bad_request(format!("The body is no batch of records: {error}.")))?;
             drop(body);
-            database.bulk_write(&batch).await.map_err(refusal)
+            work(database, batch).await.map_err(refusal)
         }),
     );
     Ok(response::json(StatusCode::OK, &written.await?, context.request_id))

@@ -131,6 +131,7 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
         Handler::Account(action) => account::handle(context, &caller, action, request).await,
         Handler::Admin => admin::handle(context, caller, request).await,
         Handler::Import => bulk::import(context, caller, request).await,
+        Handler::ImportChanges => bulk::change(context, caller, request).await,
         Handler::ImportFile => bulk::upload(context, caller, request).await,
         Handler::ImportPreview => bulk::read(context, &caller, request).await,
         Handler::Export => bulk::export(service.database(&caller)?, &caller.session, &request, request_id).await,

@@ -30,6 +30,7 @@ const ROUTES: &[(&str, Privilege, Handler)] = &[
     // Each field requires a privilege of its own as well.
     ("/admin/graphql", Privilege::Operator, Handler::Admin),
     ("/admin/import", Privilege::Admin, Handler::Import),
+    ("/admin/import/changes", Privilege::Admin, Handler::ImportChanges),
     ("/admin/import/file", Privilege::Admin, Handler::ImportFile),
     ("/admin/import/read", Privilege::Admin, Handler::ImportPreview),
     ("/admin/export", Privilege::Admin, Handler::Export),
@@ -58,6 +59,7 @@ pub enum Handler {
     Account(Action),
     Admin,
     Import,
+    ImportChanges,
     ImportFile,
     ImportPreview,
     Export,

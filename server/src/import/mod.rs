@@ -1,7 +1,9 @@
-//! Imports CSV and JSON files. Idempotent: each line becomes one record, however often it is imported.
+//! Imports CSV and JSON files, and PostgreSQL's databases. Idempotent: each line becomes one record, however often it is imported.
 
 mod batch;
 mod deferred;
+#[cfg(feature = "sql")]
+pub mod postgres;
 pub mod preview;
 mod progress;
 pub mod read;
@@ -13,6 +15,6 @@ pub mod upload;
 
 pub use read::ReadOptions;
 pub use rejects::Rejects;
-pub use run::{ImportError, Job, Options, Summary, import};
+pub use run::{ImportError, Job, Options, Summary, Tell, import};
 pub use send::Destination;
 pub use source::{Source, SourceIdentity};

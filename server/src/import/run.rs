@@ -3,12 +3,13 @@
 use super::batch::{BATCH_BYTES, BATCH_ROWS, BatchRow, SourceKeyBuilder, parts};
 use super::deferred::DeferredRows;
 use super::progress::{Progress, ProgressOutput};
-use super::read::{InputError, Problem, ReadOptions, RowError, Rows};
+use super::read::{InputError, Next, Problem, ReadOptions, RowError, Rows};
 use super::rejects::Rejects;
 use super::send::{BatchResult, CancelFlag, Destination, Refusal, SendError, Sender};
 use super::source::Source;
 use crate::terminal::{Exit, Failure};
 use serde::Serialize;
+use std::io::{self, Read};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
@@ -40,7 +41,12 @@ pub struct Job {
     pub source: Source,
     /// Collect rows that do not fit here and go on; `None` stops at the first.
     pub rejects: Option<Rejects>,
+    /// Makes the rows of a source that is neither CSV nor JSON.
+    pub parser: Option<Parser>,
 }
+
+/// Makes rows of a source's bytes.
+pub type Parser = Box<dyn FnOnce(Box<dyn Read + Send>) -> io::Result<Box<dyn Iterator<Item = Next>>> + Send>;
 
 /// The result of importing a file.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -64,9 +70,15 @@ pub struct Summary {
     pub is_known_by_lines: bool,
     /// Rows in the rejects file.
     pub rejected: u64,
+    /// For a table of links, how many it has. It has no records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub links: Option<u64>,
     /// How long it took.
     pub seconds: f64,
 }
+
+/// Takes the summary of each file or table.
+pub type Tell<'a> = &'a mut dyn FnMut(&Summary) -> Result<(), Failure>;
 
 /// The state of a file during the import.
 struct File {
@@ -96,6 +108,32 @@ pub enum ImportError {
     InputError(InputError, String),
     /// The server or the source failed.
     Fatal(Failure),
+}
+
+impl ImportError {
+/// The failure with location and advice. `records` were imported before it.
+pub fn failure(self, records: u64) -> Failure {
+    let resume = match records {
+        0 => "Nothing is in yet.".to_owned(),
+        _ => format!("{records} records are in; run the same command again and none of them is imported twice."),
+    };
+    match self {
+        ImportError::Row(problem, name, option) => {
+            let field = if problem.field.is_empty() { String::new() } else { format!(", field {}", problem.field) };
+            let way_out = match option {
+                Some(_) => String::new(),
+                None => "Correct the line where it stands, or collect such lines with --keep-going. ".to_owned(),
+            };
+            let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
+            Failure::new(Exit::Refused, message)
+        }
+        ImportError::InputError(input_error, name) => {
+            let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
+            Failure::new(exit, format!("{name}: {}", input_error.reason))
+        }
+        ImportError::Fatal(failure) => Failure::new(failure.exit, format!("{}\n{resume}", failure.message)),
+    }
+}
 }
 
 impl From<Failure> for ImportError {
@@ -165,7 +203,7 @@ impl Run<'_> {
 
     /// Reads a file on this thread and sends it on others.
     fn file(&self, at: usize, job: Job) -> Result<(), ImportError> {
-        let Job { collection, mut source, rejects } = job;
+        let Job { collection, mut source, rejects, parser } = job;
         let collection = self.collection(collection);
         let summary =
             Summary { collection: collection.name.clone(), source: source.name.clone(), ..Summary::default() };
@@ -173,7 +211,11 @@ impl Run<'_> {
         let progress = Progress::begin(&source.name, source.bytes, self.options.show);
         let position = source.count();
         let (name, identity) = (source.name, source.identity);
-        let begun = Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read);
+        let boxed = |mut rows: Rows| Box::new(std::iter::from_fn(move || rows.next())) as Box<dyn Iterator<Item = Next>>;
+        let begun = match parser {
+            Some(parser) => parser(source.reader).map(Ok),
+            None => Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read).map(|rows| rows.map(boxed)),
+        };
         let begun = begun.map_err(|error| Failure::new(Exit::File, format!("{name} cannot be read: {error}.")))?;
         let rows = begun.map_err(|input_error| ImportError::InputError(input_error, name))?;
         let identities = SourceKeyBuilder::new(collection, at, identity);
@@ -202,12 +244,12 @@ impl Run<'_> {
         &self,
         file: usize,
         collection: &Collection,
-        mut rows: Rows,
+        rows: impl Iterator<Item = Next>,
         mut identities: SourceKeyBuilder<'_>,
         queue: &SyncSender<Vec<BatchRow>>,
     ) -> Result<(), ImportError> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
-        while let Some(next) = rows.next() {
+        for next in rows {
             if self.cancel.is_set() {
                 return Ok(());
             }

@@ -63,7 +63,7 @@ pub async fn upload(
         bytes: Some(file.len() as u64),
         reader: Box::new(Cursor::new(file)),
     };
-    let job = Job { collection, source, rejects: Some(Rejects::Memory(Vec::new())) };
+    let job = Job { collection, source, rejects: Some(Rejects::Memory(Vec::new())), parser: None };
     let destination = Destination::InProcess(database, session, Handle::current());
     let (done, answer) = oneshot::channel();
     // Parsing and waiting for commits both block. If the client disconnects, the thread is not awaited; imported rows

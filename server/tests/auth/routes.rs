@@ -6,10 +6,11 @@ use serde_json::json;
 use std::io::{Read, Write};
 use vivarium_schema::auth::TokenKind;
 
-const CLOSED: [(&str, &str); 7] = [
+const CLOSED: [(&str, &str); 8] = [
     ("POST", "/admin/graphql"),
     ("GET", "/metrics"),
     ("POST", "/admin/import"),
+    ("POST", "/admin/import/changes"),
     ("POST", "/admin/import/file"),
     ("POST", "/admin/import/read"),
     ("GET", "/admin/export?collection=Note"),

@@ -3,6 +3,8 @@
 //! What [`BulkRead`] writes, [`Database::bulk_write`](super::Database::bulk_write) takes.
 
 mod batch;
+mod change_batch;
+mod changes;
 mod compare;
 mod matching;
 mod order;
@@ -13,6 +15,7 @@ mod source;
 mod write;
 
 pub use batch::{BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, Stage};
+pub use change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangesWritten, POSITIONS, Position, Step, duplicate};
 pub use order::in_import_order;
 pub use read::{BulkRead, BulkReadOptions};
 pub use row::{has_identity, natural_key};

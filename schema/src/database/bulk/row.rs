@@ -48,9 +48,19 @@ pub(super) fn create(
     record: &Value,
     place: &InputPath<'_>,
 ) -> Result<Input, Failure> {
-    let Value::Object(members) = record else {
-        return Err(place.fail(Code::BadUserInput, "The line is not a JSON object."));
-    };
+    match record {
+        Value::Object(given) => members(catalog, collection, given, place),
+        _ => Err(place.fail(Code::BadUserInput, "The line is not a JSON object.")),
+    }
+}
+
+/// As [`create`], of an object.
+pub(super) fn members(
+    catalog: &Catalog,
+    collection: &Collection,
+    members: &Map<String, Value>,
+    place: &InputPath<'_>,
+) -> Result<Input, Failure> {
     let mut fields = Vec::with_capacity(members.len());
     for (name, value) in members {
         let place = place.name(name);

@@ -144,7 +144,7 @@ fn load_shop(address: SocketAddr) -> Result<(), Failure> {
             reader: Box::new(Cursor::new(lines.as_bytes())),
             bytes: Some(lines.len() as u64),
         };
-        Job { collection: collection.id, source, rejects: None }
+        Job { collection: collection.id, source, rejects: None, parser: None }
     };
     let jobs = RECORDS.iter().map(job).collect();
     import(&Destination::Server(client), &catalog, jobs, &Options::default(), |_, _| Ok(())).map_err(|(ended, _)| {

@@ -54,7 +54,8 @@ pub fn instant(text: &str, options: &ReadOptions) -> Result<String, InputError> 
         .map_err(|_| InputError::invalid(format!("\"{text}\" is out of range.")))
 }
 
-fn zone(name: &str) -> Result<TimeZone, InputError> {
+/// The zone of `--time-zone`.
+pub fn zone(name: &str) -> Result<TimeZone, InputError> {
     let unknown = || {
         InputError::ambiguous("time-zone", format!("There is no time zone {name}: say UTC, +02:00 or Europe/Berlin."))
     };

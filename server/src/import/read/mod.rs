@@ -17,7 +17,11 @@ mod tagged;
 #[cfg(test)]
 mod tests;
 
-pub use open::format;
+#[cfg(feature = "sql")]
+pub use datetime::zone;
+pub use open::{format, is_dump};
+#[cfg(feature = "sql")]
+pub use open::{peek, text};
 pub use options::{Format, InputError, ReadOptions};
 pub use table::{Column, ColumnMapping, NULL};
 
@@ -147,6 +151,7 @@ impl Rows {
             Format::Csv | Format::Copy => {
                 Table::begin(text, &targets, options).map(|table| Rows::Table(Box::new(table)))
             }
+            Format::Dump => Err(InputError::invalid(open::DUMP)),
             Format::Jsonl => Ok(Rows::Objects(Box::new(Objects::begin(text, targets, options)))),
         })
     }

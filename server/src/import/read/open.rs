@@ -72,6 +72,12 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<Format, InputError> {
     }
 }
 
+/// Whether a path is that of a dump of PostgreSQL: by `--format`, by its extension, or as a folder of pg_dump.
+pub fn is_dump(path: &Path, options: &ReadOptions) -> bool {
+    let by_name = || matches!(ending(&path.to_string_lossy()).as_deref(), Some("sql" | "dump" | "pgdump" | "backup" | "tar"));
+    options.format.map_or_else(|| by_name() || path.join("toc.dat").is_file(), |format| format == Format::Dump)
+}
+
 /// Whether the extension means tab-separated values.
 pub fn is_tabbed(name: &str) -> bool {
     matches!(ending(name).as_deref(), Some("tsv" | "tab"))
@@ -90,7 +96,7 @@ fn ending(name: &str) -> Option<String> {
 const SPREADSHEET: &str =
     "This is a spreadsheet. Save it as \"CSV UTF-8\" in the program that made it, and import that file.";
 const PARQUET: &str = "This is a Parquet file. Write it as CSV or JSON lines first, as with: duckdb -c \"COPY 'FILE.parquet' TO 'FILE.csv'\".";
-const DUMP: &str = "This is a dump of a database. Write each table as CSV instead, as with: psql -c \"\\copy TABLE to FILE.csv csv header\".";
+pub(super) const DUMP: &str = "This is a dump of a database. Import one of PostgreSQL on its own, with: vivarium import --format dump FILE.";
 
 /// Recognizes unsupported binary formats.
 fn foreign(sample: &[u8]) -> Option<&'static str> {
@@ -158,7 +164,7 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, I
 }
 
 /// Reads a sample and returns it with a reader that still yields all bytes.
-fn peek(mut bytes: Box<dyn Read + Send>) -> io::Result<(Vec<u8>, Box<dyn Read + Send>)> {
+pub fn peek(mut bytes: Box<dyn Read + Send>) -> io::Result<(Vec<u8>, Box<dyn Read + Send>)> {
     let mut sample = Vec::new();
     (&mut bytes).take(SAMPLE_BYTES as u64).read_to_end(&mut sample)?;
     Ok((sample.clone(), Box::new(Cursor::new(sample).chain(bytes))))

@@ -70,6 +70,9 @@ pub enum Format {
     Csv,
     /// What PostgreSQL's COPY and MySQL's OUTFILE write: tabs between cells, \n, \t and \\ within them, \N for null
     Copy,
+    /// What pg_dump writes: a whole database, with its schema
+    #[value(alias = "sql")]
+    Dump,
 }
 
 /// In which order a date has its numbers, when the year is not the first.

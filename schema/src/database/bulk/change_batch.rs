@@ -1,0 +1,85 @@
+//! The request and the result of replaying another database's changes.
+
+use crate::GlobalId;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+/// The bucket in which followers keep their positions.
+pub const POSITIONS: &str = "vivarium.import";
+/// The most records that one [`Action::Clear`] reads.
+pub const CLEAR_MAX: usize = 1_000;
+
+/// Steps that are committed together with the position that they lead to, or not at all.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct ChangeBatch {
+    /// Without one, the steps are applied however often they are sent.
+    #[serde(default)]
+    pub position: Option<Position>,
+    /// In the order in which they are applied. Unique keys are checked after the last.
+    #[serde(default)]
+    pub steps: Vec<Step>,
+}
+
+/// A compare-and-set of an entry in the bucket [`POSITIONS`].
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Position {
+    /// The entry's key.
+    pub key: String,
+    /// Nothing is written unless the entry has this value. Null stands for no entry.
+    pub expected: Value,
+    /// Its value afterwards.
+    pub next: Value,
+}
+
+/// One change of a collection.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Step {
+    /// The collection's type name.
+    pub collection: String,
+    /// What is done there.
+    pub action: Action,
+}
+
+/// What a step does. Fields are written as in an import; what is not there is not updated, deleted or unlinked.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[allow(missing_docs, reason = "the variants explain their members")]
+pub enum Action {
+    /// Creates the record, or gives it these fields. Those in `copied` are taken from a record as the batch finds it.
+    Put { id: String, fields: Map<String, Value>, copied: Option<(String, Vec<String>)> },
+    /// Gives the record these fields.
+    Update { id: String, fields: Map<String, Value> },
+    /// Deletes the record.
+    Delete { id: String },
+    /// Creates the first [`duplicate`] of the id that is not there.
+    Add { id: String, fields: Map<String, Value> },
+    /// Deletes the last [`duplicate`] of the id.
+    Remove { id: String },
+    /// Links the record to another one through a many-to-many field.
+    Link { id: String, field: String, other: String },
+    /// Removes that link.
+    Unlink { id: String, field: String, other: String },
+    /// Empties a relation of the `first` records behind `after` or, without a field, deletes them. A batch that moves its
+    /// position is refused as too complex unless these are all.
+    Clear { field: Option<String>, after: Option<String>, first: usize },
+}
+
+/// What became of a batch.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct ChangesWritten {
+    /// False if the position was not the expected one.
+    pub applied: bool,
+    /// The position now.
+    pub position: Value,
+    /// The last record of an [`Action::Clear`] that has not reached the end.
+    pub after: Option<String>,
+}
+
+/// The id of the `nth` of several equal rows without a key, from 0. The first has `id` itself.
+pub fn duplicate(mut id: GlobalId, nth: u32) -> GlobalId {
+    id.document.0[12..].iter_mut().zip(nth.to_be_bytes()).for_each(|(byte, bits)| *byte ^= bits);
+    id
+}

@@ -1,0 +1,317 @@
+//! Replays another database's changes through the checks of all writes.
+//!
+//! Invariant: the steps of a batch and its position are one commit, so a follower that dies applies nothing twice.
+
+use super::change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangesWritten, POSITIONS, Position, Step, duplicate};
+use super::{read, row};
+use crate::catalog::{Collection, Field, FieldKind};
+use crate::database::{Database, response, schema_change};
+use crate::input_path::InputPath;
+use crate::view::{IndexRef, ScanSource, View};
+use crate::write::{Deferred, Edit, Origin, Writer};
+use crate::{Abort, Code, Failure, GlobalId, Input, kv};
+use serde_json::{Map, Value};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, RetryTicket};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
+use vivarium_storage::{DocumentId, key};
+
+type Fields = Map<String, Value>;
+
+impl Database {
+    /// Applies the steps and moves the position, if that is the expected one. Returns when they are durable.
+    ///
+    /// # Errors
+    /// The first step that does not fit, or an error of the node. A batch with a position can be sent again.
+    pub async fn bulk_change(&self, batch: &ChangeBatch) -> Result<ChangesWritten, Failure> {
+        let (deadline, mut ticket) = (self.default_deadline(), RetryTicket::default());
+        loop {
+            match self.try_bulk_change(batch, &mut ticket, deadline).await {
+                Err(Abort::Consensus(NodeError::Conflict | NodeError::Reopened)) if runtime::now() < deadline => {}
+                written => return written.map_err(response::failure),
+            }
+        }
+    }
+
+    fn try_bulk_change<'f>(
+        &'f self,
+        batch: &'f ChangeBatch,
+        ticket: &'f mut RetryTicket,
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<ChangesWritten, Abort>> {
+        Box::pin(async move {
+            let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
+            let catalog = self.compiled_schema(&mut transaction).await?.catalog.clone();
+            let runtime = self.node().runtime();
+            let mut replay = Replay {
+                writer: Writer {
+                    view: View::new(self.node(), self.id(), &catalog, &mut transaction),
+                    runtime,
+                    sequences: &self.inner.sequences,
+                    now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
+                    deferred: &mut Deferred::default(),
+                    origin: Origin::Copy,
+                },
+                after: None,
+            };
+            let written = replay.batch(batch).await?;
+            if !transaction.is_read_only() {
+                schema_change::dual_write(self, &mut transaction, &catalog).await?;
+                self.check_write(&mut transaction)?;
+                transaction.commit_with_ticket(CommitOptions::default(), ticket, deadline).await?;
+            }
+            Ok(written)
+        })
+    }
+}
+
+/// One attempt at a batch.
+struct Replay<'a> {
+    writer: Writer<'a>,
+    after: Option<String>,
+}
+
+impl<'a> Replay<'a> {
+    async fn batch(&mut self, batch: &ChangeBatch) -> Result<ChangesWritten, Abort> {
+        if let Some(Position { key, expected, .. }) = &batch.position {
+            let entry = kv::get(&mut self.writer.view, POSITIONS, key).await?;
+            let position = entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
+            if position != *expected {
+                return Ok(ChangesWritten { applied: false, position, after: None });
+            }
+        }
+        let mut steps = Vec::with_capacity(batch.steps.len());
+        for step in &batch.steps {
+            steps.push(self.with_copied(step).await?);
+        }
+        for run in steps.chunk_by(|one, next| is_same_run(one, next)) {
+            let collection = self.collection(&run[0].collection)?;
+            self.run(collection, run).await.map_err(|abort| within(collection, abort))?;
+        }
+        self.writer.check_deferred().await?;
+        if let Some(Position { key, next, .. }) = batch.position.as_ref().filter(|moved| moved.next != moved.expected) {
+            if self.after.is_some() {
+                let message = "The collection has more records than one step clears.";
+                return Err(Failure::new(Code::QueryTooComplex, message).into());
+            }
+            let change = kv::Change::Put { value: next.to_string().into_bytes(), ttl: None };
+            let write = kv::Write { key: key.clone(), change, condition: kv::Condition::Always };
+            kv::write(&mut self.writer.view, POSITIONS, &write, self.writer.now_micros).await?;
+        }
+        let position = batch.position.as_ref().map(|position| position.next.clone()).unwrap_or_default();
+        Ok(ChangesWritten { applied: true, position, after: self.after.take() })
+    }
+
+    /// Reads the fields that a put copies, before any step changes them.
+    async fn with_copied<'s>(&mut self, step: &'s Step) -> Result<Cow<'s, Step>, Abort> {
+        let Action::Put { id, fields, copied: Some((from, names)) } = &step.action else {
+            return Ok(Cow::Borrowed(step));
+        };
+        let (catalog, collection) = (self.writer.view.catalog(), self.collection(&step.collection)?);
+        let Some(record) = self.writer.view.visible(collection.id, &[document(from)?]).await?.pop() else {
+            let message = format!("The {} {from}, whose {} is needed, is not there.", collection.name, names.join(", "));
+            return Err(Failure::new(Code::NotFound, message).into());
+        };
+        let mut fields = fields.clone();
+        for name in names {
+            let field = field_named(collection, name)?;
+            fields.insert(name.clone(), read::value(catalog, field, record.document().field(field.id)));
+        }
+        let action = Action::Put { id: id.clone(), fields, copied: None };
+        Ok(Cow::Owned(Step { collection: step.collection.clone(), action }))
+    }
+
+    /// Applies steps that [`is_same_run`] has joined.
+    async fn run(&mut self, collection: &'a Collection, run: &[Cow<'_, Step>]) -> Result<(), Abort> {
+        let actions = run.iter().map(|step| &step.action);
+        match &run[0].action {
+            Action::Put { .. } => {
+                let puts = actions.filter_map(|action| match action {
+                    Action::Put { id, fields, .. } => Some(document(id).map(|id| (id, fields))),
+                    _ => None,
+                });
+                self.put(collection, &puts.collect::<Result<Vec<_>, _>>()?).await
+            }
+            Action::Delete { .. } => {
+                let ids = actions.filter_map(|action| match action {
+                    Action::Delete { id } => Some(document(id)),
+                    _ => None,
+                });
+                let ids = self.existing(collection, &ids.collect::<Result<Vec<_>, _>>()?).await?;
+                self.writer.delete(collection, &Vec::from_iter(ids), &[]).await
+            }
+            Action::Link { id, field, .. } | Action::Unlink { id, field, .. } => {
+                let others = actions.filter_map(|action| match action {
+                    Action::Link { other, .. } | Action::Unlink { other, .. } => Some(document(other)),
+                    _ => None,
+                });
+                let (id, others) = (document(id)?, others.collect::<Result<Vec<_>, _>>()?);
+                let field = field_named(collection, field)?;
+                if matches!(run[0].action, Action::Link { .. }) {
+                    self.writer.update(collection, &[id], &relation_edit(field, "connect", &others)?).await
+                } else {
+                    self.unlink(collection, field, id, &others).await
+                }
+            }
+            Action::Update { id, fields } => {
+                let ids = Vec::from_iter(self.existing(collection, &[document(id)?]).await?);
+                self.writer.update(collection, &ids, &Edit::of(self.input(collection, fields)?)).await
+            }
+            Action::Add { id, fields } => {
+                let id = GlobalId { collection: collection.id, document: document(id)? };
+                let count = self.duplicates(collection, id).await?;
+                self.put(collection, &[(duplicate(id, count).document, fields)]).await
+            }
+            Action::Remove { id } => {
+                let id = GlobalId { collection: collection.id, document: document(id)? };
+                let last = self.duplicates(collection, id).await?.checked_sub(1);
+                self.writer.delete(collection, last.map(|last| duplicate(id, last).document).as_slice(), &[]).await
+            }
+            Action::Clear { field, after, first } => {
+                let field = field.as_deref().map(|name| field_named(collection, name)).transpose()?;
+                let after = after.as_deref().map(document).transpose()?;
+                self.clear(collection, field, after, (*first).clamp(1, CLEAR_MAX)).await
+            }
+        }
+    }
+
+    /// Creates or updates records in their order. Neighbours that are new are created together, which is fastest.
+    async fn put(&mut self, collection: &Collection, puts: &[(DocumentId, &Fields)]) -> Result<(), Abort> {
+        let mut there = self.existing(collection, &Vec::from_iter(puts.iter().map(|(id, _)| *id))).await?;
+        let mut fresh = Vec::new();
+        for (id, fields) in puts {
+            let mut input = self.input(collection, fields)?;
+            if there.insert(*id) {
+                if let Input::Object(fields) = &mut input {
+                    let id = GlobalId { collection: collection.id, document: *id };
+                    fields.push(("id".to_owned(), Input::String(id.to_string())));
+                }
+                fresh.push(input);
+            } else {
+                self.create(collection, &std::mem::take(&mut fresh)).await?;
+                self.writer.update(collection, &[*id], &Edit::of(input)).await?;
+            }
+        }
+        self.create(collection, &fresh).await
+    }
+
+    async fn create(&mut self, collection: &Collection, inputs: &[Input]) -> Result<(), Abort> {
+        if !inputs.is_empty() {
+            self.writer.create(collection, inputs, &[]).await?;
+        }
+        // The writer skips a list once the transaction is bound to fail, and later steps would miss its records.
+        if self.writer.deferred.is_broken() { self.writer.check_deferred().await } else { Ok(()) }
+    }
+
+    async fn unlink(
+        &mut self,
+        collection: &Collection,
+        field: &Field,
+        id: DocumentId,
+        others: &[DocumentId],
+    ) -> Result<(), Abort> {
+        let target = self.writer.view.collection(field.relation().map_or(collection.id, |(target, _)| target));
+        let others = Vec::from_iter(self.existing(target, others).await?);
+        let ids = Vec::from_iter(self.existing(collection, &[id]).await?);
+        self.writer.update(collection, &ids, &relation_edit(field, "disconnect", &others)?).await
+    }
+
+    async fn clear(
+        &mut self,
+        collection: &Collection,
+        field: Option<&Field>,
+        after: Option<DocumentId>,
+        first: usize,
+    ) -> Result<(), Abort> {
+        let view = &mut self.writer.view;
+        let mut range = key::documents(view.database(), collection.id);
+        if let Some(after) = after {
+            range.start = key::successor(&key::document(view.database(), collection.id, after));
+        }
+        let mut scan = view.scan(ScanSource::Collection(collection.id), range, false);
+        let mut records = scan.next(view, first).await?.records(view).await?;
+        if let Some(last) = records.last().filter(|_| !scan.has_ended()) {
+            self.after = Some(GlobalId { collection: collection.id, document: last.id }.to_string());
+        }
+        let Some(field) = field else { return self.writer.delete_read(collection, records, &[]).await };
+        let edit = if let FieldKind::ManyToMany { target, links, .. } = field.kind {
+            let ids = Vec::from_iter(records.iter().map(|record| record.id));
+            let mut linked = view.relatives(IndexRef::new(links, target), &ids, 1).await?.into_iter();
+            records.retain(|_| linked.next().is_some_and(|others| !others.is_empty()));
+            relation_edit(field, "set", &[])?
+        } else {
+            records.retain(|record| !record.document().field(field.id).is_null());
+            Edit::of(Input::Object(vec![(field.name.clone(), Input::Null)]))
+        };
+        self.writer.update_read(collection, records, &edit).await
+    }
+
+    /// How many duplicates of an id exist. Their numbers have no gaps, so a galloping search finds the end.
+    async fn duplicates(&mut self, collection: &Collection, id: GlobalId) -> Result<u32, Abort> {
+        let (mut low, mut high) = (0_u32, None::<u32>);
+        while high != Some(low) {
+            let probe = high.map_or(low.saturating_mul(2), |high| low.midpoint(high));
+            if probe == u32::MAX || self.existing(collection, &[duplicate(id, probe).document]).await?.is_empty() {
+                high = Some(probe);
+            } else {
+                low = probe + 1;
+            }
+        }
+        Ok(low)
+    }
+
+    async fn existing(&mut self, collection: &Collection, ids: &[DocumentId]) -> Result<BTreeSet<DocumentId>, Abort> {
+        Ok(self.writer.view.records(collection.id, ids).await?.into_iter().flatten().map(|record| record.id).collect())
+    }
+
+    fn input(&self, collection: &Collection, fields: &Fields) -> Result<Input, Failure> {
+        row::members(self.writer.view.catalog(), collection, fields, &InputPath::Root(&[]))
+    }
+
+    fn collection(&self, name: &str) -> Result<&'a Collection, Failure> {
+        let found = self.writer.view.catalog().collection_named(name);
+        found.ok_or_else(|| Failure::new(Code::BadUserInput, format!("There is no collection {name}.")))
+    }
+}
+
+/// Whether the writer takes two steps in one call. Records that are deleted together may refer to each other.
+fn is_same_run(one: &Step, next: &Step) -> bool {
+    one.collection == next.collection
+        && match (&one.action, &next.action) {
+            (Action::Put { .. }, Action::Put { .. }) | (Action::Delete { .. }, Action::Delete { .. }) => true,
+            (Action::Link { id, field, .. }, Action::Link { id: next_id, field: next_field, .. }) => {
+                (id, field) == (next_id, next_field)
+            }
+            _ => false,
+        }
+}
+
+/// An update that does `verb` with these records in a many-to-many field.
+fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edit<'static>, Failure> {
+    let FieldKind::ManyToMany { target, .. } = field.kind else {
+        return Err(Failure::new(Code::BadUserInput, format!("{} is no many-to-many relation.", field.name)));
+    };
+    let object = |name: &str, value| Input::Object(vec![(name.to_owned(), value)]);
+    let key = |id: &DocumentId| object("id", Input::String(GlobalId { collection: target, document: *id }.to_string()));
+    Ok(Edit::of(object(&field.name, object(verb, Input::List(others.iter().map(key).collect())))))
+}
+
+fn document(id: &str) -> Result<DocumentId, Failure> {
+    GlobalId::parse(id).map(|id| id.document).ok_or_else(|| Failure::new(Code::BadUserInput, format!("{id} is no id.")))
+}
+
+fn field_named<'c>(collection: &'c Collection, name: &str) -> Result<&'c Field, Failure> {
+    let missing = || Failure::new(Code::BadUserInput, format!("{} has no field {name}.", collection.name));
+    collection.field_named(name).ok_or_else(missing)
+}
+
+/// Names the collection and the field in a step's failure, which the sender cannot tell from a path.
+fn within(collection: &Collection, abort: Abort) -> Abort {
+    let Abort::Failed(mut failure) = abort else { return abort };
+    let path = failure.extra.iter().find(|(name, _)| *name == "inputPath").and_then(|(_, path)| path.as_array());
+    let field = path.into_iter().flatten().filter_map(Value::as_str).find_map(|name| collection.field_named(name));
+    let field = field.map_or_else(String::new, |field| format!(".{}", field.name));
+    failure.message = format!("{}{field}: {}", collection.name, failure.message);
+    Abort::Failed(failure)
+}

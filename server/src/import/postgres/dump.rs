@@ -1,0 +1,107 @@
+//! Reads whole dumps, from files or from pg_dump, before anything is written.
+
+use super::program::Program;
+use super::spool::Spool;
+use super::url::DatabaseUrl;
+use crate::decompress::decompress;
+use crate::import::read::{self, ReadOptions};
+use crate::terminal::{Exit, Failure};
+use jiff::tz::TimeZone;
+use std::io::{self, BufReader, Read};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use vivarium_sql::dump::{Error, Reader, Source};
+
+/// What dumps of one database declare, and their rows.
+pub struct Dump {
+    /// The tables.
+    pub source: Source,
+    /// The rows.
+    pub spool: Spool,
+    zone: TimeZone,
+}
+
+impl Dump {
+    /// No tables yet. Timestamps without a zone are in `zone`.
+    ///
+    /// # Errors
+    /// When there is no folder for temporary files.
+    pub fn new(zone: TimeZone) -> Result<Dump, Failure> {
+        Ok(Dump { source: Source::default(), spool: Spool::new()?, zone })
+    }
+
+    /// Adds a dump of a database, made with these arguments of pg_dump.
+    ///
+    /// # Errors
+    /// When pg_dump fails, or writes what cannot be imported.
+    pub fn add_database(&mut self, url: &DatabaseUrl, arguments: &[&str]) -> Result<(), Failure> {
+        let mut command = Program::connecting("pg_dump", url);
+        let (program, output) = Program::start(command.args(["--encoding=UTF8", "--no-owner"]).args(arguments))?;
+        program.read(output, |text| self.add_text(&format!("The dump of {}", url.public), text))
+    }
+
+    /// Adds a file, or a folder, in any of pg_dump's formats. pg_restore converts those that are not plain.
+    ///
+    /// # Errors
+    /// When it cannot be read, or is no whole dump.
+    pub fn add_file(&mut self, path: &Path, options: &ReadOptions) -> Result<(), Failure> {
+        let unreadable = |error: io::Error| match error.kind() {
+            io::ErrorKind::UnexpectedEof => Failure::new(Exit::Refused, format!("{} is cut short. Get it whole.", path.display())),
+            _ => Failure::file("read", path, &error),
+        };
+        let mut restore = Command::new("pg_restore");
+        restore.args(["--no-owner", "--file=-"]);
+        let file = crate::import::Source::open(path, "")?;
+        let mut bytes = None;
+        if path.is_dir() {
+            restore.arg("--").arg(path).stdin(Stdio::null());
+        } else {
+            let (sample, all) = decompress(file.reader).and_then(read::peek).map_err(unreadable)?;
+            let Some(format) = archive_format(&sample) else { return self.add_encoded(&file.name, all, options, unreadable) };
+            restore.arg(format).stdin(Stdio::piped());
+            bytes = Some(all);
+        }
+        let (mut program, output) = Program::start(&mut restore).map_err(|failure| {
+            let advice = "It is needed to convert this dump, which is not in the plain format.";
+            Failure::new(failure.exit, format!("{}: {failure} {advice}", file.name))
+        })?;
+        std::thread::scope(|scope| {
+            if let Some((mut bytes, mut input)) = bytes.zip(program.input()) {
+                // An archive that ends early makes pg_restore fail, which is reported.
+                scope.spawn(move || io::copy(&mut bytes, &mut input));
+            }
+            program.read(output, |text| self.add_encoded(&file.name, text, options, unreadable))
+        })
+    }
+
+    fn add_encoded(
+        &mut self,
+        name: &str,
+        bytes: Box<dyn Read + Send>,
+        options: &ReadOptions,
+        unreadable: impl Fn(io::Error) -> Failure,
+    ) -> Result<(), Failure> {
+        let text = read::text(bytes, options).map_err(unreadable)?;
+        self.add_text(name, text.map_err(|error| Failure::new(Exit::Refused, format!("{name}: {}", error.reason)))?.reader)
+    }
+
+    fn add_text(&mut self, name: &str, text: Box<dyn Read + Send>) -> Result<(), Failure> {
+        let failed = |error: Error| {
+            let exit = if matches!(error, Error::Io(_)) { Exit::File } else { Exit::Refused };
+            Failure::new(exit, format!("{name}: {error}\nNothing was imported."))
+        };
+        let input = BufReader::with_capacity(1 << 16, text);
+        let mut reader = Reader::new(input, std::mem::take(&mut self.source), self.zone.clone());
+        while let Some(row) = reader.next_row().map_err(failed)? {
+            self.spool.add(row)?;
+        }
+        self.source = reader.finish();
+        Ok(())
+    }
+}
+
+/// pg_restore's option for the archive that begins with these bytes.
+fn archive_format(sample: &[u8]) -> Option<&'static str> {
+    let formats = [(&b"PGDMP"[..], "--format=custom"), (b"toc.dat\0", "--format=tar")];
+    formats.into_iter().find(|(mark, _)| sample.starts_with(mark)).map(|(_, format)| format)
+}

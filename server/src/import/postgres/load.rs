@@ -1,0 +1,139 @@
+//! Writes the rows of a dump: records through the importer, and then the links between them. Idempotent.
+
+use super::spool::{self, Frames, Spool};
+use super::{Settings, Tell, position};
+use crate::client::Client;
+use crate::import::read::{Next, Problem, Row, RowError};
+use crate::import::send::SendError;
+use crate::import::{Destination, ImportError, Job, Options, Rejects, Source, SourceIdentity, Summary, import};
+use crate::terminal::{Exit, Failure};
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Instant;
+use vivarium_schema::database::bulk::{ChangeBatch, Step, duplicate};
+use vivarium_sql::dump::{Datum, Mapping, Shape};
+
+/// Links of one transaction.
+const BATCH_LINKS: usize = 2_000;
+
+/// Imports all rows. `name` is the source's, for messages and for the files of rejected rows.
+///
+/// # Errors
+/// The first row that does not fit, unless they are collected, or a failure of the server.
+pub fn load(
+    client: &Client,
+    (mapping, mut spool): (&Arc<Mapping>, Spool),
+    name: &str,
+    settings: &Settings,
+    tell: Tell<'_>,
+) -> Result<(), Failure> {
+    let rejects = |at: usize| {
+        let file = format!("{name}.{}.rejects.jsonl", mapping.tables[at].name).replace('/', "_");
+        settings.keep_going.then(|| Rejects::to(PathBuf::from(file))).transpose()
+    };
+    let (links, records): (Vec<usize>, Vec<usize>) =
+        (0..mapping.tables.len()).partition(|at| mapping.tables[*at].shape == Shape::Links);
+    let mut jobs = Vec::with_capacity(records.len());
+    for at in records {
+        let (table, own) = (&mapping.tables[at], Arc::clone(mapping));
+        let frames = spool.take(table.source)?;
+        let source = Source {
+            name: format!("{name}, table {}", table.name),
+            identity: SourceIdentity::of(""),
+            bytes: Some(frames.length()),
+            reader: Box::new(frames),
+        };
+        let parser = Box::new(move |frames| self::records(own, at, frames));
+        jobs.push(Job { collection: table.collection_id, source, rejects: rejects(at)?, parser: Some(parser) });
+    }
+    let options = Options { on_conflict: settings.on_conflict, ..Options::default() };
+    let destination = Destination::Server(client.clone());
+    import(&destination, mapping.catalog(), jobs, &options, |summary, _| tell(summary))
+        .map_err(|(ended, records)| ended.failure(records))?;
+    for at in links {
+        let source = format!("{name}, table {}", mapping.tables[at].name);
+        let summary = Summary { collection: mapping.tables[at].collection.clone(), source, links: Some(0), ..Summary::default() };
+        let linker = Linker { client, summary, rejects: rejects(at)? };
+        tell(&linker.all(mapping, at, spool.take(mapping.tables[at].source)?)?)?;
+    }
+    Ok(())
+}
+
+/// The records of a table. Memory grows by an id for each distinct row, and only where the table has no key.
+fn records(mapping: Arc<Mapping>, at: usize, frames: Box<dyn Read + Send>) -> std::io::Result<Box<dyn Iterator<Item = Next>>> {
+    let mut seen = BTreeMap::new();
+    let record = move |row: std::io::Result<(u64, Vec<Datum>)>| {
+        let (line, cells) = row.map_err(RowError::Unreadable)?;
+        let table = &mapping.tables[at];
+        let mut id = table.global_id(mapping.id(at, &cells));
+        if table.shape == Shape::Keyless {
+            id = duplicate(id, *seen.entry(id.document).and_modify(|nth| *nth += 1).or_insert(0));
+        }
+        let invalid = |(field, reason)| {
+            let values = Vec::from_iter(cells.iter().map(|cell| cell.text().unwrap_or("\\N")));
+            RowError::Invalid(Problem { line, field, reason }, values.join("\t"))
+        };
+        let mut record = mapping.fields(at, &cells).map_err(invalid)?;
+        record.insert("id".to_owned(), id.to_string().into());
+        Ok(Row { line, record, content: id.document.0 })
+    };
+    Ok(Box::new(spool::rows(frames)?.map(record)))
+}
+
+/// Writes the links of one table.
+struct Linker<'a> {
+    client: &'a Client,
+    summary: Summary,
+    rejects: Option<Rejects>,
+}
+
+impl Linker<'_> {
+    fn all(mut self, mapping: &Mapping, at: usize, frames: Frames) -> Result<Summary, Failure> {
+        let began = Instant::now();
+        let mut rows = spool::rows(Box::new(frames)).map_err(spool::failed)?.peekable();
+        while rows.peek().is_some() {
+            let mut links = Vec::with_capacity(BATCH_LINKS);
+            for row in rows.by_ref().take(BATCH_LINKS) {
+                let (line, cells) = row.map_err(spool::failed)?;
+                match mapping.ends(at, &cells) {
+                    Some(ends) => links.push((ends, line)),
+                    None => self.reject(line, "A link has no null.".to_owned(), "")?,
+                }
+            }
+            // The server writes the links of one record together.
+            links.sort_unstable();
+            self.send(&Vec::from_iter(links.into_iter().map(|(ends, line)| (line, mapping.link(at, ends, true)))))?;
+        }
+        Ok(Summary { seconds: began.elapsed().as_secs_f64(), ..self.summary })
+    }
+
+    /// Bisects a batch that is refused, down to the links that do not fit.
+    fn send(&mut self, links: &[(u64, Step)]) -> Result<(), Failure> {
+        let batch = ChangeBatch { position: None, steps: links.iter().map(|(_, step)| step.clone()).collect() };
+        let reason = match position::send(self.client, &batch) {
+            Ok(_) => {
+                *self.summary.links.get_or_insert(0) += links.len() as u64;
+                return Ok(());
+            }
+            Err(SendError::TooLarge(reason)) => reason,
+            Err(SendError::Fatal(failure)) if failure.exit == Exit::Refused && self.rejects.is_some() => failure.message,
+            Err(SendError::Fatal(failure)) => return Err(failure),
+        };
+        match links {
+            [] => Err(Failure::new(Exit::Refused, reason)),
+            [(line, step)] => self.reject(*line, reason, &serde_json::json!(step).to_string()),
+            _ => links.chunks(links.len().div_ceil(2)).try_for_each(|half| self.send(half)),
+        }
+    }
+
+    fn reject(&mut self, line: u64, reason: String, row: &str) -> Result<(), Failure> {
+        let problem = Problem::of_line(line, reason);
+        let Some(rejects) = &mut self.rejects else {
+            return Err(ImportError::Row(problem, self.summary.source.clone(), None).failure(0));
+        };
+        self.summary.rejected += 1;
+        rejects.add(problem, row)
+    }
+}

@@ -1,0 +1,92 @@
+//! Imports a PostgreSQL database, schema and rows, from dumps or from its server, and follows its changes.
+//!
+//! PostgreSQL is reached only through its own programs: `pg_dump`, `pg_restore` and `psql`.
+
+mod dump;
+mod follow;
+mod layout;
+mod load;
+mod position;
+mod program;
+mod psql;
+mod schema;
+mod slot;
+mod snapshot;
+mod spool;
+mod url;
+
+use super::{ReadOptions, Tell, read};
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
+use dump::Dump;
+use jiff::tz::TimeZone;
+use std::path::PathBuf;
+use std::sync::Arc;
+use url::DatabaseUrl;
+use vivarium_schema::database::bulk::OnConflict;
+
+/// How a database is imported.
+pub struct Settings {
+    /// Of these, the encoding and the time zone count.
+    pub read: ReadOptions,
+    /// How to treat existing records with different values.
+    pub on_conflict: OnConflict,
+    /// Collect rows that do not fit, and go on.
+    pub keep_going: bool,
+    /// Only write the SDL to a file.
+    pub dry_run: bool,
+    /// Refuse a source of which something is not carried over.
+    pub strict: bool,
+    /// Apply every later change.
+    pub follow: bool,
+    /// Begin to follow anew, whatever is there.
+    pub restart: bool,
+}
+
+/// Imports dumps of one database, in their order.
+///
+/// # Errors
+/// A dump, the server, or a row that does not fit.
+pub fn import_files(client: &Client, files: &[PathBuf], settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
+    let mut dump = Dump::new(settings.zone()?)?;
+    files.iter().try_for_each(|file| dump.add_file(file, &settings.read))?;
+    let stem = files.first().and_then(|file| file.file_prefix()).filter(|stem| *stem != "-");
+    import(client, dump, &stem.map_or("dump".into(), |stem| stem.to_string_lossy()), settings, tell)
+}
+
+/// Imports the database at a URL.
+///
+/// # Errors
+/// Either database, or a row that does not fit.
+pub fn import_database(client: &Client, url: &str, settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
+    let (url, zone) = (DatabaseUrl::parse(url)?, settings.zone()?);
+    if url.password.is_some() {
+        output::print_info("Warning: other users of this machine can read a command line. Give the password in PGPASSWORD or ~/.pgpass.");
+    }
+    if settings.follow {
+        return follow::follow(client, &url, settings, tell);
+    }
+    if !settings.dry_run {
+        // A dump can take hours, so a server that is not there is reported first.
+        client.admin::<serde_json::Value>("{ schema { version } }", &serde_json::json!({}))?;
+    }
+    let mut dump = Dump::new(zone)?;
+    dump.add_database(&url, &[])?;
+    import(client, dump, &url.database().unwrap_or_else(|| "dump".to_owned()), settings, tell)
+}
+
+fn import(client: &Client, dump: Dump, name: &str, settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
+    if settings.dry_run {
+        return schema::propose(&dump.source, name, settings);
+    }
+    let mapping = Arc::new(schema::prepare(client, &dump.source, settings)?);
+    load::load(client, (&mapping, dump.spool), name, settings, tell)
+}
+
+impl Settings {
+    /// The zone of timestamps that have none.
+    fn zone(&self) -> Result<TimeZone, Failure> {
+        let zone = self.read.time_zone.as_deref().map_or(Ok(TimeZone::UTC), read::zone);
+        zone.map_err(|error| Failure::new(Exit::Usage, error.reason))
+    }
+}

@@ -1,0 +1,183 @@
+//! How far a follower is, kept in the database that it writes.
+//!
+//! Invariant: the position moves in the commit of the steps that lead to it, and only from where this follower has left it.
+
+use super::layout::Layout;
+use crate::client::Client;
+use crate::import::send::{CancelFlag, SendError, with_retries};
+use crate::terminal::{Exit, Failure};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use vivarium_schema::database::bulk::{Action, ChangeBatch, ChangesWritten, Position, Step};
+use vivarium_sql::dump::{Lsn, Plan};
+
+/// The most steps and bytes of one commit. A longer transaction of the source becomes several.
+const BATCH_STEPS: usize = 5_000;
+const BATCH_BYTES: usize = 8 << 20;
+
+/// What a follower has done.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct State {
+    /// The name of its replication slot.
+    pub slot: String,
+    /// What it is doing.
+    pub stage: Stage,
+    /// Its `--time-zone`.
+    pub time_zone: Option<String>,
+    /// Every transaction that ends here or before is applied.
+    pub lsn: Lsn,
+    /// How many steps of the next transaction are applied, of how many.
+    pub steps: Option<(usize, usize)>,
+}
+
+/// The stages, in their order. One that is interrupted before the last begins anew, because its snapshot is gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Stage {
+    /// It reads a snapshot, and deletes the records of an earlier one.
+    Reading,
+    /// It writes the snapshot's rows.
+    Copying,
+    /// It applies changes.
+    Following,
+}
+
+/// An entry of the followers' bucket, as this process has last seen it.
+pub struct Entry<'c, T> {
+    client: &'c Client,
+    key: String,
+    /// `None` if there is no entry.
+    pub value: Option<T>,
+}
+
+/// The entries of one source.
+pub type Entries<'c> = (Entry<'c, State>, Entry<'c, Layout>);
+
+/// Reads the entries of a source, by the name of its database.
+///
+/// # Errors
+/// Those of the server.
+pub fn read<'c>(client: &'c Client, database: &str) -> Result<Entries<'c>, Failure> {
+    Ok((Entry::read(client, format!("position/{database}"))?, Entry::read(client, format!("tables/{database}"))?))
+}
+
+impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
+    fn read(client: &'c Client, key: String) -> Result<Entry<'c, T>, Failure> {
+        let position = Some(Position { key: key.clone(), expected: Value::Null, next: Value::Null });
+        let found = send(client, &ChangeBatch { position, steps: Vec::new() }).map_err(failure)?.position;
+        let value = serde_json::from_value(found).map_err(|error| {
+            Failure::new(Exit::Refused, format!("The entry {key} of the bucket vivarium.import cannot be read: {error}."))
+        })?;
+        Ok(Entry { client, key, value })
+    }
+
+    /// Replaces the value.
+    ///
+    /// # Errors
+    /// When another process has changed it; those of the server.
+    pub fn set(&mut self, next: Option<T>) -> Result<(), Failure> {
+        self.commit(Vec::new(), next).map_err(failure)
+    }
+
+    /// Commits steps together with the next value.
+    pub fn commit(&mut self, steps: Vec<Step>, next: Option<T>) -> Result<(), SendError> {
+        self.send(steps, json!(next))?;
+        self.value = next;
+        Ok(())
+    }
+
+    fn send(&self, steps: Vec<Step>, next: Value) -> Result<ChangesWritten, SendError> {
+        let position = Position { key: self.key.clone(), expected: json!(self.value), next: next.clone() };
+        let written = send(self.client, &ChangeBatch { position: Some(position), steps })?;
+        // If the answer to an earlier attempt was lost, this one finds its result.
+        if written.position == next {
+            return Ok(written);
+        }
+        let message = "The follower's position was changed by another one, or by a restore. Run the command again.";
+        Err(SendError::Fatal(Failure::new(Exit::Refused, message)))
+    }
+}
+
+impl Entry<'_, State> {
+    /// The state, once there is one.
+    pub fn state(&self) -> State {
+        self.value.clone().expect("a follower has written its state")
+    }
+
+    /// Applies what is left of a plan, in one commit if it can. The last commit leads to `end`.
+    ///
+    /// # Errors
+    /// A step that does not fit; those of the server.
+    pub fn apply(&mut self, plan: &Plan<'_>, end: &State) -> Result<(), Failure> {
+        let refused = |message: String| Failure::new(Exit::Refused, message);
+        let (mut done, count) = self.state().steps.unwrap_or((0, plan.count()));
+        if count != plan.count() {
+            return Err(refused("The relations of the schema were changed in the middle of a long transaction.".to_owned()));
+        }
+        let mut limit = BATCH_STEPS;
+        loop {
+            let steps = batch(plan, done, limit).map_err(refused)?;
+            let (taken, first) = (steps.len(), steps.first().cloned());
+            let next = if done + taken == count { end.clone() } else { State { steps: Some((done + taken, count)), ..self.state() } };
+            match (self.commit(steps, Some(next.clone())), first) {
+                (Ok(()), _) => limit = BATCH_STEPS.min(2 * limit),
+                (Err(SendError::TooLarge(_)), _) if limit > 1 => {
+                    limit = (limit.min(taken) / 2).max(1);
+                    continue;
+                }
+                (Err(SendError::TooLarge(_)), Some(step @ Step { action: Action::Clear { .. }, .. })) => {
+                    self.clear(step)?;
+                    self.set(Some(next))?;
+                }
+                (Err(error), _) => return Err(failure(error)),
+            }
+            done += taken;
+            if done == count {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Clears a collection part by part. That can be repeated, so the position stays meanwhile.
+    fn clear(&self, mut step: Step) -> Result<(), Failure> {
+        loop {
+            let sent = self.send(vec![step.clone()], json!(self.value));
+            let Action::Clear { after, first, .. } = &mut step.action else { return Ok(()) };
+            match sent {
+                Ok(ChangesWritten { after: None, .. }) => return Ok(()),
+                Ok(written) => *after = written.after,
+                Err(SendError::TooLarge(_)) if *first > 1 => *first /= 2,
+                Err(error) => return Err(failure(error)),
+            }
+        }
+    }
+}
+
+/// The steps from `from` on, up to the first place behind the limits at which a commit may end.
+fn batch(plan: &Plan<'_>, from: usize, limit: usize) -> Result<Vec<Step>, String> {
+    let (mut steps, mut bytes) = (Vec::new(), 0);
+    for number in from..plan.count() {
+        if (steps.len() >= limit || bytes >= BATCH_BYTES) && plan.may_cut(number) {
+            break;
+        }
+        let step = plan.step(number)?;
+        bytes += serde_json::to_vec(&step).expect("a step has a JSON form").len();
+        steps.push(step);
+    }
+    Ok(steps)
+}
+
+/// Sends a batch, with retries.
+pub fn send(client: &Client, batch: &ChangeBatch) -> Result<ChangesWritten, SendError> {
+    let body = serde_json::to_vec(batch).expect("a batch has a JSON form");
+    with_retries(client, &CancelFlag::default(), || client.import_changes(&body))
+}
+
+fn failure(error: SendError) -> Failure {
+    match error {
+        SendError::TooLarge(reason) => Failure::new(Exit::Refused, reason),
+        SendError::Fatal(failure) => failure,
+    }
+}

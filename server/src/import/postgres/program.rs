@@ -1,0 +1,102 @@
+//! Runs one of PostgreSQL's client programs, and reads what it writes. The program ends when its handle is dropped.
+
+use super::url::DatabaseUrl;
+use crate::terminal::{Exit, Failure};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+use std::os::unix::fs::FileExt;
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+
+/// With these, dumps and decoded changes write a value alike, whatever the server's settings are.
+const SETTINGS: &str = "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=3 -c bytea_output=hex \
+    -c standard_conforming_strings=on -c search_path= -c statement_timeout=0 -c idle_in_transaction_session_timeout=0";
+/// The seconds after which a connection that is not answered fails.
+const CONNECT_SECONDS: &str = "10";
+/// As much of a program's messages as a failure quotes.
+const MESSAGE_BYTES_MAX: u64 = 4 << 10;
+
+/// A program that runs.
+pub struct Program {
+    name: String,
+    child: Child,
+    /// Its standard error. A pipe that nobody reads could fill.
+    messages: File,
+}
+
+impl Program {
+    /// The command of a program that connects to a database, and never asks for a password.
+    pub fn connecting(name: &str, url: &DatabaseUrl) -> Command {
+        let mut command = Command::new(name);
+        command.arg("--no-password").arg(format!("--dbname={}", url.public)).stdin(Stdio::null());
+        command.envs(url.password.as_ref().map(|password| ("PGPASSWORD", password)));
+        let mut options = std::env::var_os("PGOPTIONS").unwrap_or_default();
+        options.extend([" ", SETTINGS].map(std::ffi::OsString::from));
+        command.env("PGOPTIONS", options).env("PGCLIENTENCODING", "UTF8").env("PGAPPNAME", "vivarium import");
+        command.env("PGCONNECT_TIMEOUT", std::env::var_os("PGCONNECT_TIMEOUT").unwrap_or(CONNECT_SECONDS.into()));
+        command
+    }
+
+    /// Starts it, and returns its standard output too.
+    ///
+    /// # Errors
+    /// When it is not installed.
+    pub fn start(command: &mut Command) -> Result<(Program, ChildStdout), Failure> {
+        let name = command.get_program().display().to_string();
+        let failed = |error: io::Error| {
+            let advice = if error.kind() == ErrorKind::NotFound { " Install PostgreSQL's client programs." } else { "" };
+            Failure::new(Exit::File, format!("Cannot run {name}: {error}.{advice}"))
+        };
+        let messages = tempfile::tempfile().map_err(super::spool::failed)?;
+        let mut child = command.stdout(Stdio::piped()).stderr(messages.try_clone().map_err(failed)?).spawn().map_err(failed)?;
+        let output = child.stdout.take().expect("its output is a pipe");
+        Ok((Program { name, child, messages }, output))
+    }
+
+    /// Its standard input, if that is a pipe.
+    pub fn input(&mut self) -> Option<ChildStdin> {
+        self.child.stdin.take()
+    }
+
+    /// Waits for its end, once its output has ended.
+    ///
+    /// # Errors
+    /// What it said, if it failed. [`Exit::Unreachable`] if a connection failed.
+    pub fn wait(&mut self) -> Result<(), Failure> {
+        let status = self.child.wait().map_err(|error| Failure::new(Exit::File, format!("{}: {error}.", self.name)))?;
+        if status.success() {
+            return Ok(());
+        }
+        let length = self.messages.metadata().map_or(0, |metadata| metadata.len());
+        let mut last = vec![0; length.min(MESSAGE_BYTES_MAX) as usize];
+        let said = self.messages.read_exact_at(&mut last, length.saturating_sub(MESSAGE_BYTES_MAX));
+        let said = said.map_or_else(|error| error.to_string(), |()| String::from_utf8_lossy(&last).trim().to_owned());
+        // psql has a status for it; pg_dump has only its words.
+        let is_lost = (self.name == "psql" && status.code() != Some(3)) || said.contains("connection to server");
+        Err(Failure::new(if is_lost { Exit::Unreachable } else { Exit::Refused }, format!("{} failed ({status}):\n{said}", self.name)))
+    }
+
+    /// Hands its output to `read`. If that ends early because the program failed, the program's failure is the one returned.
+    ///
+    /// # Errors
+    /// Those of [`Program::wait`] and of `read`.
+    pub fn read<T>(
+        mut self,
+        output: ChildStdout,
+        read: impl FnOnce(Box<dyn Read + Send>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let result = read(Box::new(output));
+        // A program that still writes ends by the closed pipe, which is no failure of its own.
+        match (self.wait(), result) {
+            (Err(_), Err(failure)) if self.messages.metadata().is_ok_and(|metadata| metadata.len() == 0) => Err(failure),
+            (waited, result) => waited.and(result),
+        }
+    }
+}
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}

@@ -1,0 +1,98 @@
+//! A session with PostgreSQL, through one `psql`. An error ends it.
+
+use super::program::Program;
+use super::url::DatabaseUrl;
+use crate::terminal::{Exit, Failure};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::process::CommandExt;
+use std::process::{ChildStdin, ChildStdout, Command, Stdio};
+use vivarium_sql::dump::ITEM_BYTES_MAX;
+use vivarium_sql::dump::copy::{self, Cells};
+
+/// A session.
+pub struct Psql {
+    program: Program,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+impl Psql {
+    /// Connects. The session has a process group of its own, so that it outlasts Ctrl-C; it ends with its input.
+    ///
+    /// # Errors
+    /// When psql cannot be run. A connection fails at the first statement.
+    pub fn connect(url: &DatabaseUrl) -> Result<Psql, Failure> {
+        Psql::start(Program::connecting("psql", url).process_group(0))
+    }
+
+    /// As [`Psql::connect`], for the replication protocol. Ctrl-C cancels its command.
+    pub fn replicate(url: &DatabaseUrl) -> Result<Psql, Failure> {
+        Psql::start(&mut Program::connecting("psql", &url.for_replication()))
+    }
+
+    fn start(command: &mut Command) -> Result<Psql, Failure> {
+        command.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--field-separator=\t", "--set=ON_ERROR_STOP=1"]);
+        let (mut program, output) = Program::start(command.stdin(Stdio::piped()))?;
+        let input = program.input().expect("its input is a pipe");
+        Ok(Psql { program, input, output: BufReader::new(output) })
+    }
+
+    /// The rows of a query, with empty texts for nulls.
+    ///
+    /// # Errors
+    /// What psql said.
+    pub fn query<const COLUMNS: usize>(&mut self, query: &str) -> Result<Vec<[String; COLUMNS]>, Failure> {
+        self.command(&format!("COPY ({query}) TO STDOUT"))
+    }
+
+    /// The one row of a query.
+    pub fn row<const COLUMNS: usize>(&mut self, query: &str) -> Result<[String; COLUMNS], Failure> {
+        self.query(query)?.pop().ok_or_else(|| unexpected("no row"))
+    }
+
+    /// Runs a statement whose values have no tabs, line ends or backslashes, unless it is a `COPY`.
+    pub fn command<const COLUMNS: usize>(&mut self, statement: &str) -> Result<Vec<[String; COLUMNS]>, Failure> {
+        let mut rows = Vec::new();
+        self.each(statement, |row| {
+            rows.push(row);
+            Ok(())
+        })?;
+        Ok(rows)
+    }
+
+    /// As [`Psql::command`], holding one row at a time. The session is of no use after a failure of `take`.
+    pub fn each<const COLUMNS: usize>(
+        &mut self,
+        statement: &str,
+        mut take: impl FnMut([String; COLUMNS]) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        // `COPY` never writes the line that ends its data.
+        if self.input.write_all(format!("{statement};\n\\echo '\\\\.'\n").as_bytes()).is_err() {
+            return Err(self.ended());
+        }
+        let mut line = Vec::new();
+        loop {
+            line.clear();
+            let read = (&mut self.output).take(ITEM_BYTES_MAX as u64).read_until(b'\n', &mut line);
+            let cells: Cells = match line.strip_suffix(b"\n") {
+                Some(b"\\.") => return Ok(()),
+                Some(row) => copy::read(row).map_err(unexpected)?,
+                None if read.is_ok_and(|bytes| bytes == ITEM_BYTES_MAX) => {
+                    return Err(Failure::new(Exit::Refused, format!("A row has more than {} MiB.", ITEM_BYTES_MAX >> 20)));
+                }
+                None => return Err(self.ended()),
+            };
+            let cells = Vec::from_iter(cells.into_iter().map(Option::unwrap_or_default));
+            take(cells.try_into().map_err(|_| unexpected("other columns"))?)?;
+        }
+    }
+
+    fn ended(&mut self) -> Failure {
+        self.program.wait().err().unwrap_or_else(|| Failure::new(Exit::Unreachable, "psql has ended."))
+    }
+}
+
+/// The failure for an answer that cannot be read.
+pub fn unexpected(what: &str) -> Failure {
+    Failure::new(Exit::Refused, format!("PostgreSQL's answer is not the expected one: {what}"))
+}

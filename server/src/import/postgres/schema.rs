@@ -1,0 +1,107 @@
+//! The schema of an import: the server's own if it has the source's tables, or else that with their translation added.
+
+use super::Settings;
+use crate::client::Client;
+use crate::terminal::{Exit, Failure, output};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::path::Path;
+use vivarium_schema::{Catalog, sdl};
+use vivarium_sql::dump::{Mapping, Remark, Source, Timestamps, Translation, translate};
+
+/// The most remarks that are printed. The SDL has all of them.
+const REMARKS_SHOWN: usize = 50;
+
+const APPLY: &str = "mutation ($sdl: String!, $version: Int) { applySchema(sdl: $sdl, expectedVersion: $version) { __typename
+  ... on InvalidSchema { errors { message } } ... on RefusedChange { reason } } }";
+
+#[derive(Deserialize)]
+struct Declared {
+    sdl: String,
+    version: u32,
+}
+
+/// Writes the SDL of a source to a file in the working folder, for `--dry-run`.
+///
+/// # Errors
+/// When the file has other content, which may be the user's edits; those of [`prepare`].
+pub fn propose(source: &Source, name: &str, settings: &Settings) -> Result<(), Failure> {
+    let translation = translated(source, &Catalog::default(), settings)?;
+    let file = format!("{}.graphql", name.replace(|letter: char| !letter.is_alphanumeric() && letter != '-', "_"));
+    let path = Path::new(&file);
+    if std::fs::read(path).ok().as_deref() != Some(translation.sdl.as_bytes()) {
+        let written = std::fs::File::create_new(path).and_then(|mut new| new.write_all(translation.sdl.as_bytes()));
+        written.map_err(|error| Failure::file("create", path, &error))?;
+    }
+    output::print_info(&format!("The schema is in {file}. Nothing was imported. To change it first: edit it, then `vivarium schema apply {file}`."));
+    Ok(())
+}
+
+/// Declares the source's tables unless the server has them, and maps the source to them.
+///
+/// # Errors
+/// With `--strict`, when something is not carried over. When the server's tables do not fit the source's.
+pub fn prepare(client: &Client, source: &Source, settings: &Settings) -> Result<Mapping, Failure> {
+    let (catalog, version) = fetch(client)?;
+    if Mapping::overlaps(source, &catalog) {
+        translated(source, &Catalog::default(), settings)?;
+        output::print_info("The database has these tables already. Its schema stays as it is.");
+        return map(source, &catalog, settings);
+    }
+    let sdl = translated(source, &catalog, settings)?.sdl;
+    let applied: Value = client.admin_field(APPLY, &json!({ "sdl": sdl, "version": version }))?;
+    if applied["__typename"] != "AppliedSchema" {
+        let reason = applied["reason"].as_str().or(applied["errors"][0]["message"].as_str());
+        let message = format!("The server does not take the schema: {}", reason.unwrap_or("Another client has changed it."));
+        return Err(Failure::new(Exit::Refused, message));
+    }
+    map(source, &fetch(client)?.0, settings)
+}
+
+/// Maps the source to the server's tables; `None` if it has none of them.
+///
+/// # Errors
+/// When it has some that do not fit.
+pub fn existing(client: &Client, source: &Source, settings: &Settings) -> Result<Option<Mapping>, Failure> {
+    let (catalog, _) = fetch(client)?;
+    Mapping::overlaps(source, &catalog).then(|| map(source, &catalog, settings)).transpose()
+}
+
+fn map(source: &Source, catalog: &Catalog, settings: &Settings) -> Result<Mapping, Failure> {
+    Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
+        let advice = "Import into an empty database, or apply a schema that fits: --dry-run writes one.";
+        Failure::new(Exit::Refused, format!("The database has tables of the source, but its schema does not fit. {reason}\n{advice}"))
+    })
+}
+
+fn fetch(client: &Client) -> Result<(Catalog, u32), Failure> {
+    let Declared { sdl, version } = client.admin_field("{ schema { sdl version } }", &json!({}))?;
+    let catalog = if sdl.trim().is_empty() { Ok(Catalog::default()) } else { sdl::declare(&sdl, None) };
+    let unknown = |_| Failure::new(Exit::Refused, "The server's schema has words that this release does not know.");
+    Ok((catalog.map_err(unknown)?, version))
+}
+
+/// Translates, and says what is not carried over.
+fn translated(source: &Source, catalog: &Catalog, settings: &Settings) -> Result<Translation, Failure> {
+    let timestamps = if settings.read.time_zone.is_some() { Timestamps::Zoned } else { Timestamps::Unzoned };
+    let translation = translate(source, catalog, timestamps).map_err(|reason| Failure::new(Exit::Refused, reason))?;
+    if translation.remarks.is_empty() {
+        return Ok(translation);
+    }
+    output::print_info(&report(&translation.remarks));
+    if settings.strict {
+        return Err(Failure::new(Exit::Refused, "--strict refuses what is not carried over as it is. Nothing was imported."));
+    }
+    Ok(translation)
+}
+
+fn report(remarks: &[Remark]) -> String {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    remarks.iter().for_each(|remark| *counts.entry(&remark.kind).or_default() += 1);
+    let counts = Vec::from_iter(counts.iter().map(|(kind, count)| format!("{kind} ({count})"))).join(", ");
+    let lines: String = remarks.iter().take(REMARKS_SHOWN).map(|remark| format!("  {remark}\n")).collect();
+    let more = if remarks.len() > REMARKS_SHOWN { "  ... The schema has all of them as comments.\n" } else { "" };
+    format!("Not carried over as it is: {counts}.\n{lines}{more}")
+}

@@ -1,0 +1,159 @@
+//! A logical replication slot with `test_decoding`. It is read without being consumed, and advanced behind what is applied.
+
+use super::psql::{Psql, unexpected};
+use super::url::DatabaseUrl;
+use crate::terminal::{Exit, Failure};
+use vivarium_sql::dump::Lsn;
+
+/// PostgreSQL ends a read at the first commit behind this many messages.
+const MESSAGES_FIRST: u32 = 10_000;
+/// Whole transactions beyond this size are left for the next read.
+const READ_BYTES: usize = 32 << 20;
+/// A transaction is added up in memory.
+const TRANSACTION_BYTES_MAX: usize = 512 << 20;
+
+/// A slot, by its name, which needs no escapes in a statement.
+pub struct Slot(String);
+
+/// A committed transaction.
+pub struct Transaction {
+    /// The end of its commit in the log.
+    pub lsn: Lsn,
+    /// Its changes, as `test_decoding` writes them.
+    pub messages: Vec<String>,
+}
+
+impl Slot {
+    /// A new name.
+    pub fn random_name() -> String {
+        let random = ring::rand::generate(&ring::rand::SystemRandom::new()).expect("the system provides random bytes");
+        format!("vivarium_{:016x}", u64::from_le_bytes(random.expose()))
+    }
+
+    /// The slot with this name.
+    ///
+    /// # Errors
+    /// When it is not one that PostgreSQL takes.
+    pub fn named(name: &str) -> Result<Slot, Failure> {
+        let is_valid = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
+        is_valid.then(|| Slot(name.to_owned())).ok_or_else(|| Failure::new(Exit::Refused, "The stored name of the slot is none."))
+    }
+
+    /// Its name.
+    pub fn name(&self) -> &str {
+        &self.0
+    }
+
+    /// Takes the lock that keeps other followers of this slot away for as long as the session lasts.
+    pub fn lock(&self, psql: &mut Psql) -> Result<bool, Failure> {
+        Ok(psql.row(&format!("SELECT pg_try_advisory_lock(hashtextextended('{}', 0))", self.0))? == ["t"])
+    }
+
+    /// Creates it. Returns where it begins, and the name of the snapshot there, which lasts as long as the session.
+    pub fn create(&self, url: &DatabaseUrl) -> Result<(Lsn, String, Psql), Failure> {
+        let mut psql = Psql::replicate(url)?;
+        let created = psql.command(&format!("CREATE_REPLICATION_SLOT {} LOGICAL test_decoding EXPORT_SNAPSHOT", self.0))?.pop();
+        let [_, start, snapshot, _] = created.ok_or_else(|| unexpected("no slot"))?;
+        if !snapshot.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
+            return Err(unexpected(&snapshot));
+        }
+        Ok((lsn(&start)?, snapshot, psql))
+    }
+
+    /// Drops it, if it exists.
+    pub fn drop(&self, psql: &mut Psql) -> Result<(), Failure> {
+        psql.query::<1>(&format!("SELECT pg_drop_replication_slot(slot_name) FROM {}", self.row())).map(drop)
+    }
+
+    /// Checks that it has every change behind `applied`, and lets it forget the others.
+    ///
+    /// # Errors
+    /// When changes are lost; those of psql.
+    pub fn advance(&self, psql: &mut Psql, applied: Lsn) -> Result<(), Failure> {
+        let found = psql.query(&format!("SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' FROM {}", self.row()))?;
+        let reason = match found.first() {
+            None => "is gone",
+            Some([_, status]) if status == "lost" => "has lost its log, by max_slot_wal_keep_size",
+            Some([confirmed, _]) if lsn(confirmed)? > applied => "is ahead of this database: another program has read it, or a backup was restored here",
+            Some([confirmed, _]) if lsn(confirmed)? == applied => return Ok(()),
+            Some(_) => return psql.query::<1>(&format!("SELECT pg_replication_slot_advance('{}', '{applied}')", self.0)).map(drop),
+        };
+        let advice = "Changes are missing here. --follow --restart deletes the imported records and copies all rows again.";
+        Err(Failure::new(Exit::Refused, format!("The replication slot {} {reason}.\n{advice}", self.0)))
+    }
+
+    /// The first transactions in it, and whether they are all that end up to `end`.
+    ///
+    /// # Errors
+    /// When one is too long; those of psql.
+    pub fn peek(&self, psql: &mut Psql, end: Lsn) -> Result<(Vec<Transaction>, bool), Failure> {
+        let mut limit = MESSAGES_FIRST;
+        loop {
+            // A custom message may hold any bytes.
+            let statement = format!(
+                "COPY (SELECT lsn, CASE WHEN data LIKE 'message:%' THEN '' ELSE data END \
+                 FROM pg_logical_slot_peek_changes('{}', '{end}', {limit}, 'skip-empty-xacts', '1')) TO STDOUT",
+                self.0
+            );
+            let mut read = Read::default();
+            psql.each(&statement, |[at, message]| read.add(&at, message))?;
+            let is_all = read.rows < limit as usize && !read.is_cut;
+            // Custom messages count towards the limit, and come without a commit.
+            if is_all || !read.transactions.is_empty() {
+                return Ok((read.transactions, is_all));
+            }
+            limit = limit.saturating_mul(2);
+        }
+    }
+
+    /// What the slot costs, and the command that drops it.
+    pub fn advice(&self, url: &DatabaseUrl) -> String {
+        format!(
+            "The replication slot {0} makes PostgreSQL keep its log until this command has read it. When you stop following for good:\n  \
+             psql '{1}' -c \"SELECT pg_drop_replication_slot('{0}')\"",
+            self.0,
+            url.public.replace('\'', "%27")
+        )
+    }
+
+    fn row(&self) -> String {
+        format!("pg_replication_slots s WHERE slot_name = '{}'", self.0)
+    }
+}
+
+/// The rows of one read.
+#[derive(Default)]
+struct Read {
+    transactions: Vec<Transaction>,
+    bytes: usize,
+    open: Vec<String>,
+    open_bytes: usize,
+    rows: usize,
+    is_cut: bool,
+}
+
+impl Read {
+    fn add(&mut self, at: &str, message: String) -> Result<(), Failure> {
+        self.rows += 1;
+        if self.bytes > READ_BYTES {
+            self.is_cut = true;
+        } else if message.starts_with("COMMIT") {
+            self.bytes += std::mem::take(&mut self.open_bytes);
+            self.transactions.push(Transaction { lsn: lsn(at)?, messages: std::mem::take(&mut self.open) });
+        } else if !message.is_empty() && !message.starts_with("BEGIN") {
+            self.open_bytes += message.len();
+            self.open.push(message);
+        }
+        if self.open_bytes <= TRANSACTION_BYTES_MAX {
+            return Ok(());
+        }
+        let size = TRANSACTION_BYTES_MAX >> 20;
+        let message = format!("A transaction of the source has more than {size} MiB of changes. Copy all rows again with --follow --restart.");
+        Err(Failure::new(Exit::Refused, message))
+    }
+}
+
+/// Reads a position in the log.
+pub fn lsn(text: &str) -> Result<Lsn, Failure> {
+    Lsn::parse(text).ok_or_else(|| unexpected(text))
+}

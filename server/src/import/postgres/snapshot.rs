@@ -1,0 +1,83 @@
+//! The beginning of `--follow`: a new slot, and the rows of exactly the snapshot at which its changes begin.
+
+use super::dump::Dump;
+use super::follow::Follower;
+use super::layout::Layout;
+use super::load::load;
+use super::position::{Stage, State};
+use super::psql::Psql;
+use super::{Tell, schema};
+use crate::terminal::{Exit, Failure, output};
+use std::io::Read;
+use std::sync::Arc;
+use vivarium_sql::dump::{Mapping, Plan};
+
+impl Follower<'_> {
+    /// Copies the source, in place of what an earlier follower has written. A failure leaves no slot behind.
+    ///
+    /// # Errors
+    /// When the source cannot be followed, or the collections have records of another origin; those of an import.
+    pub fn copy(&mut self, tell: Tell<'_>) -> Result<Arc<Mapping>, Failure> {
+        Layout::read(&mut self.psql)?;
+        let existing = self.existing()?;
+        let is_first = self.position.value.is_none();
+        if let Some(mapping) = existing.filter(|_| is_first && !self.settings.restart) {
+            self.refuse_records(&mapping)?;
+        }
+        let (slot, time_zone) = (self.slot.name().to_owned(), self.settings.read.time_zone.clone());
+        self.position.set(Some(State { slot, stage: Stage::Reading, time_zone, lsn: Default::default(), steps: None }))?;
+        self.copy_snapshot(tell).map_err(|failure| {
+            let is_untouched = self.position.state().stage == Stage::Reading && self.position.state().steps.is_none();
+            let dropped = Psql::connect(self.url).and_then(|mut psql| self.slot.drop(&mut psql));
+            // Without a position, the next follower does not take records for those of an interrupted copy.
+            let undone = dropped.and_then(|()| if is_first && is_untouched { self.position.set(None) } else { Ok(()) });
+            let slot = undone.map_or_else(|_| self.slot.advice(self.url), |()| "No replication slot is left.".to_owned());
+            Failure::new(failure.exit, format!("{failure}\n{slot}"))
+        })
+    }
+
+    /// Maps today's tables of the source to those of the server, if it has them.
+    pub fn existing(&self) -> Result<Option<Mapping>, Failure> {
+        let mut dump = Dump::new(self.settings.zone()?)?;
+        dump.add_database(self.url, &["--schema-only"])?;
+        schema::existing(self.client, &dump.source, self.settings)
+    }
+
+    fn copy_snapshot(&mut self, tell: Tell<'_>) -> Result<Arc<Mapping>, Failure> {
+        self.slot.drop(&mut self.psql)?;
+        output::print_info(&format!("{}\nThe copy begins when the transactions that are open there have ended.", self.slot.advice(self.url)));
+        let (lsn, snapshot, exporter) = self.slot.create(self.url)?;
+        let begin = format!("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '{snapshot}'");
+        self.psql.command::<0>(&begin)?;
+        let (layout, _) = Layout::read(&mut self.psql)?;
+        self.psql.command::<0>("COMMIT")?;
+        let mut dump = Dump::new(self.settings.zone()?)?;
+        dump.add_database(self.url, &[&format!("--snapshot={snapshot}")])?;
+        drop(exporter);
+        // pg_dump reads a table that is altered meanwhile as the snapshot does not describe it.
+        layout.admit(&Layout::read(&mut self.psql)?.0)?;
+        let mapping = Arc::new(schema::prepare(self.client, &dump.source, self.settings)?);
+        self.layout.set(Some(layout))?;
+        let copying = State { stage: Stage::Copying, ..self.position.state() };
+        self.position.apply(&Plan::clearing(&mapping), &copying)?;
+        load(self.client, (&mapping, dump.spool), &self.database, self.settings, tell)?;
+        self.position.set(Some(State { stage: Stage::Following, lsn, ..copying }))?;
+        Ok(mapping)
+    }
+
+    fn refuse_records(&self, mapping: &Mapping) -> Result<(), Failure> {
+        for table in &mapping.tables {
+            let mut records = self.client.download(&format!("/admin/export?collection={}", table.collection))?;
+            let read = records.read(&mut [0]).map_err(|_| self.client.silent("Run the command again."))?;
+            if read > 0 {
+                let message = format!(
+                    "{} has records, and a follower begins with empty collections. Follow into another database, or add --restart, \
+                     which deletes all records of the source's tables here.",
+                    table.collection
+                );
+                return Err(Failure::new(Exit::Refused, message));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,333 @@
+//! Which collection and field takes each table and column of the source, found by their names in SQL.
+//!
+//! Invariant: every column that has values goes somewhere, or there is no mapping.
+
+use super::decoding::Datum;
+use super::source::{self, Source};
+use super::tokens::Name;
+use super::value::{Zone, convert};
+use super::{excerpt, ids};
+use crate::tables::value::label;
+use crate::tables::{self, Start, Tables};
+use serde_json::{Map, Value as Json};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use vivarium_schema::catalog::{Collection, Field, FieldKind, snake_case};
+use vivarium_schema::database::bulk::{Action, Step};
+use vivarium_schema::scalar::Representation;
+use vivarium_schema::{Catalog, GlobalId};
+use vivarium_sql_engine::{Numeric, TimeZone, Type};
+use vivarium_storage::{CollectionId, DocumentId};
+
+/// Where the rows of a source go.
+pub struct Mapping {
+    /// In the order in which they are written. Partitions are parts of their tables.
+    pub tables: Vec<TableMapping>,
+    places: BTreeMap<Name, usize>,
+    zone: Zone,
+    catalog: Catalog,
+}
+
+/// Where the rows of one table go.
+pub struct TableMapping {
+    /// Its name at the source.
+    pub name: Name,
+    /// Its place in [`Source::tables`].
+    pub source: usize,
+    /// The type name of its collection; of links, that of their first end.
+    pub collection: String,
+    /// That collection.
+    pub collection_id: CollectionId,
+    /// What its rows become.
+    pub shape: Shape,
+    /// One for each cell of a row.
+    pub(super) columns: Vec<ColumnMapping>,
+    pub(super) generated: Vec<String>,
+    /// The cells of the primary key.
+    pub(super) key: Vec<usize>,
+    /// Of links: their two ends, of which the first has the field.
+    pub(super) references: Vec<Reference>,
+    /// The partitions that hold its rows.
+    pub(super) partitions: Vec<Name>,
+}
+
+/// What a table's rows become.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shape {
+    /// Records whose ids derive from the primary key.
+    Keyed,
+    /// Records whose ids derive from all their values, and from their number among equal rows.
+    Keyless,
+    /// Links of a many-to-many relation.
+    Links,
+}
+
+pub(super) struct ColumnMapping {
+    pub(super) name: String,
+    /// Its type at the source.
+    ty: Type,
+    /// `None` for a column of a reference.
+    field: Option<String>,
+    conversion: Conversion,
+}
+
+enum Conversion {
+    /// The field takes PostgreSQL's text.
+    Text,
+    Typed,
+    /// The name of each label in the enum.
+    Labels(BTreeMap<String, String>),
+}
+
+pub(super) struct Reference {
+    pub(super) field: String,
+    /// The place of its table in [`Mapping::tables`].
+    pub(super) target: usize,
+    /// The cell for each column of the target's key.
+    cells: Vec<usize>,
+}
+
+/// What the tables of one mapping are made from.
+struct Builder<'a> {
+    source: &'a Source,
+    catalog: &'a Catalog,
+    /// The source's tables in their order, each with its table here.
+    pairs: Vec<(usize, &'a tables::Table)>,
+}
+
+impl Mapping {
+    /// Matches the source to a schema. Timestamps without a zone are in `zone`.
+    ///
+    /// # Errors
+    /// A sentence that names what the schema lacks.
+    pub fn new(source: &Source, catalog: &Catalog, zone: TimeZone) -> Result<Mapping, String> {
+        let here = Tables::of(catalog);
+        let pair = |(at, name): (usize, String)| Ok((at, here.table(&name).ok_or(format!("It has no table {name}."))?));
+        let pairs = source.named().into_iter().map(pair).collect::<Result<_, String>>()?;
+        let builder = Builder { source, catalog, pairs };
+        let tables = builder.pairs.iter().map(|(at, table)| builder.table(*at, table)).collect::<Result<Vec<_>, _>>()?;
+        let place = |(at, table): (usize, &source::Table)| Some((table.name.clone(), builder.place(source.root(at))?));
+        let places = source.tables.iter().enumerate().filter_map(place).collect();
+        Ok(Mapping { tables, places, zone: Zone(zone), catalog: catalog.clone() })
+    }
+
+    /// The schema that it leads to.
+    pub fn catalog(&self) -> &Catalog {
+        &self.catalog
+    }
+
+    /// Whether the schema has any of the source's tables.
+    pub fn overlaps(source: &Source, catalog: &Catalog) -> bool {
+        let here = Tables::of(catalog);
+        source.named().iter().any(|(_, name)| here.table(name).is_some())
+    }
+
+    /// The place in [`Mapping::tables`] of a table, or of a partition's table.
+    pub fn find(&self, name: &Name) -> Option<usize> {
+        self.places.get(name).copied()
+    }
+
+    /// The id of a row's record; in a table without a key, that of the first of equal rows.
+    pub fn id(&self, at: usize, cells: &[Datum]) -> DocumentId {
+        let table = &self.tables[at];
+        if table.shape == Shape::Keyed {
+            return self.key_id(table, table.key.iter().map(|cell| &cells[*cell]));
+        }
+        let texts = table.columns.iter().zip(cells).map(|(column, cell)| Some(self.stable(column.ty, cell.text()?)));
+        ids::derive(&table.name.to_string(), texts.collect::<Vec<_>>().iter().map(Option::as_deref), None)
+    }
+
+    /// The fields of a row's record, without those of unchanged values.
+    ///
+    /// # Errors
+    /// A column, and a sentence about its value.
+    pub fn fields(&self, at: usize, cells: &[Datum]) -> Result<Map<String, Json>, (String, String)> {
+        let table = &self.tables[at];
+        let mut fields = Map::with_capacity(cells.len() + 1);
+        for (column, cell) in table.columns.iter().zip(cells).filter(|(_, cell)| **cell != Datum::Unchanged) {
+            let Some(field) = &column.field else { continue };
+            let value = cell.text().map_or(Ok(Json::Null), |text| column.value(text, &self.zone));
+            fields.insert(field.clone(), value.map_err(|reason| (column.name.clone(), reason))?);
+        }
+        for (number, reference) in table.references.iter().enumerate() {
+            let all = |datum: Datum| reference.cells.iter().all(|cell| cells[*cell] == datum);
+            let value = match self.target_id(at, number, cells) {
+                Some(id) => self.tables[reference.target].global_id(id).to_string().into(),
+                None if all(Datum::Null) => Json::Null,
+                None if all(Datum::Unchanged) => continue,
+                None => {
+                    let reason = "Only a part of the foreign key has values, which a relation cannot hold.";
+                    return Err((table.columns[reference.cells[0]].name.clone(), reason.to_owned()));
+                }
+            };
+            fields.insert(reference.field.clone(), value);
+        }
+        Ok(fields)
+    }
+
+    /// The records that a row of a table of links connects; `None` if one is null.
+    pub fn ends(&self, at: usize, cells: &[Datum]) -> Option<[DocumentId; 2]> {
+        Some([self.target_id(at, 0, cells)?, self.target_id(at, 1, cells)?])
+    }
+
+    /// The step that leaves two records linked, or not.
+    pub fn link(&self, at: usize, ends: [DocumentId; 2], linked: bool) -> Step {
+        let table = &self.tables[at];
+        let [id, other] = [0, 1].map(|end| self.tables[table.references[end].target].global_id(ends[end]).to_string());
+        let field = table.references[0].field.clone();
+        let action = if linked { Action::Link { id, field, other } } else { Action::Unlink { id, field, other } };
+        Step { collection: table.collection.clone(), action }
+    }
+
+    /// The record that a row's reference leads to, if all its cells have values.
+    pub(super) fn target_id(&self, at: usize, reference: usize, cells: &[Datum]) -> Option<DocumentId> {
+        let reference = &self.tables[at].references[reference];
+        let key = || reference.cells.iter().map(|cell| &cells[*cell]);
+        key().all(|cell| cell.text().is_some()).then(|| self.key_id(&self.tables[reference.target], key()))
+    }
+
+    /// Keys that PostgreSQL finds equal give one id.
+    fn key_id<'c>(&self, table: &TableMapping, key: impl Iterator<Item = &'c Datum>) -> DocumentId {
+        let types = || table.key.iter().map(|cell| table.columns[*cell].ty);
+        let canonical = |(ty, cell): (Type, &'c Datum)| match (ty, cell.text()?) {
+            (Type::Bpchar, text) => Some(text.trim_end_matches(' ').into()),
+            (Type::Numeric, text) => Some(text.parse().map_or(text.into(), |n: Numeric| n.trimmed().to_string().into())),
+            (ty, text) => Some(self.stable(ty, text)),
+        };
+        let texts: Vec<Option<Cow<'_, str>>> = types().zip(key).map(canonical).collect();
+        let is_integer = texts.len() == 1 && types().all(|ty| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8));
+        let number = texts.first().filter(|_| is_integer).and_then(|text| text.as_ref()?.parse().ok());
+        ids::derive(&table.name.to_string(), texts.iter().map(Option::as_deref), number)
+    }
+
+    /// A text that does not depend on the settings of the session that wrote it.
+    fn stable<'t>(&self, ty: Type, text: &'t str) -> Cow<'t, str> {
+        let varies = matches!(ty.element().unwrap_or(ty), Type::TimestampTz | Type::Bytea);
+        varies.then(|| convert(text, ty, &self.zone)).flatten().map_or(text.into(), |json| json.to_string().into())
+    }
+}
+
+impl TableMapping {
+    /// The id of one of its records.
+    pub fn global_id(&self, document: DocumentId) -> GlobalId {
+        GlobalId { collection: self.collection_id, document }
+    }
+
+    pub(super) fn field_names(&self) -> impl Iterator<Item = &String> {
+        let references = self.references.iter().map(|reference| &reference.field);
+        self.columns.iter().filter_map(|column| column.field.as_ref()).chain(references)
+    }
+}
+
+impl ColumnMapping {
+    fn value(&self, text: &str, zone: &Zone) -> Result<Json, String> {
+        let converted = || convert(text, self.ty, zone);
+        let value = match &self.conversion {
+            Conversion::Text => Some(text.into()),
+            Conversion::Typed => converted(),
+            Conversion::Labels(names) => {
+                let name = |json: &Json| json.as_str().map_or(Some(Json::Null), |label| Some(names.get(label)?.as_str().into()));
+                converted().and_then(|json| json.as_array().map_or_else(|| name(&json), |items| items.iter().map(name).collect()))
+            }
+        };
+        value.ok_or_else(|| format!("Its field cannot hold \"{}\". One of type String can.", excerpt(text)))
+    }
+}
+
+impl Builder<'_> {
+    fn table(&self, at: usize, here: &tables::Table) -> Result<TableMapping, String> {
+        let (source, table) = (self.source, &self.source.tables[at]);
+        let collection = self.catalog.collection(here.collection).expect("a table is of a collection");
+        let references = here.foreign_keys.iter().filter_map(|key| self.reference(table, here, key).transpose());
+        let references: Vec<Reference> = references.collect::<Result<_, _>>()?;
+        let column = |(cell, column): (usize, &source::Column)| {
+            let ty = column.ty.map_or(Type::Text, |(ty, _)| ty);
+            let mut mapped = ColumnMapping { name: column.name.clone(), ty, field: None, conversion: Conversion::Text };
+            if !references.iter().any(|reference| reference.cells.contains(&cell)) {
+                let missing = || format!("Its table {} has no field for the column {}.", here.name, column.name);
+                let field = field(collection, here, &column.name).ok_or_else(missing)?;
+                (mapped.field, mapped.conversion) = (Some(field.name.clone()), self.conversion(field));
+            }
+            Ok(mapped)
+        };
+        let columns = table.stored().enumerate().map(column).collect::<Result<_, String>>()?;
+        let shape = match here.links {
+            None if table.key.is_empty() => Shape::Keyless,
+            None => Shape::Keyed,
+            Some(_) if references.len() == 2 && source.is_links(at) => Shape::Links,
+            Some(_) => return Err(format!("Its table {} holds links, and the source's has more than that.", here.name)),
+        };
+        let is_leaf = |own: usize| source.tables.iter().all(|other| other.parent != Some(own));
+        let partitions = (0..source.tables.len()).filter(|own| *own != at && source.root(*own) == at && is_leaf(*own));
+        let generated = table.columns.iter().filter(|column| column.is_generated);
+        Ok(TableMapping {
+            name: table.name.clone(),
+            source: at,
+            collection: collection.name.clone(),
+            collection_id: collection.id,
+            shape,
+            columns,
+            generated: generated.map(|column| column.name.clone()).collect(),
+            key: table.key.iter().filter_map(|name| table.cell(name)).collect(),
+            references,
+            partitions: partitions.map(|own| source.tables[own].name.clone()).collect(),
+        })
+    }
+
+    /// The source's foreign key for one here; `None` if the source has none of its columns.
+    fn reference(
+        &self,
+        table: &source::Table,
+        here: &tables::Table,
+        key: &tables::ForeignKey,
+    ) -> Result<Option<Reference>, String> {
+        let names: Vec<&String> = key.columns.iter().map(|column| &here.columns[*column].sql.name).collect();
+        if names.iter().all(|name| table.cell(name).is_none()) {
+            return Ok(None);
+        }
+        let field = match (&here.columns[key.columns[0]].start, here.links) {
+            (Start::Field(path), _) => path.first().copied().filter(|_| path.len() == 1),
+            (_, links) => links.map(|links| links.field),
+        };
+        let field = field.and_then(|field| self.catalog.collection(here.collection)?.field(field));
+        let matching = |own: &source::ForeignKey| {
+            let target = self.source.target(own)?;
+            let place = self.place(target).filter(|place| self.pairs[*place].1.name == key.target_table)?;
+            let cell = |name| table.cell(&own.columns[own.target_columns.iter().position(|other| other == name)?]);
+            let cells = self.source.tables[target].key.iter().map(cell).collect::<Option<_>>()?;
+            let is_same = own.columns.len() == names.len() && names.iter().all(|name| own.columns.contains(name));
+            Some(Reference { field: field.filter(|_| is_same)?.name.clone(), target: place, cells })
+        };
+        table.foreign_keys.iter().find_map(matching).map(Some).ok_or_else(|| {
+            let (columns, target) = (here.column_list(&key.columns), &key.target_table);
+            format!("Its {}({columns}) is a relation, and no foreign key to the primary key of {target} at the source.", here.name)
+        })
+    }
+
+    fn conversion(&self, field: &Field) -> Conversion {
+        match field.kind {
+            FieldKind::Enum(id) => {
+                let values = self.catalog.enum_type(id).into_iter().flat_map(|declared| &declared.values);
+                Conversion::Labels(values.map(|value| (label(value).to_owned(), value.name.clone())).collect())
+            }
+            FieldKind::Scalar(scalar) if field.list.is_none() && scalar.representation() == Representation::String => {
+                Conversion::Text
+            }
+            _ => Conversion::Typed,
+        }
+    }
+
+    fn place(&self, table: usize) -> Option<usize> {
+        self.pairs.iter().position(|(at, _)| *at == table)
+    }
+}
+
+/// The field that stores a column's values. One with `@hidden` has no column, and is found by the name that it would have.
+fn field<'c>(collection: &'c Collection, here: &tables::Table, name: &str) -> Option<&'c Field> {
+    let is_named = |field: &&Field| field.column_names().first().map_or(snake_case(&field.name), String::clone) == name;
+    let found = match here.position(name).map(|at| &here.columns[at].start) {
+        Some(Start::Field(path)) if path.len() == 1 => collection.field(path[0]),
+        _ => collection.fields.iter().filter(|field| field.hidden).find(is_named),
+    };
+    found.filter(|field| field.relation().is_none() && field.computed.is_none())
+}

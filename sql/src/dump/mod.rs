@@ -1,0 +1,85 @@
+//! Reads what PostgreSQL writes, dumps and decoded changes, and turns it into a schema, records and steps. No I/O of its own.
+//!
+//! A [`Reader`] gives the rows and the [`Source`] of a dump, [`translate`] its SDL, and a [`Mapping`] the record of each
+//! row. [`NetChanges`] adds up the [`Message`]s of a replication slot, and a [`Plan`] orders them.
+
+pub mod copy;
+mod decoding;
+mod ids;
+mod mapping;
+mod net;
+mod order;
+mod plan;
+mod reader;
+mod remark;
+mod source;
+mod split;
+#[cfg(test)]
+mod tests;
+mod tokens;
+mod translate;
+mod value;
+
+pub use decoding::{Datum, Lsn, Message};
+pub use mapping::{Mapping, Shape, TableMapping};
+pub use net::NetChanges;
+pub use plan::Plan;
+pub use reader::{Reader, Row};
+pub use remark::Remark;
+pub use source::Source;
+pub use split::ITEM_BYTES_MAX;
+pub use tokens::Name;
+pub use translate::{Timestamps, Translation, translate};
+
+const NOT_UTF8: &str = "The text is not UTF-8. Dump with --encoding=UTF8, or name the dump's encoding with --encoding.";
+
+/// Why a dump cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The input failed.
+    #[error("It cannot be read: {0}.")]
+    Io(std::io::Error),
+    /// It lacks pg_dump's first comment.
+    #[error("This is no dump of pg_dump, which begins with \"-- PostgreSQL database dump\". Run other SQL through the SQL port.")]
+    NoDump,
+    /// It is of pg_dumpall.
+    #[error("This is a dump of a whole cluster. Dump one database with pg_dump.")]
+    Cluster,
+    /// It has no `CREATE TABLE`.
+    #[error("The dump declares no table. Of one with --data-only, give the dump with --schema-only before it.")]
+    NoTables,
+    /// It lacks pg_dump's last comment.
+    #[error("The dump is cut short in line {line}. Get it whole, and import it again.")]
+    Cut {
+        /// Its last line.
+        line: u64,
+    },
+    /// A statement or a row is beyond [`ITEM_BYTES_MAX`].
+    #[error("The statement or row in line {line} has more than {} MiB.", ITEM_BYTES_MAX >> 20)]
+    TooLong {
+        /// Where it begins.
+        line: u64,
+    },
+    /// A statement or a row is not as pg_dump writes it.
+    #[error("Line {line}: {reason}")]
+    Invalid {
+        /// Where it begins.
+        line: u64,
+        /// A sentence.
+        reason: String,
+    },
+}
+
+impl Error {
+    fn invalid(line: u64, reason: impl Into<String>) -> Error {
+        Error::Invalid { line, reason: reason.into() }
+    }
+}
+
+/// As much of a text as a message quotes, on one line.
+fn excerpt(text: &str) -> String {
+    const CHARACTERS_MAX: usize = 60;
+    let shown: String = text.chars().take(CHARACTERS_MAX).collect();
+    let more = if shown.len() < text.len() { "..." } else { "" };
+    shown.replace(char::is_control, " ") + more
+}

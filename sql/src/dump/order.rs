@@ -1,0 +1,90 @@
+//! Under which names and in which order the source's tables are written: what is referred to comes first, and circles are broken.
+
+use super::source::{ForeignKey, Source};
+use super::tokens::Name;
+use crate::tables::names::Scope;
+use std::collections::{BTreeMap, BTreeSet};
+
+impl Source {
+    /// The tables in their order, each with its name here: its own, or with its schema where that is taken.
+    pub(super) fn named(&self) -> Vec<(usize, String)> {
+        let order = self.order();
+        let names = local_names(order.iter().map(|at| &self.tables[*at].name));
+        order.into_iter().map(|at| (at, names[&self.tables[at].name].clone())).collect()
+    }
+
+    /// Whether a table is nothing but a set of pairs: two foreign keys, which are its primary key.
+    pub(super) fn is_links(&self, at: usize) -> bool {
+        let table = &self.tables[at];
+        let [one, other] = table.foreign_keys.as_slice() else { return false };
+        let is_end = |name: &String| one.columns.contains(name) != other.columns.contains(name);
+        let is_target = self.tables.iter().flat_map(|each| &each.foreign_keys).any(|key| key.target == table.name);
+        table.columns.iter().all(|column| is_end(&column.name) && table.key.contains(&column.name))
+            && [one, other].iter().all(|key| self.target(key).is_some())
+            && table.checks.is_empty()
+            && table.indexes.iter().all(|index| !index.is_unique || index.columns.len() == table.key.len())
+            && !is_target
+    }
+
+    /// All tables but partitions. A circle is entered at a table whose references into it may be null, if it has one.
+    fn order(&self) -> Vec<usize> {
+        let mut waiting: BTreeSet<usize> = (0..self.tables.len()).filter(|at| self.root(*at) == *at).collect();
+        let mut order = Vec::with_capacity(waiting.len());
+        while !waiting.is_empty() {
+            let is_ready = |at: &usize| self.awaited(*at, &waiting).next().is_none();
+            let next = waiting.iter().copied().find(is_ready).unwrap_or_else(|| self.entry(&waiting));
+            waiting.remove(&next);
+            order.push(next);
+        }
+        order
+    }
+
+    /// The table whose primary key a foreign key refers to.
+    pub(super) fn target(&self, key: &ForeignKey) -> Option<usize> {
+        let target = self.find(&key.target).filter(|target| self.root(*target) == *target)?;
+        let primary = &self.tables[target].key;
+        let is_primary = primary.len() == key.columns.len() && primary.iter().all(|name| key.target_columns.contains(name));
+        is_primary.then_some(target)
+    }
+
+    /// Where to break a circle that waits for no other one.
+    fn entry(&self, waiting: &BTreeSet<usize>) -> usize {
+        let reach = |from: usize| {
+            let (mut reached, mut open) = (BTreeSet::from([from]), vec![from]);
+            while let Some(at) = open.pop() {
+                open.extend(self.awaited(at, waiting).map(|(_, target)| target).filter(|target| reached.insert(*target)));
+            }
+            reached
+        };
+        // What reaches the fewest tables reaches only those that reach it too.
+        let circle = waiting.iter().map(|at| reach(*at)).min_by_key(BTreeSet::len).unwrap_or_default();
+        let cost = |at: &usize| {
+            let table = &self.tables[*at];
+            let columns = || self.awaited(*at, waiting).flat_map(|(key, _)| &key.columns);
+            let is_required = |name: &&String| table.column(name).is_some_and(|column| column.not_null);
+            (columns().filter(|name| table.key.contains(name)).count(), columns().filter(is_required).count())
+        };
+        circle.into_iter().min_by_key(cost).expect("a table is waiting")
+    }
+
+    /// The foreign keys of a table that lead to other tables that are waiting.
+    fn awaited(&self, at: usize, waiting: &BTreeSet<usize>) -> impl Iterator<Item = (&ForeignKey, usize)> {
+        let keys = self.tables[at].foreign_keys.iter().filter_map(|key| Some((key, self.target(key)?)));
+        keys.filter(move |(_, target)| *target != at && waiting.contains(target))
+    }
+}
+
+/// Names without schemas. Of equal ones that of `public` stays, and the others begin with their schema.
+pub(super) fn local_names<'n>(names: impl Iterator<Item = &'n Name>) -> BTreeMap<Name, String> {
+    let mut by_name: BTreeMap<&str, BTreeSet<&Name>> = BTreeMap::new();
+    for name in names {
+        by_name.entry(&name.name).or_default().insert(name);
+    }
+    let all = by_name.values().flat_map(|equal| equal.iter().map(|name| (equal.len() > 1 && name.schema != "public", *name)));
+    let mut scope = Scope::default();
+    let local = |(is_prefixed, name): (bool, &Name)| {
+        let wanted = if is_prefixed { format!("{}_{}", name.schema, name.name) } else { name.name.clone() };
+        (name.clone(), scope.take(&wanted))
+    };
+    BTreeSet::from_iter(all).into_iter().map(local).collect()
+}

@@ -1,0 +1,414 @@
+//! The tables of the source database, as the statements of its dump declare them.
+//!
+//! Invariant: a statement that declares something either shows in the tables or leaves a [`Remark`].
+
+use super::remark::Remark;
+use super::tokens::{Cursor, Name};
+use std::collections::BTreeMap;
+use vivarium_sql_engine::{NO_MODIFIER, Type, parse_type};
+
+/// The words that end a column's type or its default.
+const CLAUSES: [&str; 7] = ["DEFAULT", "NOT NULL", "COLLATE", "GENERATED", "CONSTRAINT", "OPTIONS", "COMPRESSION"];
+/// The words before a kind of object in `CREATE`.
+const ADJECTIVES: [&str; 6] = ["OR REPLACE", "UNLOGGED", "TRUSTED", "PROCEDURAL", "DEFAULT", "CONSTRAINT"];
+/// The kinds of objects that have several words.
+const KINDS: [&str; 10] = [
+    "MATERIALIZED VIEW",
+    "FOREIGN TABLE",
+    "FOREIGN DATA WRAPPER",
+    "EVENT TRIGGER",
+    "TEXT SEARCH CONFIGURATION",
+    "TEXT SEARCH DICTIONARY",
+    "OPERATOR CLASS",
+    "OPERATOR FAMILY",
+    "USER MAPPING",
+    "ACCESS METHOD",
+];
+const LEFT_OUT: &str = "left out";
+
+/// What a dump declares.
+#[derive(Clone, Debug, Default)]
+pub struct Source {
+    /// Partitions included, in the order of the dump.
+    pub tables: Vec<Table>,
+    places: BTreeMap<Name, usize>,
+    pub(super) enums: BTreeMap<Name, Vec<String>>,
+    /// Each as a column that has the domain's type and constraints.
+    domains: BTreeMap<Name, Column>,
+    /// The next number of each sequence; `None` if it does not rise by one.
+    pub(super) sequences: BTreeMap<Name, Option<i64>>,
+    pub(super) remarks: Vec<Remark>,
+}
+
+/// A table.
+#[derive(Clone, Debug, Default)]
+pub struct Table {
+    /// Its name at the source.
+    pub name: Name,
+    /// The table that it is a partition of.
+    pub(super) parent: Option<usize>,
+    pub(super) columns: Vec<Column>,
+    /// The columns of its primary key.
+    pub(super) key: Vec<String>,
+    pub(super) foreign_keys: Vec<ForeignKey>,
+    /// Conditions, in their parentheses.
+    pub(super) checks: Vec<String>,
+    /// Unique constraints too.
+    pub(super) indexes: Vec<Index>,
+    pub(super) comment: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Column {
+    pub(super) name: String,
+    /// The type as the dump writes it.
+    pub(super) declared: String,
+    /// `None` for a type that the engine lacks. An enum is a text.
+    pub(super) ty: Option<(Type, i32)>,
+    pub(super) enum_name: Option<Name>,
+    pub(super) not_null: bool,
+    pub(super) default: Option<String>,
+    pub(super) sequence: Option<Name>,
+    /// A dump has no values of it.
+    pub(super) is_generated: bool,
+    pub(super) comment: Option<String>,
+    /// The beginning of the first value that its scalar does not hold.
+    pub(super) misfit: Option<String>,
+    pub(super) has_json_null: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ForeignKey {
+    pub(super) name: String,
+    pub(super) columns: Vec<String>,
+    pub(super) target: Name,
+    pub(super) target_columns: Vec<String>,
+    pub(super) on_delete: &'static str,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Index {
+    pub(super) name: String,
+    pub(super) columns: Vec<String>,
+    pub(super) is_unique: bool,
+}
+
+impl Table {
+    pub(super) fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    fn column_mut(&mut self, name: &str) -> Option<&mut Column> {
+        self.columns.iter_mut().find(|column| column.name == name)
+    }
+
+    /// The place of a column's cell in a row.
+    pub(super) fn cell(&self, name: &str) -> Option<usize> {
+        self.stored().position(|column| column.name == name)
+    }
+
+    /// The columns that have values in a dump. Rows have their cells in this order.
+    pub(super) fn stored(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| !column.is_generated)
+    }
+}
+
+impl Source {
+    /// The place of a table in [`Source::tables`].
+    pub fn find(&self, name: &Name) -> Option<usize> {
+        self.places.get(name).copied()
+    }
+
+    /// The table that holds a partition's rows here; of any other table, itself.
+    pub fn root(&self, mut table: usize) -> usize {
+        while let Some(parent) = self.tables[table].parent {
+            table = parent;
+        }
+        table
+    }
+
+    /// Takes in a statement other than `COPY` and `INSERT`. `None` if it is not as pg_dump writes it.
+    pub(super) fn declare(&mut self, mut statement: Cursor<'_>) -> Option<()> {
+        if statement.eat("CREATE") {
+            while ADJECTIVES.iter().any(|adjective| statement.eat(adjective)) {}
+            return self.create(statement);
+        }
+        if statement.eat("ALTER TABLE") {
+            return self.alter(statement);
+        }
+        if statement.eat("COMMENT ON") {
+            return self.comment(statement);
+        }
+        if statement.eat("SELECT pg_catalog . setval") {
+            let [mut name, number, is_called] = *statement.list()?.as_slice() else { return None };
+            let next = number.rest().parse::<i64>().ok()?.saturating_add(is_called.sees("true").into());
+            if let Some(Some(stored)) = self.sequences.get_mut(&Cursor::new(&name.text()?).name()?) {
+                *stored = next;
+            }
+        } else if statement.eat("SELECT pg_catalog . lo_create") {
+            self.remark("large object", statement.list()?.first_mut()?.text()?, LEFT_OUT);
+        } else if statement.sees("GRANT") && statement.seek("ON") {
+            self.remark("grant", format!("on {}", statement.rest()), "left out: rights are @access rules");
+        } else if statement.eat("ALTER DOMAIN") && statement.has("CHECK") {
+            self.remark("check", format!("of {}", statement.name()?), LEFT_OUT);
+        } else {
+            let others = ["SET", "RESET", "SELECT", "ALTER", "DROP", "REVOKE", "BEGIN", "COMMIT", "REFRESH", "SECURITY"];
+            return others.iter().any(|word| statement.sees(word)).then_some(());
+        }
+        Some(())
+    }
+
+    fn create(&mut self, mut statement: Cursor<'_>) -> Option<()> {
+        let is_unique = statement.eat("UNIQUE");
+        let long = KINDS.iter().find(|kind| statement.eat(kind)).map(|kind| kind.to_ascii_lowercase());
+        let kind = long.or_else(|| statement.identifier())?;
+        statement.eat("IF NOT EXISTS");
+        let written = statement;
+        let name = statement.name().unwrap_or_else(|| Name { name: written.rest().to_owned(), ..Name::default() });
+        match kind.as_str() {
+            "table" => self.table(name, statement)?,
+            "index" => self.index(name.name, is_unique, statement)?,
+            "sequence" => self.sequence(name, statement),
+            "type" if statement.eat("AS ENUM") => {
+                let labels = statement.list()?.iter_mut().map(Cursor::text).collect::<Option<_>>()?;
+                self.enums.insert(name, labels);
+            }
+            "domain" if statement.eat("AS") => {
+                let column = self.column(String::new(), statement)?;
+                let checks = if statement.has("CHECK") { ", without its checks" } else { "" };
+                self.remark("domain", &name, format!("becomes {}{checks}", column.declared));
+                self.domains.insert(name, column);
+            }
+            "policy" if statement.eat("ON") => {
+                let object = format!("{} on {}", name.name, statement.name()?);
+                self.remark("policy", object, "left out: write an @access rule");
+            }
+            "schema" | "database" => {}
+            kind => self.remark(kind, name, LEFT_OUT),
+        }
+        Some(())
+    }
+
+    fn table(&mut self, name: Name, mut statement: Cursor<'_>) -> Option<()> {
+        if self.places.contains_key(&name) {
+            return None;
+        }
+        let at = self.tables.len();
+        self.tables.push(Table { name: name.clone(), ..Table::default() });
+        self.places.insert(name.clone(), at);
+        if statement.eat("PARTITION OF") {
+            let parent = self.find(&statement.name()?)?;
+            self.tables[at].columns = self.tables[parent].columns.clone();
+            return self.attach(at, parent);
+        }
+        let elements = statement.list()?;
+        if statement.eat("INHERITS") {
+            for mut parent in statement.list()? {
+                let parent = parent.name()?;
+                for column in self.tables[self.find(&parent)?].columns.clone() {
+                    self.add_column(at, column);
+                }
+                self.remark("inheritance", &name, format!("a collection of its own, whose records are not in {parent}"));
+            }
+        }
+        for mut element in elements {
+            if element.sees("CONSTRAINT") || element.sees("NOT NULL") {
+                self.constraint(at, element)?;
+            } else {
+                let column = self.column(element.identifier()?, element)?;
+                self.add_column(at, column);
+            }
+        }
+        Some(())
+    }
+
+    fn add_column(&mut self, table: usize, column: Column) {
+        match self.tables[table].column_mut(&column.name) {
+            Some(inherited) => *inherited = column,
+            None => self.tables[table].columns.push(column),
+        }
+    }
+
+    /// Reads a type and the clauses behind it.
+    fn column(&self, name: String, mut definition: Cursor<'_>) -> Option<Column> {
+        let declared = definition.until(&CLAUSES);
+        let (element, is_array) = declared.strip_suffix("[]").map_or((declared, false), |element| (element, true));
+        let own = Cursor::new(element).name()?;
+        let mut column = self.domains.get(&own).cloned().unwrap_or_else(|| {
+            let enum_name = self.enums.get(&own).is_some_and(|labels| !labels.is_empty()).then_some(own);
+            let ty = if enum_name.is_some() { Some((Type::Text, NO_MODIFIER)) } else { engine_type(element) };
+            Column {
+                name: String::new(),
+                declared: element.to_owned(),
+                ty,
+                enum_name,
+                not_null: false,
+                default: None,
+                sequence: None,
+                is_generated: false,
+                comment: None,
+                misfit: None,
+                has_json_null: false,
+            }
+        });
+        if is_array {
+            let single = column.ty.filter(|(ty, _)| !matches!(ty, Type::Array(_)));
+            column.ty = single.and_then(|(ty, modifier)| Some((ty.array()?, modifier)));
+            (column.declared, column.not_null, column.default) = (column.declared + "[]", false, None);
+        }
+        column.name = name;
+        column.not_null |= definition.has("NOT NULL");
+        column.is_generated = definition.has("GENERATED");
+        if definition.seek("DEFAULT") {
+            column.set_default(definition.until(&CLAUSES));
+        }
+        Some(column)
+    }
+
+    fn constraint(&mut self, at: usize, mut clause: Cursor<'_>) -> Option<()> {
+        let name = if clause.eat("CONSTRAINT") { clause.identifier()? } else { String::new() };
+        let object = format!("{name} of {}", self.tables[at].name);
+        let table = &mut self.tables[at];
+        if clause.has("NOT VALID") || clause.has("NOT ENFORCED") {
+            self.remark("constraint", object, "left out: it is not validated, so rows may break it");
+        } else if clause.eat("CHECK") {
+            table.checks.push(clause.token()?.to_owned());
+        } else if clause.eat("NOT NULL") {
+            table.column_mut(&clause.identifier()?)?.not_null = true;
+        } else if clause.eat("PRIMARY KEY")
+            && let Some(columns) = clause.identifiers()
+        {
+            table.key = columns;
+        } else if clause.eat("UNIQUE") {
+            self.plain_index(at, name, true, clause);
+        } else if clause.eat("FOREIGN KEY")
+            && let Some(columns) = clause.identifiers()
+        {
+            let target = clause.eat("REFERENCES").then(|| clause.name())??;
+            let target_columns = clause.identifiers()?;
+            let actions = ["CASCADE", "SET NULL", "SET DEFAULT"];
+            let action = clause.seek("ON DELETE").then(|| actions.into_iter().find(|action| clause.sees(action)));
+            let on_delete = action.flatten().unwrap_or("RESTRICT");
+            table.foreign_keys.push(ForeignKey { name, columns, target, target_columns, on_delete });
+        } else {
+            self.remark("constraint", object, LEFT_OUT);
+        }
+        Some(())
+    }
+
+    fn index(&mut self, name: String, is_unique: bool, mut statement: Cursor<'_>) -> Option<()> {
+        statement.eat("ON");
+        statement.eat("ONLY");
+        // That of a materialized view goes with it.
+        let Some(at) = self.find(&statement.name()?) else { return Some(()) };
+        let is_ordinary = statement.eat("USING btree") || statement.eat("USING hash");
+        if is_ordinary && !statement.has("WHERE") {
+            self.plain_index(at, name, is_unique, statement);
+        } else if self.tables[at].parent.is_none() {
+            self.remark("index", name, "left out: it is partial, or no B-tree");
+        }
+        Some(())
+    }
+
+    /// Notes an index whose elements are columns. Their order and operator classes do not change which rows it admits.
+    fn plain_index(&mut self, at: usize, name: String, is_unique: bool, mut clause: Cursor<'_>) {
+        if clause.has("NULLS NOT DISTINCT") {
+            self.remark("index", &name, "nulls count as distinct");
+            clause.eat("NULLS NOT DISTINCT");
+        }
+        let column = |mut element: Cursor<'_>| element.identifier().filter(|_| !element.rest().starts_with(['(', '.']));
+        match clause.list().and_then(|elements| elements.into_iter().map(column).collect()) {
+            Some(columns) => self.tables[at].indexes.push(Index { name, columns, is_unique }),
+            None if self.tables[at].parent.is_none() => self.remark("index", name, "left out: it has an expression"),
+            None => {}
+        }
+    }
+
+    fn sequence(&mut self, name: Name, options: Cursor<'_>) {
+        let number = |words: &str| {
+            let mut options = options;
+            options.seek(words).then(|| options.rest().split_ascii_whitespace().next()?.parse::<i64>().ok())?
+        };
+        let rises = number("INCREMENT BY").is_none_or(|step| step == 1);
+        self.sequences.insert(name, rises.then(|| number("START WITH").unwrap_or(1)));
+    }
+
+    fn alter(&mut self, mut statement: Cursor<'_>) -> Option<()> {
+        statement.eat("IF EXISTS");
+        statement.eat("ONLY");
+        // Views and sequences are altered as tables, and `--clean` alters tables before it creates them.
+        let Some(at) = self.find(&statement.name()?) else { return Some(()) };
+        if statement.eat("ADD") {
+            return self.constraint(at, statement);
+        }
+        if statement.eat("ATTACH PARTITION") {
+            return self.find(&statement.name()?).map_or(Some(()), |partition| self.attach(partition, at));
+        }
+        if !statement.eat("ALTER COLUMN") {
+            return Some(());
+        }
+        let column = self.tables[at].column_mut(&statement.identifier()?)?;
+        if statement.eat("SET DEFAULT") {
+            column.set_default(statement.rest());
+        } else if statement.eat("SET NOT NULL") {
+            column.not_null = true;
+        } else if statement.seek("AS IDENTITY") {
+            let mut options = *statement.list()?.first()?;
+            let name = options.seek("SEQUENCE NAME").then(|| options.name())??;
+            column.sequence = Some(name.clone());
+            self.sequence(name, options);
+        }
+        Some(())
+    }
+
+    fn attach(&mut self, partition: usize, parent: usize) -> Option<()> {
+        if self.tables[partition].parent.is_some() || self.root(parent) == partition {
+            return None;
+        }
+        self.tables[partition].parent = Some(parent);
+        let (partition, parent) = (self.tables[partition].name.clone(), self.tables[parent].name.clone());
+        self.remark("partition", partition, format!("its rows are in {parent}"));
+        Some(())
+    }
+
+    fn comment(&mut self, mut statement: Cursor<'_>) -> Option<()> {
+        let is_column = statement.eat("COLUMN");
+        if !is_column && !statement.eat("TABLE") {
+            return Some(());
+        }
+        let Some(at) = self.find(&statement.name()?) else { return Some(()) };
+        let table = &mut self.tables[at];
+        let comment = match is_column && statement.eat(".") {
+            true => &mut table.column_mut(&statement.identifier()?)?.comment,
+            false => &mut table.comment,
+        };
+        *comment = statement.eat("IS").then(|| statement.text())?;
+        Some(())
+    }
+
+    pub(super) fn remark(&mut self, kind: &str, object: impl ToString, outcome: impl Into<String>) {
+        self.remarks.push(Remark::new(kind, object, outcome));
+    }
+}
+
+impl Column {
+    fn set_default(&mut self, expression: &str) {
+        let mut call = Cursor::new(expression);
+        let argument = call.eat("nextval").then(|| call.list()?.first_mut()?.text()).flatten();
+        self.sequence = argument.filter(|_| call.is_empty()).and_then(|name| Cursor::new(&name).name());
+        self.default = (self.sequence.is_none() && !call.sees("NULL")).then(|| expression.to_owned());
+    }
+}
+
+/// The type that the engine has for one of PostgreSQL's, if a scalar holds its values.
+fn engine_type(declared: &str) -> Option<(Type, i32)> {
+    use Type as T;
+    if Cursor::new(declared).sees("interval") {
+        return Some((T::Interval, NO_MODIFIER));
+    }
+    let (ty, modifier) = parse_type(declared).ok()?;
+    let is_number = matches!(ty, T::Int2 | T::Int4 | T::Int8 | T::Float4 | T::Float8 | T::Numeric);
+    let is_time = matches!(ty, T::Date | T::Time | T::Timestamp | T::TimestampTz);
+    let is_other = matches!(ty, T::Bool | T::Text | T::Varchar | T::Bpchar | T::Bytea | T::Uuid | T::Json | T::Jsonb);
+    (is_number || is_time || is_other).then_some((ty, modifier))
+}

@@ -1,0 +1,335 @@
+//! Splits a plain dump into statements and the rows of its `COPY` blocks, holding one of them at a time.
+//!
+//! Invariant: the end is reported only behind the comment with which pg_dump ends, so a dump that was cut is an error.
+
+use super::tokens::{Cursor, dollar_tag, is_word};
+use super::{Error, NOT_UTF8};
+use std::io::{BufRead, Read};
+
+/// The longest statement or row. A record has at most 16 MiB, and `bytea` takes two characters for a byte.
+pub const ITEM_BYTES_MAX: usize = 64 << 20;
+
+const BEGINS: &[u8] = b"-- PostgreSQL database dump";
+const ENDS: &[u8] = b"-- PostgreSQL database dump complete";
+const BEGINS_CLUSTER: &[u8] = b"-- PostgreSQL database cluster dump";
+
+/// A part of a dump.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Item {
+    /// Without comments and semicolon.
+    Statement(String),
+    /// A line of the block that the last statement began.
+    Row(Vec<u8>),
+}
+
+/// What the next byte is a part of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Within {
+    Code,
+    /// A text or a name, up to this quote.
+    Quotes(u8),
+    /// `E'...'`
+    Escapes,
+    /// A text up to this tag.
+    Dollars(Vec<u8>),
+    /// Block comments, this deep.
+    Comments(usize),
+}
+
+/// The statement that is being read.
+struct Statement {
+    text: Vec<u8>,
+    within: Within,
+    parentheses: usize,
+    /// Open `BEGIN ATOMIC` and `CASE` of a function's body, whose semicolons do not end the statement.
+    blocks: usize,
+    follows_begin: bool,
+}
+
+/// Reads the items of a dump.
+pub(super) struct Splitter<R> {
+    input: R,
+    line: Vec<u8>,
+    /// How much of `line` has been read.
+    at: usize,
+    lines: u64,
+    item_line: u64,
+    /// The first line ends with CR LF: a Windows program has converted all line ends, those in texts too.
+    is_converted: bool,
+    in_copy: bool,
+    has_begun: bool,
+    is_complete: bool,
+}
+
+impl<R: BufRead> Splitter<R> {
+    pub(super) fn new(input: R) -> Splitter<R> {
+        let (is_converted, in_copy, has_begun, is_complete) = (false, false, false, false);
+        Splitter { input, line: Vec::new(), at: 0, lines: 0, item_line: 0, is_converted, in_copy, has_begun, is_complete }
+    }
+
+    /// The line on which the last item begins, from 1.
+    pub(super) fn line(&self) -> u64 {
+        self.item_line
+    }
+
+    /// The next item; `None` at the end of a complete dump.
+    pub(super) fn next(&mut self) -> Result<Option<Item>, Error> {
+        if self.in_copy {
+            if !self.read_line()? || !self.line.ends_with(b"\n") {
+                return Err(Error::Cut { line: self.lines });
+            }
+            self.item_line = self.lines;
+            let mut row = std::mem::take(&mut self.line);
+            // `COPY` escapes a carriage return of the data.
+            row.truncate(row.len() - if row.ends_with(b"\r\n") { 2 } else { 1 });
+            if row != b"\\." {
+                return Ok(Some(Item::Row(row)));
+            }
+            self.in_copy = false;
+        }
+        let Some(text) = self.statement()? else { return Ok(None) };
+        let text = String::from_utf8(text).map_err(|_| Error::invalid(self.item_line, NOT_UTF8))?;
+        if Cursor::new(&text).eat("COPY") {
+            self.in_copy = true;
+            self.at = self.line.len();
+        }
+        Ok(Some(Item::Statement(text)))
+    }
+
+    fn statement(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        let mut statement =
+            Statement { text: Vec::new(), within: Within::Code, parentheses: 0, blocks: 0, follows_begin: false };
+        loop {
+            let is_between = statement.text.is_empty() && statement.within == Within::Code;
+            if self.at == self.line.len() {
+                if !self.read_line()? {
+                    return match (self.has_begun, is_between && self.is_complete) {
+                        (false, _) => Err(Error::NoDump),
+                        (true, false) => Err(Error::Cut { line: self.lines }),
+                        (true, true) => Ok(None),
+                    };
+                }
+                if is_between && self.is_aside()? {
+                    self.at = self.line.len();
+                    continue;
+                }
+            }
+            if statement.text.is_empty() {
+                self.item_line = self.lines;
+            }
+            let (taken, has_ended) = statement.take(&self.line[self.at..]);
+            self.at += taken;
+            if statement.text.is_empty() {
+                continue;
+            }
+            if !self.has_begun {
+                return Err(Error::NoDump);
+            }
+            self.is_complete = false;
+            if statement.text.len() > ITEM_BYTES_MAX {
+                return Err(Error::TooLong { line: self.item_line });
+            }
+            if has_ended {
+                return Ok(Some(statement.text));
+            }
+        }
+    }
+
+    /// Whether a line between statements is a comment or a command of psql. Notes those that begin and end a dump.
+    fn is_aside(&mut self) -> Result<bool, Error> {
+        match self.line.trim_ascii() {
+            BEGINS if self.has_begun && !self.is_complete => return Err(Error::Cut { line: self.lines }),
+            BEGINS => (self.has_begun, self.is_complete) = (true, false),
+            BEGINS_CLUSTER => return Err(Error::Cluster),
+            ENDS => self.is_complete = true,
+            line => return Ok(line.starts_with(b"\\")),
+        }
+        Ok(true)
+    }
+
+    fn read_line(&mut self) -> Result<bool, Error> {
+        self.line.clear();
+        self.at = 0;
+        let read = (&mut self.input).take(ITEM_BYTES_MAX as u64 + 1).read_until(b'\n', &mut self.line);
+        match read {
+            Ok(0) => return Ok(false),
+            Ok(bytes) if bytes > ITEM_BYTES_MAX => return Err(Error::TooLong { line: self.lines + 1 }),
+            Ok(_) => self.lines += 1,
+            Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
+                return Err(Error::Cut { line: self.lines + 1 });
+            }
+            Err(error) => return Err(Error::Io(error)),
+        }
+        self.is_converted |= self.lines == 1 && self.line.ends_with(b"\r\n");
+        if self.is_converted && self.line.ends_with(b"\r\n") {
+            self.line.remove(self.line.len() - 2);
+        }
+        Ok(true)
+    }
+}
+
+impl Statement {
+    /// Takes the bytes of a line up to the statement's end. Returns how many, and whether it has ended.
+    fn take(&mut self, line: &[u8]) -> (usize, bool) {
+        let mut at = 0;
+        while at < line.len() {
+            let rest = &line[at..];
+            if self.within == Within::Code && rest[0] == b';' && self.parentheses == 0 && self.blocks == 0 {
+                return (at + 1, true);
+            }
+            let was_comment = matches!(self.within, Within::Comments(_));
+            let length = if self.within == Within::Code { self.code(rest) } else { self.enclosed(rest) };
+            let is_line_comment = !was_comment && self.within == Within::Code && rest[..length].starts_with(b"--");
+            let is_comment = was_comment || is_line_comment || matches!(self.within, Within::Comments(_));
+            match is_comment {
+                true if self.text.last().is_some_and(|last| *last != b' ') => self.text.push(b' '),
+                true => {}
+                false if self.text.is_empty() && rest[0].is_ascii_whitespace() => {}
+                false => self.text.extend_from_slice(&rest[..length]),
+            }
+            at += length;
+        }
+        (at, false)
+    }
+
+    /// The length of the token that begins `rest`, or of its opening mark.
+    fn code(&mut self, rest: &[u8]) -> usize {
+        let (within, length) = match rest {
+            [b'-', b'-', ..] => return rest.len(),
+            [b'/', b'*', ..] => (Within::Comments(1), 2),
+            [b'E' | b'e', b'\'', ..] => (Within::Escapes, 2),
+            [quote @ (b'\'' | b'"'), ..] => (Within::Quotes(*quote), 1),
+            [b'$', ..] => dollar_tag(rest).map_or((Within::Code, 1), |tag| (Within::Dollars(tag.to_vec()), tag.len())),
+            [first, ..] if is_word(*first) => return self.word(rest),
+            _ => (Within::Code, 1),
+        };
+        match rest[0] {
+            b'(' => self.parentheses += 1,
+            b')' => self.parentheses = self.parentheses.saturating_sub(1),
+            _ => {}
+        }
+        self.follows_begin &= rest[0].is_ascii_whitespace();
+        self.within = within;
+        length
+    }
+
+    fn word(&mut self, rest: &[u8]) -> usize {
+        let length = rest.iter().take_while(|byte| is_word(**byte)).count();
+        let is = |word: &str| self.parentheses == 0 && rest[..length].eq_ignore_ascii_case(word.as_bytes());
+        let opens = (self.follows_begin && is("ATOMIC")) || (self.blocks > 0 && is("CASE"));
+        let (closes, begins) = (self.blocks > 0 && is("END"), is("BEGIN"));
+        self.blocks = self.blocks + usize::from(opens) - usize::from(closes);
+        self.follows_begin = begins;
+        length
+    }
+
+    /// The length of the next piece of a text or a comment. A closing mark is a piece of its own.
+    fn enclosed(&mut self, rest: &[u8]) -> usize {
+        let (within, length) = match (&self.within, rest) {
+            (Within::Quotes(quote), [first, ..]) if first == quote => (Within::Code, 1),
+            (Within::Quotes(quote), _) => return rest.iter().position(|byte| byte == quote).unwrap_or(rest.len()),
+            (Within::Escapes, [b'\\', _, ..] | [b'\'', b'\'', ..]) => return 2,
+            (Within::Escapes, [b'\'', ..]) => (Within::Code, 1),
+            (Within::Dollars(tag), _) if rest.starts_with(tag) => (Within::Code, tag.len()),
+            (Within::Comments(depth), [b'/', b'*', ..]) => (Within::Comments(depth + 1), 2),
+            (Within::Comments(1), [b'*', b'/', ..]) => (Within::Code, 2),
+            (Within::Comments(depth), [b'*', b'/', ..]) => (Within::Comments(depth - 1), 2),
+            _ => return 1,
+        };
+        self.within = within;
+        length
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dump::tests::framed;
+    use proptest::prelude::*;
+
+    fn split(dump: &[u8]) -> Result<Vec<(u64, Item)>, Error> {
+        let mut splitter = Splitter::new(dump);
+        let mut items = Vec::new();
+        while let Some(item) = splitter.next()? {
+            items.push((splitter.line(), item));
+        }
+        Ok(items)
+    }
+
+    fn statement(text: &str) -> Item {
+        Item::Statement(text.to_owned())
+    }
+
+    #[test]
+    fn semicolons_end_statements_only_in_code() {
+        let statements = [
+            "SELECT 'a;''b', \"c;\"\"d\", E'\\';''\\\\', e$1, '\n\\.\n-- no comment'",
+            "CREATE FUNCTION f() AS $_$ a; $$ b; $$ $_$",
+            "CREATE FUNCTION g() BEGIN ATOMIC SELECT CASE WHEN a THEN 1 END; SELECT 2; END",
+            "CREATE RULE r AS ON INSERT TO t DO (SELECT 1; SELECT 2)",
+            "BEGIN",
+            "CREATE TABLE begin (atomic integer)",
+        ];
+        let items = split(framed(&(statements.join(";\n") + ";")).as_bytes()).unwrap();
+        assert_eq!(items.into_iter().map(|(_, item)| item).collect::<Vec<_>>(), statements.map(statement));
+    }
+
+    #[test]
+    fn comments_and_commands_are_left_out_and_lines_are_counted() {
+        let body = "\\connect shop\n/* a; /* b */ ' */ A -- it's;\nB; C;;\nCOPY t (a) FROM stdin;\n-- x;\n\n\\\\.\n\\.\nD;";
+        let row = |text: &str| Item::Row(text.into());
+        let expected = [
+            (5, statement("A B")),
+            (6, statement("C")),
+            (7, statement("COPY t (a) FROM stdin")),
+            (8, row("-- x;")),
+            (9, row("")),
+            (10, row("\\\\.")),
+            (12, statement("D")),
+        ];
+        assert_eq!(split(framed(body).as_bytes()).unwrap(), expected);
+        assert_eq!(split(framed(body).replace('\n', "\r\n").as_bytes()).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_carriage_return_in_a_text_stays() {
+        let dump = framed("SELECT 'a\r\nb\nc';");
+        for dump in [dump.replace('\n', "\r\n"), dump] {
+            assert_eq!(split(dump.as_bytes()).unwrap(), [(4, statement("SELECT 'a\r\nb\nc'"))]);
+        }
+    }
+
+    #[test]
+    fn a_dump_that_is_cut_anywhere_is_refused() {
+        let dump = framed("A 'x\n-- PostgreSQL database dump complete\n';\nCOPY t FROM stdin;\n1\n\\.\nB;");
+        let end = dump.rfind("complete").unwrap() + "complete".len();
+        for length in 0..end {
+            let error = split(&dump.as_bytes()[..length]).unwrap_err();
+            assert!(matches!(error, Error::Cut { .. } | Error::NoDump), "{length}: {error}");
+        }
+        let continued = format!("{}\n{dump}", &dump[..dump.find("B;").unwrap()]);
+        assert!(matches!(split(continued.as_bytes()), Err(Error::Cut { .. })));
+    }
+
+    #[test]
+    fn other_files_and_endless_lines_are_refused() {
+        assert!(matches!(split(b"-- MySQL dump\nCREATE TABLE t (a int);"), Err(Error::NoDump)));
+        assert!(matches!(split(b"--\n-- PostgreSQL database cluster dump\n"), Err(Error::Cluster)));
+        let endless = std::io::BufReader::new(std::io::repeat(b'a'));
+        assert!(matches!(Splitter::new(endless).next(), Err(Error::TooLong { line: 1 })));
+    }
+
+    proptest! {
+        #[test]
+        fn statements_come_back_as_they_were_written(texts in prop::collection::vec("[;'\"$\\\\(/*\n a-]{0,8}", 1..5)) {
+            let write = |text: &String| {
+                let (single, double) = (text.replace('\'', "''"), text.replace('"', "\"\""));
+                format!("S '{single}' \"{double}\" E'{}' $q${text} $q$", single.replace('\\', "\\\\"))
+            };
+            let written: Vec<String> = texts.iter().map(write).collect();
+            let items = split(framed(&(written.join(";\n") + ";")).as_bytes()).unwrap();
+            let expected: Vec<Item> = written.into_iter().map(Item::Statement).collect();
+            prop_assert_eq!(items.into_iter().map(|(_, item)| item).collect::<Vec<_>>(), expected);
+        }
+    }
+}

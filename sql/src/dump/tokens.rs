@@ -1,0 +1,227 @@
+//! The tokens of a statement without comments. What stands in parentheses or brackets is one token.
+//!
+//! The readers of dumps pick out the clauses that they know. A parser would refuse a whole table for one clause that it
+//! does not know.
+
+use super::copy::unescape;
+
+/// A name with its schema.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Name {
+    /// `public` if none is written.
+    pub schema: String,
+    /// The name within the schema.
+    pub name: String,
+}
+
+impl std::fmt::Display for Name {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.schema == "public" { f.write_str(&self.name) } else { write!(f, "{}.{}", self.schema, self.name) }
+    }
+}
+
+/// A position in a statement.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cursor<'s> {
+    rest: &'s str,
+}
+
+impl<'s> Cursor<'s> {
+    pub(super) fn new(text: &'s str) -> Cursor<'s> {
+        Cursor { rest: text.trim_ascii() }
+    }
+
+    /// What has not been read.
+    pub(super) fn rest(self) -> &'s str {
+        self.rest
+    }
+
+    pub(super) fn is_empty(self) -> bool {
+        self.rest.is_empty()
+    }
+
+    /// Takes the next token.
+    pub(super) fn token(&mut self) -> Option<&'s str> {
+        let bytes = self.rest.as_bytes();
+        let (mut length, mut depth) = (0, 0_usize);
+        while length < bytes.len() && (length == 0 || depth > 0) {
+            match bytes[length] {
+                b'(' | b'[' => depth += 1,
+                b')' | b']' => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            length += atom(&bytes[length..]);
+        }
+        let (token, rest) = self.rest.split_at(length);
+        self.rest = rest.trim_ascii_start();
+        (length > 0).then_some(token)
+    }
+
+    /// Takes these keywords or signs, which spaces separate, if all of them come next.
+    pub(super) fn eat(&mut self, words: &str) -> bool {
+        let mut ahead = *self;
+        let found = words.split(' ').all(|word| {
+            let begins = ahead.rest.as_bytes().get(..word.len());
+            begins.is_some_and(|begins| begins.eq_ignore_ascii_case(word.as_bytes()))
+                && ahead.token().is_some_and(|token| token.len() == word.len())
+        });
+        if found {
+            *self = ahead;
+        }
+        found
+    }
+
+    /// Whether these keywords come next.
+    pub(super) fn sees(mut self, words: &str) -> bool {
+        self.eat(words)
+    }
+
+    /// Takes everything up to and with these keywords, if they come anywhere.
+    pub(super) fn seek(&mut self, words: &str) -> bool {
+        let mut ahead = *self;
+        ahead.until(&[words]);
+        let found = ahead.eat(words);
+        if found {
+            *self = ahead;
+        }
+        found
+    }
+
+    /// Whether these keywords come anywhere.
+    pub(super) fn has(mut self, words: &str) -> bool {
+        self.seek(words)
+    }
+
+    /// Takes the text before the first of these keywords, or all.
+    pub(super) fn until(&mut self, ends: &[&str]) -> &'s str {
+        let start = self.rest;
+        while !ends.iter().any(|end| self.sees(end)) && self.token().is_some() {}
+        start[..start.len() - self.rest.len()].trim_ascii_end()
+    }
+
+    /// Takes an identifier, folded to lower case unless it is quoted.
+    pub(super) fn identifier(&mut self) -> Option<String> {
+        let first = *self.rest.as_bytes().first()?;
+        if first == b'"' {
+            return Some(self.token()?[1..].strip_suffix('"')?.replace("\"\"", "\""));
+        }
+        (is_word(first) && !first.is_ascii_digit()).then(|| self.token().map(str::to_ascii_lowercase))?
+    }
+
+    /// Takes a name with or without a schema.
+    pub(super) fn name(&mut self) -> Option<Name> {
+        let first = self.identifier()?;
+        if self.eat(".") {
+            return Some(Name { schema: first, name: self.identifier()? });
+        }
+        Some(Name { schema: "public".to_owned(), name: first })
+    }
+
+    /// Takes a string constant and returns its value.
+    pub(super) fn text(&mut self) -> Option<String> {
+        let mut ahead = *self;
+        let token = ahead.token()?;
+        let text = match token.as_bytes() {
+            [b'\'', ..] => token[1..].strip_suffix('\'')?.replace("''", "'"),
+            [b'E' | b'e', b'\'', ..] => {
+                String::from_utf8(unescape(token[2..].strip_suffix('\'')?.replace("''", "'").as_bytes())?).ok()?
+            }
+            _ => return None,
+        };
+        *self = ahead;
+        Some(text)
+    }
+
+    /// Takes parentheses and returns the parts that commas separate in them.
+    pub(super) fn list(&mut self) -> Option<Vec<Cursor<'s>>> {
+        let token = self.rest.starts_with('(').then(|| self.token())??;
+        let mut inner = Cursor::new(token[1..].strip_suffix(')')?);
+        let mut parts = Vec::new();
+        while !inner.is_empty() {
+            parts.push(Cursor::new(inner.until(&[","])));
+            inner.eat(",");
+        }
+        Some(parts)
+    }
+
+    /// Takes a list of nothing but identifiers.
+    pub(super) fn identifiers(&mut self) -> Option<Vec<String>> {
+        self.list()?.into_iter().map(|mut part| part.identifier().filter(|_| part.is_empty())).collect()
+    }
+}
+
+/// Whether a byte may stand in a keyword, an unquoted name or a number.
+pub(super) fn is_word(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..)
+}
+
+/// The `$tag$` that `rest` begins with.
+pub(super) fn dollar_tag(rest: &[u8]) -> Option<&[u8]> {
+    let length = rest[1..].iter().take_while(|byte| is_word(**byte) && **byte != b'$').count();
+    (rest.get(length + 1) == Some(&b'$') && !rest[1].is_ascii_digit()).then(|| &rest[..length + 2])
+}
+
+/// The length of the word, constant or sign that `rest` begins with. One without an end takes all.
+fn atom(rest: &[u8]) -> usize {
+    match rest {
+        [b'E' | b'e', b'\'', ..] => 1 + quoted(&rest[1..], Some(b'\\')),
+        [b'\'' | b'"', ..] => quoted(rest, None),
+        [b'$', ..] => dollar_tag(rest).map_or(1, |tag| {
+            let end = rest[tag.len()..].windows(tag.len()).position(|window| window == tag);
+            end.map_or(rest.len(), |end| end + 2 * tag.len())
+        }),
+        _ => rest.iter().take_while(|byte| is_word(**byte)).count().max(1),
+    }
+}
+
+fn quoted(rest: &[u8], escape: Option<u8>) -> usize {
+    let mut at = 1;
+    while let Some(&byte) = rest.get(at) {
+        if Some(byte) == escape || (byte == rest[0] && rest.get(at + 1) == Some(&byte)) {
+            at += 2;
+        } else if byte == rest[0] {
+            return at + 1;
+        } else {
+            at += 1;
+        }
+    }
+    rest.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tables::names::{literal, quote};
+    use proptest::prelude::*;
+
+    #[test]
+    fn groups_are_one_token() {
+        let mut cursor = Cursor::new(r#"Create TABLE a."B ""c" (x int DEFAULT f(')', 1), y text[]) E'\'' $$ ) $$"#);
+        assert!(!cursor.eat("CREATE TAB") && cursor.eat("CREATE TABLE"));
+        assert_eq!(cursor.name(), Some(Name { schema: "a".into(), name: "B \"c".into() }));
+        assert!(!cursor.has("DEFAULT"));
+        let parts: Vec<&str> = cursor.list().unwrap().into_iter().map(Cursor::rest).collect();
+        assert_eq!(parts, ["x int DEFAULT f(')', 1)", "y text[]"]);
+        assert_eq!((cursor.text().as_deref(), cursor.token(), cursor.token()), (Some("'"), Some("$$ ) $$"), None));
+    }
+
+    proptest! {
+        #[test]
+        fn what_is_quoted_is_read_back(text in "['\"(,ü \\\\a]{0,8}") {
+            let written = format!("({}, {})", quote(&text), literal(&text));
+            let mut parts = Cursor::new(&written).list().unwrap();
+            prop_assert_eq!((parts[0].identifier(), parts[1].text()), (Some(text.clone()), Some(text)));
+        }
+
+        #[test]
+        fn tokens_cover_any_text(text in "['\"()\\[\\]$Eü \\\\,.]{0,12}") {
+            let mut cursor = Cursor::new(&text);
+            let mut tokens = String::new();
+            while !cursor.is_empty() {
+                let _ = ({ cursor }.name(), { cursor }.text(), { cursor }.list());
+                tokens += cursor.token().unwrap();
+            }
+            prop_assert_eq!(tokens.replace(' ', ""), text.replace(' ', ""));
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Converts PostgreSQL's text of a value to the JSON that the importer takes. Nothing is rounded or cut.
+
+use crate::tables::{input_json, value::to_input};
+use serde_json::Value as Json;
+use vivarium_schema::catalog::Scalar;
+use vivarium_schema::{Input, scalar};
+use vivarium_sql_engine::{Session, TimeZone, Type, Value};
+
+/// What the scalar `JSON` takes.
+const JSON_DEPTH_MAX: usize = 64;
+const JSON_VALUES_MAX: usize = 200_000;
+
+/// The zone of timestamps that have none.
+pub(super) struct Zone(pub(super) TimeZone);
+
+impl Session for Zone {
+    fn time_zone(&self) -> TimeZone {
+        self.0.clone()
+    }
+
+    fn now(&self) -> i64 {
+        0
+    }
+}
+
+/// Whether some values of the type have no equal in the scalar that it becomes.
+pub(super) fn may_misfit(ty: Type) -> bool {
+    use Type::{Bool, Bpchar, Bytea, Int2, Int4, Int8, Text, Time, Uuid, Varchar};
+    !matches!(ty, Bool | Int2 | Int4 | Int8 | Text | Varchar | Bpchar | Bytea | Uuid | Time)
+}
+
+/// Returns `None` for a value that no scalar holds, and for a text that is no value of the type.
+pub(super) fn convert(text: &str, ty: Type, zone: &Zone) -> Option<Json> {
+    match ty {
+        Type::Text | Type::Varchar | Type::Bpchar | Type::Time => Some(text.into()),
+        Type::Json | Type::Jsonb => {
+            let (json, mut room) = (serde_json::from_str(text).ok()?, JSON_VALUES_MAX);
+            is_kept(&json, JSON_DEPTH_MAX, &mut room).then_some(json)
+        }
+        Type::Array(element) => {
+            let Value::Array(array) = Value::from_text(text, Type::Text.array()?, zone).ok()? else { return None };
+            let item = |item: &Value| match item {
+                Value::Text(text) => convert(text, *element, zone).filter(|json| !json.is_null()),
+                _ => Some(Json::Null),
+            };
+            array.items.iter().map(item).collect::<Option<Json>>().filter(|_| array.lower == 1)
+        }
+        Type::Timestamp => convert(text, Type::TimestampTz, zone),
+        _ => match Value::from_text(text, ty, zone).ok()? {
+            Value::Numeric(number) => {
+                let digits = Some(number.to_string()).filter(|digits| is_decimal(digits));
+                digits.or_else(|| Some(number.trimmed().to_string()).filter(|digits| is_decimal(digits))).map(Json::from)
+            }
+            value => to_input(ty, &value).ok().as_ref().map(input_json),
+        },
+    }
+}
+
+fn is_decimal(digits: &str) -> bool {
+    scalar::coerce(Scalar::Decimal, None, &Input::String(digits.to_owned())).is_ok()
+}
+
+/// Whether a document is within the bounds of `JSON`, and each of its numbers is stored exactly.
+fn is_kept(json: &Json, depth_left: usize, room: &mut usize) -> bool {
+    let Some(left) = room.checked_sub(1) else { return false };
+    *room = left;
+    match json {
+        Json::Array(items) => depth_left > 0 && items.iter().all(|item| is_kept(item, depth_left - 1, room)),
+        Json::Object(members) => depth_left > 0 && members.values().all(|item| is_kept(item, depth_left - 1, room)),
+        Json::Number(number) if !number.is_i64() && !is_decimal(number.as_str()) => {
+            let exact = |digits: &str| digits.parse().ok().map(Value::Numeric);
+            let nearest = number.as_f64().and_then(|float| exact(&format!("{float:e}")));
+            nearest.is_some() && nearest == exact(number.as_str())
+        }
+        _ => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use vivarium_sql_engine::parse_type;
+
+    fn converted(ty: &str, text: &str) -> Option<String> {
+        let zone = Zone(TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap());
+        convert(text, parse_type(ty).unwrap().0, &zone).map(|json| json.to_string())
+    }
+
+    #[test]
+    fn values_become_those_of_their_scalars() {
+        for (ty, text, json) in [
+            ("bigint", "-9223372036854775808", "-9223372036854775808"),
+            ("boolean", "t", "true"),
+            ("real", "0.1", "0.1"),
+            ("numeric", "1.50", r#""1.50""#),
+            ("numeric", "1000000000000.000000000000000000", r#""1000000000000""#),
+            ("bytea", r"\x0102", r#""AQI=""#),
+            ("date", "0001-01-01", r#""0001-01-01""#),
+            ("timestamptz", "1890-01-01 05:53:28+05:53:28", r#""1890-01-01T00:00:00Z""#),
+            ("timestamp", "2024-07-01 12:00:00.25", r#""2024-07-01T10:00:00.250000Z""#),
+            ("timestamp", "2024-10-27 02:30:00", r#""2024-10-27T01:30:00Z""#),
+            ("interval", "-1 days +02:00:00", r#""-PT22H""#),
+            ("jsonb", r#"{"a": [1.10, null]}"#, r#"{"a":[1.10,null]}"#),
+            ("json", "1e+300", "1e+300"),
+            ("text[]", r#"{"a,b",NULL,"NULL",""}"#, r#"["a,b",null,"NULL",""]"#),
+            ("date[]", "{2024-01-31}", r#"["2024-01-31"]"#),
+        ] {
+            assert_eq!(converted(ty, text).as_deref(), Some(json), "{ty} {text}");
+        }
+    }
+
+    #[test]
+    fn what_would_change_is_not_converted() {
+        let deep = "[".repeat(65) + &"]".repeat(65);
+        for (ty, text) in [
+            ("numeric", "NaN"),
+            ("numeric", "0.12345678901234567890123456789012"),
+            ("double precision", "-Infinity"),
+            ("date", "infinity"),
+            ("date", "0044-03-15 BC"),
+            ("timestamptz", "12000-01-01 00:00:00+00"),
+            ("interval", "1 mon"),
+            ("jsonb", "[0.12345678901234567890123456789012]"),
+            ("jsonb", &deep),
+            ("integer[]", "{{1},{2}}"),
+            ("integer[]", "[0:0]={1}"),
+            ("integer", "x"),
+        ] {
+            assert_eq!(converted(ty, text), None, "{ty} {text}");
+        }
+    }
+}
