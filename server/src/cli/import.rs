@@ -2,10 +2,8 @@
 
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::import::read::is_dump;
-use crate::import::{
-    Destination, Job, Options, ReadOptions, Rejects, Source, SourceIdentity, Summary, Tell, import,
-};
+use crate::import::read::{self, is_dump};
+use crate::import::{Destination, Job, Options, ReadOptions, Rejects, Source, SourceIdentity, Summary, Tell, import};
 use crate::terminal::{Exit, Failure, output};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
@@ -84,7 +82,9 @@ impl Import {
                 return Err(Failure::new(Exit::Usage, message));
             }
             (true, _) => self.import_postgres(&client, &mut tell)?,
-            (false, true) => return Err(Failure::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from.")),
+            (false, true) => {
+                return Err(Failure::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from."));
+            }
             (false, false) => self.import_files(client, &mut tell)?,
         }
         let message = match rejected {
@@ -109,8 +109,8 @@ impl Import {
 
     #[cfg(not(feature = "sql"))]
     fn import_postgres(&self, _: &Client, _: Tell<'_>) -> Result<(), Failure> {
-        let message = "This program was built without SQL, which an import from PostgreSQL needs. Install a package of a release, or \
-                       build with `--features sql`.";
+        let message = "This program was built without SQL, which an import from PostgreSQL needs. Install a release package, or \
+                       build it with `cargo build --release --features sql`.";
         Err(Failure::new(Exit::Usage, message))
     }
 
@@ -161,13 +161,9 @@ impl Import {
             None if file == Path::new("-") => {
                 return Err(Failure::new(Exit::Usage, "Say with --collection what standard input holds."));
             }
-            // Artist.csv.gz also names the collection Artist.
-            None => {
-                let name = file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-                name.split('.').next().unwrap_or_default().to_owned()
-            }
+            None => read::stem(file),
         };
-        catalog.collection_named(&name).ok_or_else(|| Failure::new(Exit::Usage, unknown_collection(&name, catalog)))
+        read::collection(catalog, &name).ok_or_else(|| Failure::new(Exit::Usage, unknown_collection(&name, catalog)))
     }
 
     fn print_summary(&self, summary: &Summary) -> Result<(), Failure> {

@@ -13,6 +13,7 @@ mod explain;
 mod export;
 mod export_csv;
 mod import;
+mod infer;
 mod key;
 mod manual;
 mod quantity;

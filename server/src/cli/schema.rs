@@ -1,4 +1,4 @@
-//! `vivarium schema`: print, diff, apply, history and indexes.
+//! `vivarium schema`: print, diff, apply, history, indexes and infer.
 
 use super::schema_progress;
 use super::server_args::ServerArgs;
@@ -25,6 +25,8 @@ pub enum Schema {
     History(History),
     /// List all indexes
     Indexes(Indexes),
+    /// Propose a schema for CSV and JSON files
+    Infer(super::infer::Infer),
 }
 
 #[derive(Args)]
@@ -106,6 +108,7 @@ impl Schema {
             Schema::Apply(apply) => apply.run(),
             Schema::History(history) => history.run(),
             Schema::Indexes(indexes) => indexes.run(),
+            Schema::Infer(infer) => infer.run(),
         }
     }
 }

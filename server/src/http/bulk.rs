@@ -79,7 +79,8 @@ pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Reque
 
 /// Replays changes of another database, all or none.
 pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
-    write(context, caller, request, |database, batch: ChangeBatch| async move { database.bulk_change(&batch).await }).await
+    write(context, caller, request, |database, batch: ChangeBatch| async move { database.bulk_change(&batch).await })
+        .await
 }
 
 /// Reads a batch, and answers with the result of writing it.

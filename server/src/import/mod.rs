@@ -2,6 +2,7 @@
 
 mod batch;
 mod deferred;
+pub mod infer;
 #[cfg(feature = "sql")]
 pub mod postgres;
 pub mod preview;

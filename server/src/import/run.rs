@@ -111,29 +111,29 @@ pub enum ImportError {
 }
 
 impl ImportError {
-/// The failure with location and advice. `records` were imported before it.
-pub fn failure(self, records: u64) -> Failure {
-    let resume = match records {
-        0 => "Nothing is in yet.".to_owned(),
-        _ => format!("{records} records are in; run the same command again and none of them is imported twice."),
-    };
-    match self {
-        ImportError::Row(problem, name, option) => {
-            let field = if problem.field.is_empty() { String::new() } else { format!(", field {}", problem.field) };
-            let way_out = match option {
-                Some(_) => String::new(),
-                None => "Correct the line where it stands, or collect such lines with --keep-going. ".to_owned(),
-            };
-            let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
-            Failure::new(Exit::Refused, message)
+    /// The failure with location and advice. `records` were imported before it.
+    pub fn failure(self, records: u64) -> Failure {
+        let resume = match records {
+            0 => "Nothing is in yet.".to_owned(),
+            _ => format!("{records} records are in; run the same command again and none of them is imported twice."),
+        };
+        match self {
+            ImportError::Row(problem, name, option) => {
+                let field = if problem.field.is_empty() { String::new() } else { format!(", field {}", problem.field) };
+                let way_out = match option {
+                    Some(_) => String::new(),
+                    None => "Correct the line where it stands, or collect such lines with --keep-going. ".to_owned(),
+                };
+                let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
+                Failure::new(Exit::Refused, message)
+            }
+            ImportError::InputError(input_error, name) => {
+                let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
+                Failure::new(exit, format!("{name}: {}", input_error.reason))
+            }
+            ImportError::Fatal(failure) => Failure::new(failure.exit, format!("{}\n{resume}", failure.message)),
         }
-        ImportError::InputError(input_error, name) => {
-            let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
-            Failure::new(exit, format!("{name}: {}", input_error.reason))
-        }
-        ImportError::Fatal(failure) => Failure::new(failure.exit, format!("{}\n{resume}", failure.message)),
     }
-}
 }
 
 impl From<Failure> for ImportError {
@@ -211,10 +211,12 @@ impl Run<'_> {
         let progress = Progress::begin(&source.name, source.bytes, self.options.show);
         let position = source.count();
         let (name, identity) = (source.name, source.identity);
-        let boxed = |mut rows: Rows| Box::new(std::iter::from_fn(move || rows.next())) as Box<dyn Iterator<Item = Next>>;
+        let boxed =
+            |mut rows: Rows| Box::new(std::iter::from_fn(move || rows.next())) as Box<dyn Iterator<Item = Next>>;
         let begun = match parser {
             Some(parser) => parser(source.reader).map(Ok),
-            None => Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read).map(|rows| rows.map(boxed)),
+            None => Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read)
+                .map(|rows| rows.map(boxed)),
         };
         let begun = begun.map_err(|error| Failure::new(Exit::File, format!("{name} cannot be read: {error}.")))?;
         let rows = begun.map_err(|input_error| ImportError::InputError(input_error, name))?;

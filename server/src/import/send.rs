@@ -177,41 +177,41 @@ pub fn with_retries<T: DeserializeOwned>(
     cancel: &CancelFlag,
     post: impl Fn() -> Result<Response, Failure>,
 ) -> Result<T, SendError> {
-        let mut wait = WAIT_FIRST;
-        for tried in 1.. {
-            let (failure, pause) = match post() {
-                Ok(answer) if answer.status == NOT_FOUND => return Err(not_understood(client, answer.status)),
-                Ok(answer) => {
-                    // GraphQL errors also come with status 200.
-                    if answer.status == 200
-                        && let Ok(written) = serde_json::from_slice(&answer.body)
-                    {
-                        return Ok(written);
-                    }
-                    let refused: Result<Refused, _> = serde_json::from_slice(&answer.body);
-                    let error = refused.ok().and_then(|refused| refused.errors.into_iter().next());
-                    let Some(error) = error else { return Err(not_understood(client, answer.status)) };
-                    if answer.status == PAYLOAD_TOO_LARGE || error.extensions.code == "QUERY_TOO_COMPLEX" {
-                        return Err(SendError::TooLarge(error.message));
-                    }
-                    let failure = Failure::new(Exit::Refused, error.message);
-                    if !error.extensions.retryable && error.extensions.code != "TRANSACTION_CONFLICT" {
-                        return Err(SendError::Fatal(failure));
-                    }
-                    (failure, answer.retry_after.map_or(wait, Duration::from_secs))
+    let mut wait = WAIT_FIRST;
+    for tried in 1.. {
+        let (failure, pause) = match post() {
+            Ok(answer) if answer.status == NOT_FOUND => return Err(not_understood(client, answer.status)),
+            Ok(answer) => {
+                // GraphQL errors also come with status 200.
+                if answer.status == 200
+                    && let Ok(written) = serde_json::from_slice(&answer.body)
+                {
+                    return Ok(written);
                 }
-                Err(failure) => (failure, wait),
-            };
-            if tried >= TRIES_MAX || cancel.wait(pause.min(WAIT_MAX)) {
-                return Err(SendError::Fatal(failure));
+                let refused: Result<Refused, _> = serde_json::from_slice(&answer.body);
+                let error = refused.ok().and_then(|refused| refused.errors.into_iter().next());
+                let Some(error) = error else { return Err(not_understood(client, answer.status)) };
+                if answer.status == PAYLOAD_TOO_LARGE || error.extensions.code == "QUERY_TOO_COMPLEX" {
+                    return Err(SendError::TooLarge(error.message));
+                }
+                let failure = Failure::new(Exit::Refused, error.message);
+                if !error.extensions.retryable && error.extensions.code != "TRANSACTION_CONFLICT" {
+                    return Err(SendError::Fatal(failure));
+                }
+                (failure, answer.retry_after.map_or(wait, Duration::from_secs))
             }
-            if tried == TRIES_QUIET {
-                crate::terminal::output::print_info(&format!("{failure} Trying again for a minute."));
-            }
-            wait = (wait * 2).min(WAIT_MAX);
+            Err(failure) => (failure, wait),
+        };
+        if tried >= TRIES_MAX || cancel.wait(pause.min(WAIT_MAX)) {
+            return Err(SendError::Fatal(failure));
         }
-        unreachable!("the tries are counted above")
+        if tried == TRIES_QUIET {
+            crate::terminal::output::print_info(&format!("{failure} Trying again for a minute."));
+        }
+        wait = (wait * 2).min(WAIT_MAX);
     }
+    unreachable!("the tries are counted above")
+}
 
 fn not_understood(client: &Client, status: u16) -> SendError {
     let message = format!(

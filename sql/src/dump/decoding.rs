@@ -159,7 +159,11 @@ mod tests {
             ),
             (
                 "table public.t: UPDATE: old-key: id[integer]:5 new-tuple: id[integer]:6 n[text]:unchanged-toast-datum",
-                Message::Update(t(), Some(vec![text("id", "5")]), vec![text("id", "6"), ("n".into(), Datum::Unchanged)]),
+                Message::Update(
+                    t(),
+                    Some(vec![text("id", "5")]),
+                    vec![text("id", "6"), ("n".into(), Datum::Unchanged)],
+                ),
             ),
             ("table public.t: UPDATE: old[text]:null", Message::Update(t(), None, vec![("old".into(), Datum::Null)])),
             ("table public.t: DELETE: (no-tuple-data)", Message::Delete(t(), None)),
@@ -172,7 +176,9 @@ mod tests {
         for (written, message) in cases {
             assert_eq!(Message::parse(written), Some(message), "{written}");
         }
-        for wrong in ["", "table public.t: UPSERT:", "table public.t: INSERT: a[text]:'x", "table public.t: INSERT: a[int]:"] {
+        for wrong in
+            ["", "table public.t: UPSERT:", "table public.t: INSERT: a[text]:'x", "table public.t: INSERT: a[int]:"]
+        {
             assert_eq!(Message::parse(wrong), None, "{wrong}");
         }
     }

@@ -6,7 +6,7 @@ use vivarium_storage::DocumentId;
 
 /// A UUID of version 8 that begins with a zero byte, so imported records come before those that are created later.
 /// Those with one integer for a key are in its order.
-pub(super) fn derive<'k>(table: &str, key: impl Iterator<Item = Option<&'k str>>, number: Option<i64>) -> DocumentId {
+pub(super) fn derive<'k>(table: &'k str, key: impl Iterator<Item = Option<&'k str>>, number: Option<i64>) -> DocumentId {
     let mut hasher = Sha256::new();
     for part in std::iter::once(Some(table)).chain(key) {
         hasher.update(part.map_or(u64::MAX, |text| text.len() as u64).to_be_bytes());
@@ -33,13 +33,17 @@ mod tests {
     #[test]
     fn ids_are_on_record() {
         assert_eq!(of_number(258).to_string(), "00800000-0000-8000-8001-022c294c1e6a");
-        assert_eq!(derive("t", [Some("a"), None].into_iter(), None).to_string(), "00855d8b-a9bb-8c1f-83b0-76b96367d3a5");
+        assert_eq!(
+            derive("t", [Some("a"), None].into_iter(), None).to_string(),
+            "00855d8b-a9bb-8c1f-83b0-76b96367d3a5"
+        );
     }
 
     #[test]
     fn the_parts_of_a_key_stay_apart() {
         let keys = [[Some("ab"), Some("")], [Some("a"), Some("b")], [Some("ab"), None], [None, Some("ab")]];
-        let ids: std::collections::BTreeSet<_> = keys.iter().map(|key| derive("t", key.iter().copied(), None)).collect();
+        let ids: std::collections::BTreeSet<_> =
+            keys.iter().map(|key| derive("t", key.iter().copied(), None)).collect();
         assert_eq!(ids.len(), keys.len());
     }
 

@@ -7,7 +7,6 @@ use super::source::{self, Source};
 use super::tokens::Name;
 use super::value::{Zone, convert};
 use super::{excerpt, ids};
-use crate::tables::value::label;
 use crate::tables::{self, Start, Tables};
 use serde_json::{Map, Value as Json};
 use std::borrow::Cow;
@@ -91,6 +90,7 @@ pub(super) struct Reference {
 struct Builder<'a> {
     source: &'a Source,
     catalog: &'a Catalog,
+    enums: &'a [tables::Enum],
     /// The source's tables in their order, each with its table here.
     pairs: Vec<(usize, &'a tables::Table)>,
 }
@@ -104,8 +104,9 @@ impl Mapping {
         let here = Tables::of(catalog);
         let pair = |(at, name): (usize, String)| Ok((at, here.table(&name).ok_or(format!("It has no table {name}."))?));
         let pairs = source.named().into_iter().map(pair).collect::<Result<_, String>>()?;
-        let builder = Builder { source, catalog, pairs };
-        let tables = builder.pairs.iter().map(|(at, table)| builder.table(*at, table)).collect::<Result<Vec<_>, _>>()?;
+        let builder = Builder { source, catalog, enums: &here.enums, pairs };
+        let tables =
+            builder.pairs.iter().map(|(at, table)| builder.table(*at, table)).collect::<Result<Vec<_>, _>>()?;
         let place = |(at, table): (usize, &source::Table)| Some((table.name.clone(), builder.place(source.root(at))?));
         let places = source.tables.iter().enumerate().filter_map(place).collect();
         Ok(Mapping { tables, places, zone: Zone(zone), catalog: catalog.clone() })
@@ -191,7 +192,9 @@ impl Mapping {
         let types = || table.key.iter().map(|cell| table.columns[*cell].ty);
         let canonical = |(ty, cell): (Type, &'c Datum)| match (ty, cell.text()?) {
             (Type::Bpchar, text) => Some(text.trim_end_matches(' ').into()),
-            (Type::Numeric, text) => Some(text.parse().map_or(text.into(), |n: Numeric| n.trimmed().to_string().into())),
+            (Type::Numeric, text) => {
+                Some(text.parse().map_or(text.into(), |n: Numeric| n.trimmed().to_string().into()))
+            }
             (ty, text) => Some(self.stable(ty, text)),
         };
         let texts: Vec<Option<Cow<'_, str>>> = types().zip(key).map(canonical).collect();
@@ -226,8 +229,12 @@ impl ColumnMapping {
             Conversion::Text => Some(text.into()),
             Conversion::Typed => converted(),
             Conversion::Labels(names) => {
-                let name = |json: &Json| json.as_str().map_or(Some(Json::Null), |label| Some(names.get(label)?.as_str().into()));
-                converted().and_then(|json| json.as_array().map_or_else(|| name(&json), |items| items.iter().map(name).collect()))
+                let name = |json: &Json| {
+                    json.as_str().map_or(Some(Json::Null), |label| Some(names.get(label)?.as_str().into()))
+                };
+                converted().and_then(|json| {
+                    json.as_array().map_or_else(|| name(&json), |items| items.iter().map(name).collect())
+                })
             }
         };
         value.ok_or_else(|| format!("Its field cannot hold \"{}\". One of type String can.", excerpt(text)))
@@ -255,7 +262,9 @@ impl Builder<'_> {
             None if table.key.is_empty() => Shape::Keyless,
             None => Shape::Keyed,
             Some(_) if references.len() == 2 && source.is_links(at) => Shape::Links,
-            Some(_) => return Err(format!("Its table {} holds links, and the source's has more than that.", here.name)),
+            Some(_) => {
+                return Err(format!("Its table {} holds links, and the source's has more than that.", here.name));
+            }
         };
         let is_leaf = |own: usize| source.tables.iter().all(|other| other.parent != Some(own));
         let partitions = (0..source.tables.len()).filter(|own| *own != at && source.root(*own) == at && is_leaf(*own));
@@ -300,7 +309,10 @@ impl Builder<'_> {
         };
         table.foreign_keys.iter().find_map(matching).map(Some).ok_or_else(|| {
             let (columns, target) = (here.column_list(&key.columns), &key.target_table);
-            format!("Its {}({columns}) is a relation, and no foreign key to the primary key of {target} at the source.", here.name)
+            format!(
+                "Its {}({columns}) is a relation, and no foreign key to the primary key of {target} at the source.",
+                here.name
+            )
         })
     }
 
@@ -308,7 +320,8 @@ impl Builder<'_> {
         match field.kind {
             FieldKind::Enum(id) => {
                 let values = self.catalog.enum_type(id).into_iter().flat_map(|declared| &declared.values);
-                Conversion::Labels(values.map(|value| (label(value).to_owned(), value.name.clone())).collect())
+                let labels = self.enums.iter().filter(|each| each.id == id).flat_map(|each| each.labels.iter().cloned());
+ Conversion::Labels(labels.zip(values.map(|value| value.name.clone())).collect())
             }
             FieldKind::Scalar(scalar) if field.list.is_none() && scalar.representation() == Representation::String => {
                 Conversion::Text

@@ -40,7 +40,9 @@ pub enum Error {
     #[error("It cannot be read: {0}.")]
     Io(std::io::Error),
     /// It lacks pg_dump's first comment.
-    #[error("This is no dump of pg_dump, which begins with \"-- PostgreSQL database dump\". Run other SQL through the SQL port.")]
+    #[error(
+        "This is no dump of pg_dump, which begins with \"-- PostgreSQL database dump\". Run other SQL through the SQL port."
+    )]
     NoDump,
     /// It is of pg_dumpall.
     #[error("This is a dump of a whole cluster. Dump one database with pg_dump.")]

@@ -49,7 +49,8 @@ impl<'m> NetChanges<'m> {
     /// # Errors
     /// A sentence, when the change is not one of the tables that were imported, or does not say which row it is of.
     pub fn add(&mut self, message: Message) -> Result<(), String> {
-        let no_identity = |name| format!("A change of {name} does not say which row it is of: the table had no replica identity.");
+        let no_identity =
+            |name| format!("A change of {name} does not say which row it is of: the table had no replica identity.");
         let (name, old, new) = match message {
             Message::Begin | Message::Commit | Message::Custom => return Ok(()),
             Message::Truncate(names) => return self.truncate(&names),
@@ -116,7 +117,10 @@ impl<'m> NetChanges<'m> {
         for at in tables {
             let table = &self.mapping.tables[at];
             if !table.partitions.iter().all(|partition| names.contains(partition)) {
-                return Err(format!("A part of {} was truncated, and its records do not know their partitions.", table.name));
+                return Err(format!(
+                    "A part of {} was truncated, and its records do not know their partitions.",
+                    table.name
+                ));
             }
             self.tables[at] = TableChanges { is_truncated: true, ..TableChanges::default() };
         }

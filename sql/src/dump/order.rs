@@ -43,7 +43,8 @@ impl Source {
     pub(super) fn target(&self, key: &ForeignKey) -> Option<usize> {
         let target = self.find(&key.target).filter(|target| self.root(*target) == *target)?;
         let primary = &self.tables[target].key;
-        let is_primary = primary.len() == key.columns.len() && primary.iter().all(|name| key.target_columns.contains(name));
+        let is_primary =
+            primary.len() == key.columns.len() && primary.iter().all(|name| key.target_columns.contains(name));
         is_primary.then_some(target)
     }
 
@@ -52,7 +53,9 @@ impl Source {
         let reach = |from: usize| {
             let (mut reached, mut open) = (BTreeSet::from([from]), vec![from]);
             while let Some(at) = open.pop() {
-                open.extend(self.awaited(at, waiting).map(|(_, target)| target).filter(|target| reached.insert(*target)));
+                open.extend(
+                    self.awaited(at, waiting).map(|(_, target)| target).filter(|target| reached.insert(*target)),
+                );
             }
             reached
         };
@@ -80,7 +83,8 @@ pub(super) fn local_names<'n>(names: impl Iterator<Item = &'n Name>) -> BTreeMap
     for name in names {
         by_name.entry(&name.name).or_default().insert(name);
     }
-    let all = by_name.values().flat_map(|equal| equal.iter().map(|name| (equal.len() > 1 && name.schema != "public", *name)));
+    let all =
+        by_name.values().flat_map(|equal| equal.iter().map(|name| (equal.len() > 1 && name.schema != "public", *name)));
     let mut scope = Scope::default();
     let local = |(is_prefixed, name): (bool, &Name)| {
         let wanted = if is_prefixed { format!("{}_{}", name.schema, name.name) } else { name.name.clone() };

@@ -79,12 +79,15 @@ impl<'m> Plan<'m> {
         let text = |id: &DocumentId| table.global_id(*id).to_string();
         let field = |reference: &usize| table.references[*reference].field.clone();
         let fields = |cells: &[Datum]| {
-            let wrong = |(column, reason)| format!("A row of {} cannot be taken, column {column}: {reason}", table.name);
+            let wrong =
+                |(column, reason)| format!("A row of {} cannot be taken, column {column}: {reason}", table.name);
             mapping.fields(*at, cells).map_err(wrong)
         };
         let cells = |id| changes.rows[id].cells.as_deref().expect("only rows that are there are put");
         let action = match planned {
-            Planned::Clear(reference) => Action::Clear { field: reference.as_ref().map(field), after: None, first: CLEAR_MAX },
+            Planned::Clear(reference) => {
+                Action::Clear { field: reference.as_ref().map(field), after: None, first: CLEAR_MAX }
+            }
             Planned::Put(id, later) => {
                 let mut fields = fields(cells(id))?;
                 fields.extend(later.iter().map(|reference| (field(reference), serde_json::Value::Null)));
@@ -128,7 +131,8 @@ fn clears(changes: &NetChanges<'_>) -> Vec<(usize, Planned)> {
 /// For each table, whether its deleted rows can go before anything is put, which frees their unique values in a plan that is
 /// committed in parts. They cannot if a row that stays may refer to them until it is put, or copies values from them.
 fn early_deletes(changes: &NetChanges<'_>) -> Vec<bool> {
-    let mut early: Vec<bool> = changes.tables.iter().map(|table| table.rows.values().all(|row| row.base.is_none())).collect();
+    let mut early: Vec<bool> =
+        changes.tables.iter().map(|table| table.rows.values().all(|row| row.base.is_none())).collect();
     let is_updated = |at: &usize| changes.tables[*at].rows.values().any(|row| row.existed && row.cells.is_some());
     let mut open: Vec<usize> = (0..early.len()).filter(|at| !early[*at] || is_updated(at)).collect();
     while let Some(at) = open.pop() {
@@ -159,14 +163,19 @@ fn deletes(changes: &NetChanges<'_>, is_due: impl Fn(usize) -> bool) -> Vec<(usi
 fn puts(changes: &NetChanges<'_>) -> Vec<(usize, Planned)> {
     let (mut steps, mut completions) = (Vec::new(), Vec::new());
     for (at, table) in changes.tables.iter().enumerate() {
-        let mut rows: Vec<_> = table.rows.iter().filter_map(|(id, row)| Some((row.changed_at, *id, row.cells.as_ref()?))).collect();
+        let mut rows: Vec<_> =
+            table.rows.iter().filter_map(|(id, row)| Some((row.changed_at, *id, row.cells.as_ref()?))).collect();
         rows.sort_unstable_by_key(|(changed_at, ..)| *changed_at);
         for (changed_at, id, cells) in rows {
             let comes_later = |(reference, target): &(usize, usize)| {
-                let row = changes.mapping.target_id(at, *reference, cells).and_then(|id| changes.tables[*target].rows.get(&id));
+                let row = changes
+                    .mapping
+                    .target_id(at, *reference, cells)
+                    .and_then(|id| changes.tables[*target].rows.get(&id));
                 row.is_some_and(|row| !row.existed && (*target > at || row.changed_at >= changed_at))
             };
-            let later: Vec<usize> = circular(changes.mapping, at).filter(comes_later).map(|(reference, _)| reference).collect();
+            let later: Vec<usize> =
+                circular(changes.mapping, at).filter(comes_later).map(|(reference, _)| reference).collect();
             completions.extend((!later.is_empty()).then(|| (at, Planned::Complete(id, later.clone()))));
             steps.push((at, Planned::Put(id, later)));
         }

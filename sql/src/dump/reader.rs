@@ -96,7 +96,9 @@ impl<R: BufRead> Reader<R> {
     fn statement(&mut self, text: &str) -> Result<(), Error> {
         let mut statement = Cursor::new(text);
         if statement.sees("SET standard_conforming_strings = off") {
-            return Err(self.invalid("The dump was written with standard_conforming_strings off. Dump again with it on."));
+            return Err(
+                self.invalid("The dump was written with standard_conforming_strings off. Dump again with it on.")
+            );
         }
         let read = if statement.eat("COPY") {
             self.begin(&mut statement).filter(|()| statement.eat("FROM stdin") && statement.is_empty())

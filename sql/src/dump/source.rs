@@ -152,7 +152,8 @@ impl Source {
         } else if statement.eat("ALTER DOMAIN") && statement.has("CHECK") {
             self.remark("check", format!("of {}", statement.name()?), LEFT_OUT);
         } else {
-            let others = ["SET", "RESET", "SELECT", "ALTER", "DROP", "REVOKE", "BEGIN", "COMMIT", "REFRESH", "SECURITY"];
+            let others =
+                ["SET", "RESET", "SELECT", "ALTER", "DROP", "REVOKE", "BEGIN", "COMMIT", "REFRESH", "SECURITY"];
             return others.iter().any(|word| statement.sees(word)).then_some(());
         }
         Some(())
@@ -208,7 +209,11 @@ impl Source {
                 for column in self.tables[self.find(&parent)?].columns.clone() {
                     self.add_column(at, column);
                 }
-                self.remark("inheritance", &name, format!("a collection of its own, whose records are not in {parent}"));
+                self.remark(
+                    "inheritance",
+                    &name,
+                    format!("a collection of its own, whose records are not in {parent}"),
+                );
             }
         }
         for mut element in elements {

@@ -64,7 +64,17 @@ pub(super) struct Splitter<R> {
 impl<R: BufRead> Splitter<R> {
     pub(super) fn new(input: R) -> Splitter<R> {
         let (is_converted, in_copy, has_begun, is_complete) = (false, false, false, false);
-        Splitter { input, line: Vec::new(), at: 0, lines: 0, item_line: 0, is_converted, in_copy, has_begun, is_complete }
+        Splitter {
+            input,
+            line: Vec::new(),
+            at: 0,
+            lines: 0,
+            item_line: 0,
+            is_converted,
+            in_copy,
+            has_begun,
+            is_complete,
+        }
     }
 
     /// The line on which the last item begins, from 1.
@@ -276,7 +286,8 @@ mod tests {
 
     #[test]
     fn comments_and_commands_are_left_out_and_lines_are_counted() {
-        let body = "\\connect shop\n/* a; /* b */ ' */ A -- it's;\nB; C;;\nCOPY t (a) FROM stdin;\n-- x;\n\n\\\\.\n\\.\nD;";
+        let body =
+            "\\connect shop\n/* a; /* b */ ' */ A -- it's;\nB; C;;\nCOPY t (a) FROM stdin;\n-- x;\n\n\\\\.\n\\.\nD;";
         let row = |text: &str| Item::Row(text.into());
         let expected = [
             (5, statement("A B")),

@@ -11,7 +11,7 @@ use crate::ddl::Draft;
 use crate::tables::names::{list, literal, quote};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
-use vivarium_sql_engine::{NO_MODIFIER, Type, parse};
+use vivarium_sql_engine::{Error, NO_MODIFIER, Type, parse};
 
 /// The most digits of a `Decimal`.
 const DIGITS_MAX: i32 = 28;
@@ -42,6 +42,7 @@ enum Detail {
     All,
 }
 
+#[derive(Clone)]
 struct Translator<'s> {
     source: &'s Source,
     timestamps: Timestamps,
@@ -50,6 +51,8 @@ struct Translator<'s> {
     enums: BTreeMap<Name, String>,
     draft: Draft,
     remarks: BTreeSet<Remark>,
+    /// Check the whole SDL after each statement. That is slow, and finds the one that has made it invalid.
+    checks_each: bool,
 }
 
 /// Adds the source's tables to a schema that has none of them.
@@ -57,28 +60,38 @@ struct Translator<'s> {
 /// # Errors
 /// A sentence, when a table cannot be declared at all.
 pub fn translate(source: &Source, catalog: &Catalog, timestamps: Timestamps) -> Result<Translation, String> {
-    let columns = || source.tables.iter().flat_map(Table::stored);
-    let mut translator = Translator {
+    let columns = || source.tables.iter().flat_map(|table| &table.columns);
+    let is_used = |name: &Name| columns().any(|column| column.sequence.as_ref() == Some(name));
+    let unused = source.sequences.keys().filter(|name| !is_used(name));
+    let unused = unused.map(|name| Remark::new("sequence", name, "left out: no column takes its numbers"));
+    let translator = Translator {
         source,
         timestamps,
         tables: source.named(),
         enums: local_names(columns().filter_map(|column| column.enum_name.as_ref())),
-        draft: Draft::new(catalog),
-        remarks: source.remarks.iter().cloned().collect(),
+        draft: Draft::new(catalog).map_err(reason)?.linking(),
+        remarks: source.remarks.iter().cloned().chain(unused).collect(),
+        checks_each: false,
     };
-    let is_used = |name: &Name| source.tables.iter().flat_map(|table| &table.columns).any(|column| column.sequence.as_ref() == Some(name));
-    for name in source.sequences.keys().filter(|name| !is_used(name)) {
-        translator.remarks.insert(Remark::new("sequence", name, "left out: no column takes its numbers"));
-    }
-    translator.declare()?;
-    let Translator { draft, remarks, .. } = translator;
-    let comments: String = remarks.iter().map(|remark| format!("# {remark}\n")).collect();
-    let heading = if remarks.is_empty() { "" } else { "\n# Not carried over from PostgreSQL as it was:\n" };
-    let sdl = draft.finish().pop().map(|step| step.sdl).unwrap_or_default();
-    Ok(Translation { sdl: format!("{}\n{heading}{comments}", sdl.trim_end()), remarks: Vec::from_iter(remarks) })
+    translator.clone().finish().or_else(|_| Translator { checks_each: true, ..translator }.finish())
+}
+
+fn reason(error: Error) -> String {
+    error.detail.filter(|_| error.code == "42P16").unwrap_or(error.message)
 }
 
 impl Translator<'_> {
+    fn finish(mut self) -> Result<Translation, String> {
+        self.declare()?;
+        let sdl = self.draft.finish().map_err(reason)?.pop().map(|step| step.sdl).unwrap_or_default();
+        let comments: String = self.remarks.iter().map(|remark| format!("# {remark}\n")).collect();
+        let heading = if comments.is_empty() { "" } else { "\n# Not carried over from PostgreSQL as it was:\n" };
+        Ok(Translation {
+            sdl: format!("{}\n{heading}{comments}", sdl.trim_end()),
+            remarks: Vec::from_iter(self.remarks),
+        })
+    }
+
     fn declare(&mut self) -> Result<(), String> {
         for (name, local) in self.enums.clone() {
             let labels = Vec::from_iter(self.source.enums[&name].iter().map(|label| literal(label))).join(", ");
@@ -87,7 +100,8 @@ impl Translator<'_> {
             }
         }
         // Foreign keys follow the order of the tables, so that a key that is made of references is complete when it is referred to.
-        let (links, records): (Vec<usize>, Vec<usize>) = (0..self.tables.len()).partition(|place| self.source.is_links(self.tables[*place].0));
+        let (links, records): (Vec<usize>, Vec<usize>) =
+            (0..self.tables.len()).partition(|place| self.source.is_links(self.tables[*place].0));
         records.iter().try_for_each(|place| self.create(*place))?;
         records.iter().for_each(|place| self.constrain(*place));
         for place in links {
@@ -108,7 +122,9 @@ impl Translator<'_> {
         }
         table.columns.iter().for_each(|column| self.remark_column(place, column));
         let mut refusal = String::new();
-        for (detail, lost) in [(Detail::All, ""), (Detail::WithoutLimits, "limits"), (Detail::WithoutKey, "limits and primary key")] {
+        for (detail, lost) in
+            [(Detail::All, ""), (Detail::WithoutLimits, "limits"), (Detail::WithoutKey, "limits and primary key")]
+        {
             match self.apply(&self.definition(place, detail, &[])) {
                 Ok(()) if detail == Detail::All => return Ok(()),
                 Ok(()) => {
@@ -118,17 +134,28 @@ impl Translator<'_> {
                 Err(reason) => refusal = reason,
             }
         }
-        Err(format!("The table {} cannot be a collection: {refusal}. Leave it out with pg_dump --exclude-table.", table.name))
+        Err(format!(
+            "The table {} cannot be a collection: {refusal}. Leave it out with pg_dump --exclude-table.",
+            table.name
+        ))
     }
 
     fn definition(&self, place: usize, detail: Detail, constraints: &[String]) -> String {
         let table = self.table(place);
         let column = |column: &Column| {
             let not_null = if self.is_required(place, column) { " NOT NULL" } else { "" };
-            let identity = self.start(place, column).map(|start| format!(" GENERATED BY DEFAULT AS IDENTITY (START WITH {start})"));
-            format!("{} {}{not_null}{}", quote(&column.name), self.sql_type(column, detail), identity.unwrap_or_default())
+            let identity = self
+                .start(place, column)
+                .map(|start| format!(" GENERATED BY DEFAULT AS IDENTITY (START WITH {start})"));
+            format!(
+                "{} {}{not_null}{}",
+                quote(&column.name),
+                self.sql_type(column, detail),
+                identity.unwrap_or_default()
+            )
         };
-        let key = (detail > Detail::WithoutKey && !table.key.is_empty()).then(|| format!("PRIMARY KEY ({})", list(&table.key)));
+        let key = (detail > Detail::WithoutKey && !table.key.is_empty())
+            .then(|| format!("PRIMARY KEY ({})", list(&table.key)));
         let elements = Vec::from_iter(table.stored().map(column).chain(key).chain(constraints.iter().cloned()));
         format!("CREATE TABLE {} ({})", quote(&self.tables[place].1), elements.join(", "))
     }
@@ -145,7 +172,8 @@ impl Translator<'_> {
             self.attempt("index", &index.name, &statement);
         }
         for key in &table.foreign_keys {
-            let applied = self.foreign_key(place, key).and_then(|clause| self.apply(&format!("ALTER TABLE {name} ADD {clause}")));
+            let applied =
+                self.foreign_key(place, key).and_then(|clause| self.apply(&format!("ALTER TABLE {name} ADD {clause}")));
             match applied {
                 Err(reason) => self.remark("foreign key", &key.name, format!("its columns are plain values: {reason}")),
                 Ok(()) if key.on_delete == "SET DEFAULT" => self.remark("foreign key", &key.name, "restricts deletes"),
@@ -153,7 +181,11 @@ impl Translator<'_> {
             }
         }
         for check in &table.checks {
-            self.attempt("check", format!("{} of {}", excerpt(check), table.name), &format!("ALTER TABLE {name} ADD CHECK {check}"));
+            self.attempt(
+                "check",
+                format!("{} of {}", excerpt(check), table.name),
+                &format!("ALTER TABLE {name} ADD CHECK {check}"),
+            );
         }
         if let Some(comment) = &table.comment {
             self.attempt("comment", &table.name, &format!("COMMENT ON TABLE {name} IS {}", literal(comment)));
@@ -161,7 +193,11 @@ impl Translator<'_> {
         for column in table.stored() {
             let (object, quoted) = (format!("{}.{}", table.name, column.name), quote(&column.name));
             if let Some(default) = &column.default {
-                self.attempt("default", &object, &format!("ALTER TABLE {name} ALTER COLUMN {quoted} SET DEFAULT {default}"));
+                self.attempt(
+                    "default",
+                    &object,
+                    &format!("ALTER TABLE {name} ALTER COLUMN {quoted} SET DEFAULT {default}"),
+                );
             }
             if let Some(comment) = &column.comment {
                 self.attempt("comment", &object, &format!("COMMENT ON COLUMN {name}.{quoted} IS {}", literal(comment)));
@@ -176,15 +212,19 @@ impl Translator<'_> {
             return Err("it is part of the primary key, and of a circle".to_owned());
         }
         let on_delete = if key.on_delete == "SET DEFAULT" { "RESTRICT" } else { key.on_delete };
-        let (columns, target, target_columns) = (list(&key.columns), quote(&self.tables[target].1), list(&key.target_columns));
+        let (columns, target, target_columns) =
+            (list(&key.columns), quote(&self.tables[target].1), list(&key.target_columns));
         Ok(format!("FOREIGN KEY ({columns}) REFERENCES {target} ({target_columns}) ON DELETE {on_delete}"))
     }
 
     /// Of a circle of references one is written after its record, so it cannot be required.
     fn is_required(&self, place: usize, column: &Column) -> bool {
         let table = self.table(place);
-        let is_circular = |key: &ForeignKey| key.columns.contains(&column.name) && self.target(key).is_some_and(|target| target >= place);
-        let is_relaxed = (column.has_json_null && column.misfit.is_none()) || table.foreign_keys.iter().any(is_circular);
+        let is_circular = |key: &ForeignKey| {
+            key.columns.contains(&column.name) && self.target(key).is_some_and(|target| target >= place)
+        };
+        let is_relaxed =
+            (column.has_json_null && column.misfit.is_none()) || table.foreign_keys.iter().any(is_circular);
         column.not_null && (!is_relaxed || table.key.contains(&column.name))
     }
 
@@ -214,15 +254,23 @@ impl Translator<'_> {
     fn remark_column(&mut self, place: usize, column: &Column) {
         let (object, declared) = (format!("{}.{}", self.table(place).name, column.name), &column.declared);
         if column.is_generated {
-            return self.remark("generated column", object, "left out: a dump lacks its values. Declare it with @computed");
+            return self.remark(
+                "generated column",
+                object,
+                "left out: a dump lacks its values. Declare it with @computed",
+            );
         }
         let outcome = match (column.ty, &column.misfit) {
             (None, _) => Some(format!("{declared} becomes String")),
             (_, Some(value)) => Some(format!("{declared} becomes String, because of the value {value}")),
-            (Some((ty, _)), _) if ty.element().unwrap_or(ty) == Type::Timestamp && self.timestamps == Timestamps::Unzoned => {
+            (Some((ty, _)), _)
+                if ty.element().unwrap_or(ty) == Type::Timestamp && self.timestamps == Timestamps::Unzoned =>
+            {
                 Some("timestamps without a zone are taken as UTC; --time-zone names another".to_owned())
             }
-            (Some((ty, modifier)), _) if has_limit(ty, modifier) == Some(false) => Some(format!("{declared} loses its limit")),
+            (Some((ty, modifier)), _) if has_limit(ty, modifier) == Some(false) => {
+                Some(format!("{declared} loses its limit"))
+            }
             _ => column.has_json_null.then(|| "JSON's null becomes null".to_owned()),
         };
         self.remarks.extend(outcome.map(|outcome| Remark::new("column type", &object, outcome)));
@@ -240,10 +288,17 @@ impl Translator<'_> {
     }
 
     fn apply(&mut self, statement: &str) -> Result<(), String> {
-        match parse(statement).map_err(|error| error.message)?.as_slice() {
-            [statement] => self.draft.apply(statement).map(drop).map_err(|error| error.message),
-            _ => Err("it is not one statement".to_owned()),
+        let parsed = parse(statement).map_err(reason)?;
+        let [parsed] = parsed.as_slice() else { return Err("it is not one statement".to_owned()) };
+        // An enum comes before the first collection, without which no SDL is valid.
+        if self.checks_each && !statement.starts_with("CREATE TYPE") {
+            let mut trial = self.draft.clone();
+            trial.apply(parsed).and_then(|_| trial.finish()).map_err(reason)?;
         }
+        for notice in self.draft.apply(parsed).map_err(reason)?.notices {
+            self.remark("declaration", excerpt(statement), notice);
+        }
+        Ok(())
     }
 
     fn remark(&mut self, kind: &str, object: impl ToString, outcome: impl Into<String>) {

@@ -49,7 +49,9 @@ pub(super) fn convert(text: &str, ty: Type, zone: &Zone) -> Option<Json> {
         _ => match Value::from_text(text, ty, zone).ok()? {
             Value::Numeric(number) => {
                 let digits = Some(number.to_string()).filter(|digits| is_decimal(digits));
-                digits.or_else(|| Some(number.trimmed().to_string()).filter(|digits| is_decimal(digits))).map(Json::from)
+                digits
+                    .or_else(|| Some(number.trimmed().to_string()).filter(|digits| is_decimal(digits)))
+                    .map(Json::from)
             }
             value => to_input(ty, &value).ok().as_ref().map(input_json),
         },

@@ -110,7 +110,8 @@ impl<'a> Replay<'a> {
         };
         let (catalog, collection) = (self.writer.view.catalog(), self.collection(&step.collection)?);
         let Some(record) = self.writer.view.visible(collection.id, &[document(from)?]).await?.pop() else {
-            let message = format!("The {} {from}, whose {} is needed, is not there.", collection.name, names.join(", "));
+            let message =
+                format!("The {} {from}, whose {} is needed, is not there.", collection.name, names.join(", "));
             return Err(Failure::new(Code::NotFound, message).into());
         };
         let mut fields = fields.clone();

@@ -46,7 +46,9 @@ impl Dump {
     /// When it cannot be read, or is no whole dump.
     pub fn add_file(&mut self, path: &Path, options: &ReadOptions) -> Result<(), Failure> {
         let unreadable = |error: io::Error| match error.kind() {
-            io::ErrorKind::UnexpectedEof => Failure::new(Exit::Refused, format!("{} is cut short. Get it whole.", path.display())),
+            io::ErrorKind::UnexpectedEof => {
+                Failure::new(Exit::Refused, format!("{} is cut short. Get it whole.", path.display()))
+            }
             _ => Failure::file("read", path, &error),
         };
         let mut restore = Command::new("pg_restore");
@@ -57,7 +59,9 @@ impl Dump {
             restore.arg("--").arg(path).stdin(Stdio::null());
         } else {
             let (sample, all) = decompress(file.reader).and_then(read::peek).map_err(unreadable)?;
-            let Some(format) = archive_format(&sample) else { return self.add_encoded(&file.name, all, options, unreadable) };
+            let Some(format) = archive_format(&sample) else {
+                return self.add_encoded(&file.name, all, options, unreadable);
+            };
             restore.arg(format).stdin(Stdio::piped());
             bytes = Some(all);
         }
@@ -82,7 +86,10 @@ impl Dump {
         unreadable: impl Fn(io::Error) -> Failure,
     ) -> Result<(), Failure> {
         let text = read::text(bytes, options).map_err(unreadable)?;
-        self.add_text(name, text.map_err(|error| Failure::new(Exit::Refused, format!("{name}: {}", error.reason)))?.reader)
+        self.add_text(
+            name,
+            text.map_err(|error| Failure::new(Exit::Refused, format!("{name}: {}", error.reason)))?.reader,
+        )
     }
 
     fn add_text(&mut self, name: &str, text: Box<dyn Read + Send>) -> Result<(), Failure> {

@@ -64,7 +64,9 @@ pub fn follow(client: &Client, url: &DatabaseUrl, settings: &Settings, tell: Tel
     let advice = follower.slot.advice(url);
     let ended = copied.map_or_else(|| follower.resume(), Ok).and_then(|mapping| follower.run(&mapping));
     match ended {
-        Ok(()) => output::print_info(&format!("Stopped. All that was committed before is in; the same command goes on from here.\n{advice}")),
+        Ok(()) => output::print_info(&format!(
+            "Stopped. All that was committed before is in; the same command goes on from here.\n{advice}"
+        )),
         Err(failure) => return Err(Failure::new(failure.exit, format!("{failure}\n{advice}"))),
     }
     Ok(())
@@ -104,11 +106,15 @@ impl<'a> Follower<'a> {
         let State { time_zone, lsn, .. } = self.position.state();
         if time_zone != self.settings.read.time_zone {
             let option = time_zone.map_or("without --time-zone".to_owned(), |zone| format!("with --time-zone {zone}"));
-            return Err(Failure::new(Exit::Usage, format!("The rows were copied {option}. Follow in the same way, or add --restart.")));
+            return Err(Failure::new(
+                Exit::Usage,
+                format!("The rows were copied {option}. Follow in the same way, or add --restart."),
+            ));
         }
         self.slot.advance(&mut self.psql, lsn)?;
         self.check_layout()?;
-        let gone = || Failure::new(Exit::Refused, "The imported tables are gone here. --follow --restart copies them again.");
+        let gone =
+            || Failure::new(Exit::Refused, "The imported tables are gone here. --follow --restart copies them again.");
         self.existing()?.map(Arc::new).ok_or_else(gone)
     }
 
@@ -171,7 +177,8 @@ impl<'a> Follower<'a> {
                 changes += transaction.messages.len();
                 changes <= GROUP_CHANGES
             };
-            let length = if self.position.state().steps.is_some() { 1 } else { rest.iter().take_while(fits).count().max(1) };
+            let length =
+                if self.position.state().steps.is_some() { 1 } else { rest.iter().take_while(fits).count().max(1) };
             let group;
             (group, rest) = rest.split_at(length);
             if length == 1 || !self.apply_together(mapping, group, &ignored)? {
@@ -184,9 +191,16 @@ impl<'a> Follower<'a> {
     }
 
     /// Tries several transactions as one commit. If that is refused they are applied one by one, which finds the cause.
-    fn apply_together(&mut self, mapping: &Mapping, group: &[Transaction], ignored: &BTreeSet<Name>) -> Result<bool, Failure> {
+    fn apply_together(
+        &mut self,
+        mapping: &Mapping,
+        group: &[Transaction],
+        ignored: &BTreeSet<Name>,
+    ) -> Result<bool, Failure> {
         let steps = |plan: Plan<'_>| (0..plan.count()).map(|number| plan.step(number).ok()).collect::<Option<Vec<_>>>();
-        let Some((steps, last)) = plan(mapping, group, ignored).ok().and_then(steps).zip(group.last()) else { return Ok(false) };
+        let Some((steps, last)) = plan(mapping, group, ignored).ok().and_then(steps).zip(group.last()) else {
+            return Ok(false);
+        };
         match self.position.commit(steps, Some(State { lsn: last.lsn, ..self.position.state() })) {
             Err(SendError::Fatal(failure)) if failure.exit != Exit::Refused => Err(failure),
             committed => Ok(committed.is_ok()),
@@ -195,7 +209,8 @@ impl<'a> Follower<'a> {
 
     fn apply(&mut self, mapping: &Mapping, transaction: &Transaction, ignored: &BTreeSet<Name>) -> Result<(), Failure> {
         let end = State { lsn: transaction.lsn, steps: None, ..self.position.state() };
-        let applied = plan(mapping, std::slice::from_ref(transaction), ignored).and_then(|plan| self.position.apply(&plan, &end));
+        let applied =
+            plan(mapping, std::slice::from_ref(transaction), ignored).and_then(|plan| self.position.apply(&plan, &end));
         applied.map_err(|failure| match failure.exit {
             Exit::Refused => {
                 let advice = "All before it is in. If a change of the schema here lets it fit, run the command again; else add --restart.";
@@ -236,7 +251,11 @@ fn plan<'m>(mapping: &'m Mapping, transactions: &[Transaction], ignored: &BTreeS
         let mut message = Message::parse(text).ok_or_else(|| unexpected("a change cannot be read."))?;
         match &mut message {
             Message::Truncate(tables) => tables.retain(|table| !ignored.contains(table)),
-            Message::Insert(table, _) | Message::Update(table, ..) | Message::Delete(table, _) if ignored.contains(table) => continue,
+            Message::Insert(table, _) | Message::Update(table, ..) | Message::Delete(table, _)
+                if ignored.contains(table) =>
+            {
+                continue;
+            }
             _ => {}
         }
         changes.add(message).map_err(|reason| Failure::new(Exit::Refused, reason))?;

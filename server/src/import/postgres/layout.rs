@@ -66,7 +66,9 @@ impl Layout {
                 }
                 "unlogged" => Some(format!("  ALTER TABLE {written} SET LOGGED;")),
                 "identity" => Some(format!("  ALTER TABLE {written} REPLICA IDENTITY FULL;")),
-                "deferrable" => Some(format!("  -- Replace the primary key of {written} by one that is not deferrable.")),
+                "deferrable" => {
+                    Some(format!("  -- Replace the primary key of {written} by one that is not deferrable."))
+                }
                 _ => None,
             });
             layout.0.insert(written, Table { shape, file, columns });
@@ -75,7 +77,10 @@ impl Layout {
             return Ok((layout, ignored));
         }
         obstacles.sort();
-        let message = format!("PostgreSQL's log does not say which rows change in some tables. Run there:\n{}", obstacles.join("\n"));
+        let message = format!(
+            "PostgreSQL's log does not say which rows change in some tables. Run there:\n{}",
+            obstacles.join("\n")
+        );
         Err(Failure::new(Exit::Refused, message))
     }
 

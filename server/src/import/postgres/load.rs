@@ -54,7 +54,8 @@ pub fn load(
         .map_err(|(ended, records)| ended.failure(records))?;
     for at in links {
         let source = format!("{name}, table {}", mapping.tables[at].name);
-        let summary = Summary { collection: mapping.tables[at].collection.clone(), source, links: Some(0), ..Summary::default() };
+        let summary =
+            Summary { collection: mapping.tables[at].collection.clone(), source, links: Some(0), ..Summary::default() };
         let linker = Linker { client, summary, rejects: rejects(at)? };
         tell(&linker.all(mapping, at, spool.take(mapping.tables[at].source)?)?)?;
     }
@@ -62,7 +63,11 @@ pub fn load(
 }
 
 /// The records of a table. Memory grows by an id for each distinct row, and only where the table has no key.
-fn records(mapping: Arc<Mapping>, at: usize, frames: Box<dyn Read + Send>) -> std::io::Result<Box<dyn Iterator<Item = Next>>> {
+fn records(
+    mapping: Arc<Mapping>,
+    at: usize,
+    frames: Box<dyn Read + Send>,
+) -> std::io::Result<Box<dyn Iterator<Item = Next>>> {
     let mut seen = BTreeMap::new();
     let record = move |row: std::io::Result<(u64, Vec<Datum>)>| {
         let (line, cells) = row.map_err(RowError::Unreadable)?;
@@ -118,7 +123,9 @@ impl Linker<'_> {
                 return Ok(());
             }
             Err(SendError::TooLarge(reason)) => reason,
-            Err(SendError::Fatal(failure)) if failure.exit == Exit::Refused && self.rejects.is_some() => failure.message,
+            Err(SendError::Fatal(failure)) if failure.exit == Exit::Refused && self.rejects.is_some() => {
+                failure.message
+            }
             Err(SendError::Fatal(failure)) => return Err(failure),
         };
         match links {

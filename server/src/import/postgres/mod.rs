@@ -61,7 +61,9 @@ pub fn import_files(client: &Client, files: &[PathBuf], settings: &Settings, tel
 pub fn import_database(client: &Client, url: &str, settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
     let (url, zone) = (DatabaseUrl::parse(url)?, settings.zone()?);
     if url.password.is_some() {
-        output::print_info("Warning: other users of this machine can read a command line. Give the password in PGPASSWORD or ~/.pgpass.");
+        output::print_info(
+            "Warning: other users of this machine can read a command line. Give the password in PGPASSWORD or ~/.pgpass.",
+        );
     }
     if settings.follow {
         return follow::follow(client, &url, settings, tell);
@@ -86,7 +88,7 @@ fn import(client: &Client, dump: Dump, name: &str, settings: &Settings, tell: Te
 impl Settings {
     /// The zone of timestamps that have none.
     fn zone(&self) -> Result<TimeZone, Failure> {
-        let zone = self.read.time_zone.as_deref().map_or(Ok(TimeZone::UTC), read::zone);
+        let zone = self.read.time_zone.as_deref().map_or(Ok(TimeZone::UTC), read::datetime::zone);
         zone.map_err(|error| Failure::new(Exit::Usage, error.reason))
     }
 }

@@ -68,7 +68,10 @@ impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
         let position = Some(Position { key: key.clone(), expected: Value::Null, next: Value::Null });
         let found = send(client, &ChangeBatch { position, steps: Vec::new() }).map_err(failure)?.position;
         let value = serde_json::from_value(found).map_err(|error| {
-            Failure::new(Exit::Refused, format!("The entry {key} of the bucket vivarium.import cannot be read: {error}."))
+            Failure::new(
+                Exit::Refused,
+                format!("The entry {key} of the bucket vivarium.import cannot be read: {error}."),
+            )
         })?;
         Ok(Entry { client, key, value })
     }
@@ -114,13 +117,19 @@ impl Entry<'_, State> {
         let refused = |message: String| Failure::new(Exit::Refused, message);
         let (mut done, count) = self.state().steps.unwrap_or((0, plan.count()));
         if count != plan.count() {
-            return Err(refused("The relations of the schema were changed in the middle of a long transaction.".to_owned()));
+            return Err(refused(
+                "The relations of the schema were changed in the middle of a long transaction.".to_owned(),
+            ));
         }
         let mut limit = BATCH_STEPS;
         loop {
             let steps = batch(plan, done, limit).map_err(refused)?;
             let (taken, first) = (steps.len(), steps.first().cloned());
-            let next = if done + taken == count { end.clone() } else { State { steps: Some((done + taken, count)), ..self.state() } };
+            let next = if done + taken == count {
+                end.clone()
+            } else {
+                State { steps: Some((done + taken, count)), ..self.state() }
+            };
             match (self.commit(steps, Some(next.clone())), first) {
                 (Ok(()), _) => limit = BATCH_STEPS.min(2 * limit),
                 (Err(SendError::TooLarge(_)), _) if limit > 1 => {

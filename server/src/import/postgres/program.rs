@@ -6,6 +6,8 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// With these, dumps and decoded changes write a value alike, whatever the server's settings are.
 const SETTINGS: &str = "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=3 -c bytea_output=hex \
@@ -43,11 +45,13 @@ impl Program {
     pub fn start(command: &mut Command) -> Result<(Program, ChildStdout), Failure> {
         let name = command.get_program().display().to_string();
         let failed = |error: io::Error| {
-            let advice = if error.kind() == ErrorKind::NotFound { " Install PostgreSQL's client programs." } else { "" };
+            let advice =
+                if error.kind() == ErrorKind::NotFound { " Install PostgreSQL's client programs." } else { "" };
             Failure::new(Exit::File, format!("Cannot run {name}: {error}.{advice}"))
         };
         let messages = tempfile::tempfile().map_err(super::spool::failed)?;
-        let mut child = command.stdout(Stdio::piped()).stderr(messages.try_clone().map_err(failed)?).spawn().map_err(failed)?;
+        let mut child =
+            command.stdout(Stdio::piped()).stderr(messages.try_clone().map_err(failed)?).spawn().map_err(failed)?;
         let output = child.stdout.take().expect("its output is a pipe");
         Ok((Program { name, child, messages }, output))
     }
@@ -72,7 +76,10 @@ impl Program {
         let said = said.map_or_else(|error| error.to_string(), |()| String::from_utf8_lossy(&last).trim().to_owned());
         // psql has a status for it; pg_dump has only its words.
         let is_lost = (self.name == "psql" && status.code() != Some(3)) || said.contains("connection to server");
-        Err(Failure::new(if is_lost { Exit::Unreachable } else { Exit::Refused }, format!("{} failed ({status}):\n{said}", self.name)))
+        Err(Failure::new(
+            if is_lost { Exit::Unreachable } else { Exit::Refused },
+            format!("{} failed ({status}):\n{said}", self.name),
+        ))
     }
 
     /// Hands its output to `read`. If that ends early because the program failed, the program's failure is the one returned.
@@ -84,12 +91,19 @@ impl Program {
         output: ChildStdout,
         read: impl FnOnce(Box<dyn Read + Send>) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let result = read(Box::new(output));
-        // A program that still writes ends by the closed pipe, which is no failure of its own.
-        match (self.wait(), result) {
-            (Err(_), Err(failure)) if self.messages.metadata().is_ok_and(|metadata| metadata.len() == 0) => Err(failure),
-            (waited, result) => waited.and(result),
-        }
+        let has_ended = Arc::new(AtomicBool::new(false));
+        let result = read(Box::new(output.chain(EndMark(Arc::clone(&has_ended)))));
+        if has_ended.load(Ordering::Relaxed) { self.wait().and(result) } else { result }
+    }
+}
+
+/// No bytes. Notes that a reader has come this far.
+struct EndMark(Arc<AtomicBool>);
+
+impl Read for EndMark {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        self.0.store(true, Ordering::Relaxed);
+        Ok(0)
     }
 }
 

@@ -31,7 +31,14 @@ impl Psql {
     }
 
     fn start(command: &mut Command) -> Result<Psql, Failure> {
-        command.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--field-separator=\t", "--set=ON_ERROR_STOP=1"]);
+        command.args([
+            "--no-psqlrc",
+            "--quiet",
+            "--no-align",
+            "--tuples-only",
+            "--field-separator=\t",
+            "--set=ON_ERROR_STOP=1",
+        ]);
         let (mut program, output) = Program::start(command.stdin(Stdio::piped()))?;
         let input = program.input().expect("its input is a pipe");
         Ok(Psql { program, input, output: BufReader::new(output) })
@@ -78,7 +85,10 @@ impl Psql {
                 Some(b"\\.") => return Ok(()),
                 Some(row) => copy::read(row).map_err(unexpected)?,
                 None if read.is_ok_and(|bytes| bytes == ITEM_BYTES_MAX) => {
-                    return Err(Failure::new(Exit::Refused, format!("A row has more than {} MiB.", ITEM_BYTES_MAX >> 20)));
+                    return Err(Failure::new(
+                        Exit::Refused,
+                        format!("A row has more than {} MiB.", ITEM_BYTES_MAX >> 20),
+                    ));
                 }
                 None => return Err(self.ended()),
             };

@@ -14,7 +14,8 @@ use vivarium_sql::dump::{Mapping, Remark, Source, Timestamps, Translation, trans
 /// The most remarks that are printed. The SDL has all of them.
 const REMARKS_SHOWN: usize = 50;
 
-const APPLY: &str = "mutation ($sdl: String!, $version: Int) { applySchema(sdl: $sdl, expectedVersion: $version) { __typename
+const APPLY: &str =
+    "mutation ($sdl: String!, $version: Int) { applySchema(sdl: $sdl, expectedVersion: $version) { __typename
   ... on InvalidSchema { errors { message } } ... on RefusedChange { reason } } }";
 
 #[derive(Deserialize)]
@@ -35,7 +36,9 @@ pub fn propose(source: &Source, name: &str, settings: &Settings) -> Result<(), F
         let written = std::fs::File::create_new(path).and_then(|mut new| new.write_all(translation.sdl.as_bytes()));
         written.map_err(|error| Failure::file("create", path, &error))?;
     }
-    output::print_info(&format!("The schema is in {file}. Nothing was imported. To change it first: edit it, then `vivarium schema apply {file}`."));
+    output::print_info(&format!(
+        "The schema is in {file}. Nothing was imported. To change it first: edit it, then `vivarium schema apply {file}`."
+    ));
     Ok(())
 }
 
@@ -54,7 +57,8 @@ pub fn prepare(client: &Client, source: &Source, settings: &Settings) -> Result<
     let applied: Value = client.admin_field(APPLY, &json!({ "sdl": sdl, "version": version }))?;
     if applied["__typename"] != "AppliedSchema" {
         let reason = applied["reason"].as_str().or(applied["errors"][0]["message"].as_str());
-        let message = format!("The server does not take the schema: {}", reason.unwrap_or("Another client has changed it."));
+        let message =
+            format!("The server does not take the schema: {}", reason.unwrap_or("Another client has changed it."));
         return Err(Failure::new(Exit::Refused, message));
     }
     map(source, &fetch(client)?.0, settings)
@@ -72,7 +76,10 @@ pub fn existing(client: &Client, source: &Source, settings: &Settings) -> Result
 fn map(source: &Source, catalog: &Catalog, settings: &Settings) -> Result<Mapping, Failure> {
     Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
         let advice = "Import into an empty database, or apply a schema that fits: --dry-run writes one.";
-        Failure::new(Exit::Refused, format!("The database has tables of the source, but its schema does not fit. {reason}\n{advice}"))
+        Failure::new(
+            Exit::Refused,
+            format!("The database has tables of the source, but its schema does not fit. {reason}\n{advice}"),
+        )
     })
 }
 
@@ -92,7 +99,10 @@ fn translated(source: &Source, catalog: &Catalog, settings: &Settings) -> Result
     }
     output::print_info(&report(&translation.remarks));
     if settings.strict {
-        return Err(Failure::new(Exit::Refused, "--strict refuses what is not carried over as it is. Nothing was imported."));
+        return Err(Failure::new(
+            Exit::Refused,
+            "--strict refuses what is not carried over as it is. Nothing was imported.",
+        ));
     }
     Ok(translation)
 }

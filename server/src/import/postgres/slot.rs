@@ -36,7 +36,9 @@ impl Slot {
     /// When it is not one that PostgreSQL takes.
     pub fn named(name: &str) -> Result<Slot, Failure> {
         let is_valid = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
-        is_valid.then(|| Slot(name.to_owned())).ok_or_else(|| Failure::new(Exit::Refused, "The stored name of the slot is none."))
+        is_valid
+            .then(|| Slot(name.to_owned()))
+            .ok_or_else(|| Failure::new(Exit::Refused, "The stored name of the slot is none."))
     }
 
     /// Its name.
@@ -52,7 +54,8 @@ impl Slot {
     /// Creates it. Returns where it begins, and the name of the snapshot there, which lasts as long as the session.
     pub fn create(&self, url: &DatabaseUrl) -> Result<(Lsn, String, Psql), Failure> {
         let mut psql = Psql::replicate(url)?;
-        let created = psql.command(&format!("CREATE_REPLICATION_SLOT {} LOGICAL test_decoding EXPORT_SNAPSHOT", self.0))?.pop();
+        let created =
+            psql.command(&format!("CREATE_REPLICATION_SLOT {} LOGICAL test_decoding EXPORT_SNAPSHOT", self.0))?.pop();
         let [_, start, snapshot, _] = created.ok_or_else(|| unexpected("no slot"))?;
         if !snapshot.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
             return Err(unexpected(&snapshot));
@@ -70,15 +73,23 @@ impl Slot {
     /// # Errors
     /// When changes are lost; those of psql.
     pub fn advance(&self, psql: &mut Psql, applied: Lsn) -> Result<(), Failure> {
-        let found = psql.query(&format!("SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' FROM {}", self.row()))?;
+        let found =
+            psql.query(&format!("SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' FROM {}", self.row()))?;
         let reason = match found.first() {
             None => "is gone",
             Some([_, status]) if status == "lost" => "has lost its log, by max_slot_wal_keep_size",
-            Some([confirmed, _]) if lsn(confirmed)? > applied => "is ahead of this database: another program has read it, or a backup was restored here",
+            Some([confirmed, _]) if lsn(confirmed)? > applied => {
+                "is ahead of this database: another program has read it, or a backup was restored here"
+            }
             Some([confirmed, _]) if lsn(confirmed)? == applied => return Ok(()),
-            Some(_) => return psql.query::<1>(&format!("SELECT pg_replication_slot_advance('{}', '{applied}')", self.0)).map(drop),
+            Some(_) => {
+                return psql
+                    .query::<1>(&format!("SELECT pg_replication_slot_advance('{}', '{applied}')", self.0))
+                    .map(drop);
+            }
         };
-        let advice = "Changes are missing here. --follow --restart deletes the imported records and copies all rows again.";
+        let advice =
+            "Changes are missing here. --follow --restart deletes the imported records and copies all rows again.";
         Err(Failure::new(Exit::Refused, format!("The replication slot {} {reason}.\n{advice}", self.0)))
     }
 
@@ -148,7 +159,9 @@ impl Read {
             return Ok(());
         }
         let size = TRANSACTION_BYTES_MAX >> 20;
-        let message = format!("A transaction of the source has more than {size} MiB of changes. Copy all rows again with --follow --restart.");
+        let message = format!(
+            "A transaction of the source has more than {size} MiB of changes. Copy all rows again with --follow --restart."
+        );
         Err(Failure::new(Exit::Refused, message))
     }
 }

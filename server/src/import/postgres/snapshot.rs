@@ -25,13 +25,20 @@ impl Follower<'_> {
             self.refuse_records(&mapping)?;
         }
         let (slot, time_zone) = (self.slot.name().to_owned(), self.settings.read.time_zone.clone());
-        self.position.set(Some(State { slot, stage: Stage::Reading, time_zone, lsn: Default::default(), steps: None }))?;
+        self.position.set(Some(State {
+            slot,
+            stage: Stage::Reading,
+            time_zone,
+            lsn: Default::default(),
+            steps: None,
+        }))?;
         self.copy_snapshot(tell).map_err(|failure| {
             let is_untouched = self.position.state().stage == Stage::Reading && self.position.state().steps.is_none();
             let dropped = Psql::connect(self.url).and_then(|mut psql| self.slot.drop(&mut psql));
             // Without a position, the next follower does not take records for those of an interrupted copy.
             let undone = dropped.and_then(|()| if is_first && is_untouched { self.position.set(None) } else { Ok(()) });
-            let slot = undone.map_or_else(|_| self.slot.advice(self.url), |()| "No replication slot is left.".to_owned());
+            let slot =
+                undone.map_or_else(|_| self.slot.advice(self.url), |()| "No replication slot is left.".to_owned());
             Failure::new(failure.exit, format!("{failure}\n{slot}"))
         })
     }
@@ -45,7 +52,10 @@ impl Follower<'_> {
 
     fn copy_snapshot(&mut self, tell: Tell<'_>) -> Result<Arc<Mapping>, Failure> {
         self.slot.drop(&mut self.psql)?;
-        output::print_info(&format!("{}\nThe copy begins when the transactions that are open there have ended.", self.slot.advice(self.url)));
+        output::print_info(&format!(
+            "{}\nThe copy begins when the transactions that are open there have ended.",
+            self.slot.advice(self.url)
+        ));
         let (lsn, snapshot, exporter) = self.slot.create(self.url)?;
         let begin = format!("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '{snapshot}'");
         self.psql.command::<0>(&begin)?;

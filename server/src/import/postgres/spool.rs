@@ -110,5 +110,8 @@ pub fn rows(frames: Box<dyn Read + Send>) -> io::Result<impl Iterator<Item = io:
 /// The failure of a temporary file.
 pub fn failed(error: io::Error) -> Failure {
     let folder = std::env::temp_dir();
-    Failure::new(Exit::File, format!("Cannot use a temporary file in {}: {error}. TMPDIR names another folder.", folder.display()))
+    Failure::new(
+        Exit::File,
+        format!("Cannot use a temporary file in {}: {error}. TMPDIR names another folder.", folder.display()),
+    )
 }

@@ -23,10 +23,13 @@ impl DatabaseUrl {
     pub fn parse(url: &str) -> Result<DatabaseUrl, Failure> {
         let usage = |message: &str| Failure::new(Exit::Usage, message);
         let parts = url.split_once("://").filter(|(scheme, _)| matches!(*scheme, "postgres" | "postgresql"));
-        let (scheme, rest) = parts.ok_or_else(|| usage("--from takes a URL such as postgres://user@host:5432/database."))?;
+        let (scheme, rest) =
+            parts.ok_or_else(|| usage("--from takes a URL such as postgres://user@host:5432/database."))?;
         let (user, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         if user.contains(['/', '?']) {
-            return Err(usage("Write @, / and ? in the names, the password and the parameters of --from as %40, %2F and %3F."));
+            return Err(usage(
+                "Write @, / and ? in the names, the password and the parameters of --from as %40, %2F and %3F.",
+            ));
         }
         let (user, mut password) = user.split_once(':').map_or((user, None), |(user, password)| (user, Some(password)));
         let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -35,7 +38,9 @@ impl DatabaseUrl {
             let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
             match decode(name).as_slice() {
                 b"password" => password = Some(value),
-                b"sslpassword" => return Err(usage("Put sslpassword into a connection service file, and name it with ?service=.")),
+                b"sslpassword" => {
+                    return Err(usage("Put sslpassword into a connection service file, and name it with ?service=."));
+                }
                 _ => kept.push(parameter),
             }
         }
@@ -48,7 +53,10 @@ impl DatabaseUrl {
     /// The same database, for commands of the replication protocol.
     pub fn for_replication(&self) -> DatabaseUrl {
         let separator = if self.public.contains('?') { '&' } else { '?' };
-        DatabaseUrl { public: format!("{}{separator}replication=database", self.public), password: self.password.clone() }
+        DatabaseUrl {
+            public: format!("{}{separator}replication=database", self.public),
+            password: self.password.clone(),
+        }
     }
 
     /// The name of the database, if the URL has one.
@@ -91,7 +99,12 @@ mod tests {
 
     #[test]
     fn a_refusal_does_not_quote_the_url() {
-        for given in ["host=h password=secret", "postgres://ann:sec/ret@h", "postgres://h?password=sec@ret", "postgres://h?sslpassword=secret"] {
+        for given in [
+            "host=h password=secret",
+            "postgres://ann:sec/ret@h",
+            "postgres://h?password=sec@ret",
+            "postgres://h?sslpassword=secret",
+        ] {
             let failure = DatabaseUrl::parse(given).err().unwrap();
             assert!(!failure.message.contains("sec"), "{failure}");
         }

@@ -54,7 +54,7 @@ pub enum CellType {
 const DEPTH_MAX: usize = 8;
 
 /// Common markers for a missing value. They are not applied to text, where they may be data.
-const MISSING: [&str; 9] = ["NULL", "\\N", "NA", "N/A", "#N/A", "NaN", "None", "NaT", "nil"];
+pub const MISSING: [&str; 9] = ["NULL", "\\N", "NA", "N/A", "#N/A", "NaN", "None", "NaT", "nil"];
 
 impl CellType {
     /// What the cells of a field hold.

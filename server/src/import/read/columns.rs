@@ -1,4 +1,4 @@
-//! Maps columns to fields: by case-insensitive name, by dotted path such as `team.slug`, or by `--columns`.
+//! Maps columns to fields: by case-insensitive name, by dotted path such as `team.slug`, by `@column`, or by `--columns`.
 
 use super::cell::{CellType, normalize_name};
 use super::options::{InputError, ReadOptions};
@@ -23,6 +23,17 @@ pub struct Targets {
     all: Vec<Target>,
     /// Mappings from `--columns`: a title and a field, empty to skip the column.
     explicit: Vec<(String, String)>,
+    /// From `@column(name:)`: a title and its field.
+    aliases: Vec<(String, String)>,
+}
+
+/// The collection that a name means: by its type, by `@table(name:)`, or by its singular or plural in any letter case.
+pub fn collection<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Collection> {
+    let all = || catalog.collections.iter();
+    let is_table = |one: &&Collection| one.table.as_ref().is_some_and(|table| table.name.as_deref() == Some(name));
+    let is_alike = |one: &&Collection| [&one.name, &one.plural].iter().any(|own| normalize_name(own) == normalize_name(name));
+    let only_alike = || all().find(is_alike).filter(|_| all().filter(is_alike).count() == 1);
+    catalog.collection_named(name).or_else(|| all().find(is_table)).or_else(only_alike)
 }
 
 impl Targets {
@@ -32,7 +43,25 @@ impl Targets {
         below(catalog, &collection.fields, &mut Vec::new(), &mut all);
         let explicit = options.columns.iter().filter_map(|explicit| explicit.rsplit_once('='));
         let explicit = explicit.map(|(title, field)| (title.trim().to_owned(), field.trim().to_owned())).collect();
-        Targets { collection: collection.name.clone(), all, explicit }
+        let written = collection.fields.iter().filter(|field| field.computed.is_none() && !field.is_to_many());
+        let alias = |field: &Field| match field.column_names() {
+            [title] => Some((title.clone(), field.name.clone())),
+            _ => None,
+        };
+        Targets { collection: collection.name.clone(), all, explicit, aliases: written.filter_map(alias).collect() }
+    }
+
+    /// Takes note of a file's titles. Where it names a field itself, as an export does, the field's column means nothing:
+    /// `id` beside `userId` is the record's own.
+    pub fn note<'t>(&mut self, titles: impl Iterator<Item = &'t str>) {
+        for title in titles {
+            self.aliases.retain(|(column, field)| field != title.trim() || column == field);
+        }
+    }
+
+    /// Whether a field has this name in `@column`.
+    pub fn has_column(&self, title: &str) -> bool {
+        self.aliases.iter().any(|(column, _)| column == title)
     }
 
     /// The explicit mapping of the `nth` column with this title, from 1; `Some(None)` if it is skipped.
@@ -57,6 +86,8 @@ impl Targets {
             Some((_, field)) => field,
             None => title,
         };
+        let is_field = name != title && self.names().any(|field| field == name);
+        let name = self.aliases.iter().find(|(column, _)| column == name && !is_field).map_or(name, |(_, field)| field);
         if let Some(exact) = self.all.iter().find(|target| target.path.join(".") == name) {
             return Ok(Some(exact));
         }

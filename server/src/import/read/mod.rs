@@ -2,24 +2,23 @@
 //!
 //! Nothing is guessed: an ambiguity stops the reader with a question that names the option to resolve it.
 
-mod cell;
+pub(super) mod cell;
 mod columns;
-mod datetime;
+pub(super) mod datetime;
 mod delimited;
 mod dialect;
 mod lines;
-mod number;
+pub(super) mod number;
 mod objects;
 mod open;
 mod options;
 mod table;
-mod tagged;
+pub(super) mod tagged;
 #[cfg(test)]
 mod tests;
 
-#[cfg(feature = "sql")]
-pub use datetime::zone;
-pub use open::{format, is_dump};
+pub use columns::collection;
+pub use open::{format, is_dump, stem};
 #[cfg(feature = "sql")]
 pub use open::{peek, text};
 pub use options::{Format, InputError, ReadOptions};
@@ -149,7 +148,7 @@ impl Rows {
         let targets = Targets::of(catalog, collection, options);
         Ok(match format {
             Format::Csv | Format::Copy => {
-                Table::begin(text, &targets, options).map(|table| Rows::Table(Box::new(table)))
+                Table::begin(text, targets, options).map(|table| Rows::Table(Box::new(table)))
             }
             Format::Dump => Err(InputError::invalid(open::DUMP)),
             Format::Jsonl => Ok(Rows::Objects(Box::new(Objects::begin(text, targets, options)))),

@@ -59,8 +59,7 @@ impl Objects {
 
     /// The next object as a row.
     pub fn next(&mut self) -> Option<Next> {
-        let found = if self.layout == Layout::Lines { self.next_line() } else { self.next_in_stream() };
-        match found {
+        match self.next_raw() {
             Ok(Some((line, text))) => Some(match self.row(line, &text) {
                 Err(RowError::Ambiguous(..)) => Err(self.questions(line, &text)),
                 row => row,
@@ -68,6 +67,15 @@ impl Objects {
             Ok(None) => None,
             Err(error) => Some(Err(error)),
         }
+    }
+
+    /// The members of the next object, as they are written.
+    pub fn next_members(&mut self) -> Option<Result<Map<String, Value>, RowError>> {
+        Some(self.next_raw().transpose()?.and_then(|(line, text)| self.parse(line, &text)))
+    }
+
+    fn next_raw(&mut self) -> Result<Option<RawObject>, RowError> {
+        if self.layout == Layout::Lines { self.next_line() } else { self.next_in_stream() }
     }
 
     fn next_line(&mut self) -> Result<Option<RawObject>, RowError> {
@@ -156,19 +164,26 @@ impl Objects {
         super::merge_ambiguities(open)
     }
 
+    fn parse(&mut self, line: u64, text: &[u8]) -> Result<Map<String, Value>, RowError> {
+        let reason = match serde_json::from_slice(text) {
+            Ok(Members(members)) => {
+                self.lines.note(text);
+                return Ok(members);
+            }
+            Err(_) if std::str::from_utf8(text).is_err() => self.lines.encoding_error(),
+            Err(error) => not_json(line, text, &error),
+        };
+        Err(RowError::Invalid(Problem::of_line(line, reason), String::from_utf8_lossy(text).trim().to_owned()))
+    }
+
     fn row(&mut self, line: u64, text: &[u8]) -> Next {
         let shown = || String::from_utf8_lossy(text).trim().to_owned();
-        let members = match serde_json::from_slice(text) {
-            Ok(Members(members)) => members,
-            Err(_) if std::str::from_utf8(text).is_err() => {
-                return Err(RowError::Invalid(Problem::of_line(line, self.lines.encoding_error()), shown()));
-            }
-            Err(error) => {
-                return Err(RowError::Invalid(Problem::of_line(line, not_json(line, text, &error)), shown()));
-            }
-        };
-        self.lines.note(text);
-        let members = tagged::record(members);
+        let members = self.parse(line, text)?;
+        let id = tagged::document_id(&members);
+        let mut members = tagged::record(members);
+        if self.members.is_empty() {
+            self.targets.note(members.keys().map(String::as_str));
+        }
         let mut content = ContentHasher::default();
         let mut names: Vec<&String> = members.keys().collect();
         names.sort_unstable();
@@ -176,6 +191,9 @@ impl Objects {
             content.add(name, &members[name].to_string());
         }
         let content = content.end();
+        if let Some(id) = id.filter(|_| self.targets.has_column("id")) {
+            members.entry("id").or_insert(id);
+        }
         let mut filled: Vec<Vec<String>> = Vec::with_capacity(members.len());
         let mut record = Map::with_capacity(members.len());
         for (name, value) in members {

@@ -74,8 +74,14 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<Format, InputError> {
 
 /// Whether a path is that of a dump of PostgreSQL: by `--format`, by its extension, or as a folder of pg_dump.
 pub fn is_dump(path: &Path, options: &ReadOptions) -> bool {
-    let by_name = || matches!(ending(&path.to_string_lossy()).as_deref(), Some("sql" | "dump" | "pgdump" | "backup" | "tar"));
+    let by_name =
+        || matches!(ending(&path.to_string_lossy()).as_deref(), Some("sql" | "dump" | "pgdump" | "backup" | "tar"));
     options.format.map_or_else(|| by_name() || path.join("toc.dat").is_file(), |format| format == Format::Dump)
+}
+
+/// A file's name up to its first dot, which names its collection: `Artist.csv.gz` holds `Artist`.
+pub fn stem(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().split('.').next().unwrap_or_default().to_owned()
 }
 
 /// Whether the extension means tab-separated values.
@@ -96,7 +102,8 @@ fn ending(name: &str) -> Option<String> {
 const SPREADSHEET: &str =
     "This is a spreadsheet. Save it as \"CSV UTF-8\" in the program that made it, and import that file.";
 const PARQUET: &str = "This is a Parquet file. Write it as CSV or JSON lines first, as with: duckdb -c \"COPY 'FILE.parquet' TO 'FILE.csv'\".";
-pub(super) const DUMP: &str = "This is a dump of a database. Import one of PostgreSQL on its own, with: vivarium import --format dump FILE.";
+pub(super) const DUMP: &str =
+    "This is a dump of a database. Import one of PostgreSQL on its own, with: vivarium import --format dump FILE.";
 
 /// Recognizes unsupported binary formats.
 fn foreign(sample: &[u8]) -> Option<&'static str> {

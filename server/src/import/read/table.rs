@@ -58,8 +58,8 @@ impl Table {
     ///
     /// # Errors
     /// A header that does not fit, with the option that would help.
-    pub fn begin(text: Text, targets: &Targets, options: &ReadOptions) -> Result<Table, InputError> {
-        let found = dialect::find(&text.sample, targets, options);
+    pub fn begin(text: Text, mut targets: Targets, options: &ReadOptions) -> Result<Table, InputError> {
+        let found = dialect::find(&text.sample, &targets, options);
         let backslashes = Backslashes::of(&found, options)?;
         let escaped = backslashes == Backslashes::Escape;
         let mut lines = Lines::new(text.reader);
@@ -78,7 +78,8 @@ impl Table {
         };
         let quotes_are_significant = quotes_are_significant || escaped;
         let spaced = titles.iter().skip(1).any(|title| title.starts_with(' '));
-        let (columns, unknown) = fields(&titles, &found.rows, targets)?;
+        targets.note(titles.iter().map(String::as_str));
+        let (columns, unknown) = fields(&titles, &found.rows, &targets)?;
         let syntax = Syntax { delimiter: found.delimiter, spaced: spaced && !escaped, escaped };
         // Without a header the names come from options, which may differ in the next run.
         let name =

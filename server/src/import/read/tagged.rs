@@ -3,6 +3,7 @@
 use base64::Engine;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
+use vivarium_schema::catalog::Scalar;
 
 /// Removes type tags recursively.
 pub fn plain(value: Value) -> Value {
@@ -40,17 +41,45 @@ pub fn record(mut members: Map<String, Value>) -> Map<String, Value> {
     }
 }
 
+/// The id of a document in Fauna's older format, which [`record`] leaves out.
+pub fn document_id(members: &Map<String, Value>) -> Option<Value> {
+    let is_old = members.contains_key("ts") && members.get("data")?.is_object();
+    members.get("ref")?.get("@ref")?.get("id").filter(|_| is_old).cloned()
+}
+
+/// The scalar that a tag asks for, where the value inside does not show it.
+pub fn scalar(value: &Value) -> Option<Scalar> {
+    value.as_object()?.keys().find_map(|name| match name.as_str() {
+        "$numberLong" | "@long" => Some(Scalar::BigInt),
+        "$numberDouble" | "@double" => Some(Scalar::Float),
+        "$numberDecimal" => Some(Scalar::Decimal),
+        "$binary" | "@bytes" => Some(Scalar::Bytes),
+        _ => None,
+    })
+}
+
 /// The value of a tagged object; `None` for an ordinary object.
 fn tag(members: &Map<String, Value>) -> Option<Value> {
+    let has_only = |names: &[&str]| members.keys().all(|name| names.contains(&name.as_str()));
+    // MongoDB's reference to a document, and bytes as its older tools write them.
+    if members.contains_key("$ref") && has_only(&["$ref", "$id", "$db"]) {
+        return members.get("$id").cloned().map(untagged);
+    }
+    if let Some(kind) = members.get("$type").filter(|_| has_only(&["$binary", "$type"])) {
+        let text = members.get("$binary")?;
+        return uuid(&serde_json::json!({ "base64": text, "subType": kind })).or_else(|| Some(text.clone()));
+    }
     let (name, value) = members.iter().next().filter(|_| members.len() == 1)?;
     Some(match name.as_str() {
-        "$oid" | "$numberDecimal" | "$uuid" | "$symbol" | "@date" | "@time" | "@ts" | "@bytes" | "@uuid" => {
+        "$oid" | "$numberDecimal" | "$uuid" | "$symbol" | "$code" | "@mod" | "@date" | "@time" | "@ts" | "@bytes" | "@uuid" => {
             value.clone()
         }
         "$numberInt" | "$numberLong" | "$numberDouble" | "@int" | "@long" | "@double" => number(value),
         "$date" => date(value)?,
         "$binary" => uuid(value).unwrap_or_else(|| value.get("base64").unwrap_or(value).clone()),
-        "@ref" => value.get("id").unwrap_or(value).clone(),
+        "$undefined" => Value::Null,
+        // Fauna's documents have an id or, like collections, a name.
+        "@ref" => value.get("id").or_else(|| value.get("name")).unwrap_or(value).clone(),
         "@obj" | "@object" => value.clone(),
         _ => return None,
     })
@@ -109,7 +138,13 @@ mod tests {
             ),
             r#"{"u":"01234567-89ab-4def-8123-456789abcdef","b":"AQI="}"#
         );
-        for own in [r#"{"data":{"a":1}}"#, r#"{"ref":"x","ts":1,"data":{"a":1}}"#] {
+        assert_eq!(
+            read(
+                r#"{"by":{"$ref":"users","$id":{"$oid":"65a1"}},"b":{"$binary":"AQI=","$type":"00"},"u":{"$undefined":true},"c":{"@ref":{"name":"P"}}}"#
+            ),
+            r#"{"by":"65a1","b":"AQI=","u":null,"c":"P"}"#
+        );
+        for own in [r##"{"schema":{"$ref":"#/a"}}"##, r#"{"data":{"a":1}}"#, r#"{"ref":"x","ts":1,"data":{"a":1}}"#] {
             assert_eq!(read(own), own);
         }
     }

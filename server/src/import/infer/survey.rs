@@ -1,0 +1,165 @@
+//! Reads every row of a collection's files, without a schema.
+
+use super::declaration::{self, is_id};
+use super::values::{Values, member};
+use crate::import::Source;
+use crate::import::read::{InputError, ReadOptions, RowError, Rows, tagged};
+use crate::terminal::{Exit, Failure};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use vivarium_schema::Catalog;
+
+/// The most columns. Beyond that, the names of members are data.
+const COLUMNS_MAX: usize = 1_000;
+/// How many lines of titles may stand above a header.
+const TITLES_MAX: u64 = 5;
+/// A key is well within what an index takes.
+const KEY_BYTES_MAX: usize = 1_000;
+
+/// The files of one collection, and what they hold.
+#[derive(Default)]
+pub struct Survey {
+    /// The name that the importer looks for.
+    pub stem: String,
+    /// The files.
+    pub files: Vec<PathBuf>,
+    /// How many rows they have.
+    pub rows: u64,
+    /// By their titles.
+    pub columns: Vec<(String, Values)>,
+    /// Hashes of the values in a column `id`, until one repeats.
+    ids: BTreeSet<u64>,
+    has_equal_ids: bool,
+}
+
+impl Survey {
+    /// No files yet.
+    pub fn new(stem: String) -> Survey {
+        Survey { stem, ..Survey::default() }
+    }
+
+    /// Reads a file.
+    ///
+    /// # Errors
+    /// When it cannot be read under any schema.
+    pub fn add(&mut self, file: &Path, options: &ReadOptions) -> Result<(), Failure> {
+        self.files.push(file.to_owned());
+        let (titles, options) = match open(file, &declaration::texts(&[]), options)? {
+            Ok(Rows::Objects(mut objects)) => {
+                while let Some(next) = objects.next_members() {
+                    let mut members = next.map_err(|error| failure(file, error))?;
+                    let id = tagged::document_id(&members).map(|id| ("id".to_owned(), id));
+                    members = tagged::record(members);
+                    let id = id.filter(|_| !members.contains_key("id"));
+                    self.add_row(id.into_iter().chain(members), options, |values, value| values.add_json(value, options, 0))?;
+                }
+                return Ok(());
+            }
+            _ => header(file, options)?,
+        };
+        let titles = renamed(titles, &options);
+        let catalog = declaration::texts(&titles);
+        titles.iter().for_each(|title| _ = member(&mut self.columns, title));
+        let mut rows = open(file, &catalog, &options)?.map_err(|error| refusal(file, &error))?;
+        let fields = &catalog.collections[0].fields;
+        while let Some(next) = rows.next() {
+            let mut record = next.map_err(|error| failure(file, error))?.record;
+            let cells = titles.iter().zip(fields).filter_map(|(title, field)| Some((title.clone(), record.swap_remove(&field.name)?)));
+            let add = |values: &mut Values, cell: Value| cell.as_str().into_iter().for_each(|text| values.add_cell(text, &options));
+            self.add_row(cells, &ReadOptions::default(), add)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the column `id` tells all rows apart.
+    pub fn has_key(&self) -> bool {
+        !self.has_equal_ids && self.ids.len() as u64 == self.rows
+    }
+
+    fn add_row(
+        &mut self,
+        cells: impl Iterator<Item = (String, Value)>,
+        options: &ReadOptions,
+        add: impl Fn(&mut Values, Value),
+    ) -> Result<(), Failure> {
+        self.rows += 1;
+        for (title, value) in cells {
+            let Some(title) = explicit(title.trim(), options) else { continue };
+            if is_id(&title) && !self.has_equal_ids {
+                let text = tagged::untagged(value.clone()).to_string().replace('"', "");
+                let hash = u64::from_le_bytes(Sha256::digest(&text)[..8].try_into().expect("eight bytes of thirty-two"));
+                self.has_equal_ids = text.len() > KEY_BYTES_MAX || !self.ids.insert(hash);
+            }
+            add(member(&mut self.columns, &title), value);
+            if self.columns.len() > COLUMNS_MAX {
+                let message = format!("{} has more than {COLUMNS_MAX} columns. Put those whose names are data into one object.", self.stem);
+                return Err(Failure::new(Exit::Refused, message));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The titles of a table, and the options with which they are its header.
+fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOptions), Failure> {
+    let titles = |skip: Option<u64>| {
+        let options = ReadOptions { skip, ..options.clone() };
+        let titles: Vec<String> = match open(file, &declaration::texts(&[]), &options)? {
+            Ok(Rows::Table(table)) => table.columns().iter().map(|column| column.title.clone()).collect(),
+            Ok(Rows::Objects(_)) => Vec::new(),
+            Err(error) if error.header.is_empty() => return Err(refusal(file, &error)),
+            Err(error) => error.header.into_iter().map(|(title, _)| title).collect(),
+        };
+        Ok((Vec::from_iter(titles.into_iter().filter(|title| !title.is_empty())), options))
+    };
+    let first = titles(options.skip)?;
+    if first.0.len() > 1 || options.skip.is_some() {
+        return Ok(first);
+    }
+    // One cell is a title above the header, or the header of one column.
+    Ok((1..=TITLES_MAX).map_while(|skip| titles(Some(skip)).ok()).find(|(titles, _)| titles.len() > 1).unwrap_or(first))
+}
+
+/// The titles as `--columns` leaves them.
+fn renamed(titles: Vec<String>, options: &ReadOptions) -> Vec<String> {
+    let name = |(at, title): (usize, &String)| {
+        let numbered = format!("{title}#{}", titles[..=at].iter().filter(|other| *other == title).count());
+        explicit(&numbered, options).and_then(|name| if name == numbered { explicit(title, options) } else { Some(name) })
+    };
+    let mut seen = BTreeSet::new();
+    titles.iter().enumerate().filter_map(name).filter(|name| seen.insert(name.clone())).collect()
+}
+
+/// The name that `--columns` gives to a title; `None` if it is left out.
+fn explicit(title: &str, options: &ReadOptions) -> Option<String> {
+    let mut pairs = options.columns.iter().filter_map(|pair| pair.rsplit_once('='));
+    match pairs.find(|(given, _)| given.trim() == title).map(|(_, name)| name.trim()) {
+        Some("") => None,
+        name => Some(name.unwrap_or(title).to_owned()),
+    }
+}
+
+/// Begins to read a file into the first collection of a catalog.
+pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Result<Rows, InputError>, Failure> {
+    let source = Source::open(file, "")?;
+    let begun = Rows::begin(source.reader, &source.name, (catalog, &catalog.collections[0]), options);
+    begun.map_err(|error| Failure::file("read", file, &error))
+}
+
+/// The failure for a file that cannot be read as it is.
+pub fn refusal(file: &Path, error: &InputError) -> Failure {
+    let exit = if error.option == Some("format") { Exit::Usage } else { Exit::Refused };
+    Failure::new(exit, format!("{}: {}", file.display(), error.reason))
+}
+
+/// The failure for a row.
+pub fn failure(file: &Path, error: RowError) -> Failure {
+    match error {
+        RowError::Unreadable(error) => Failure::file("read", file, &error),
+        RowError::Invalid(problem, _) | RowError::Ambiguous(problem, _) => {
+            Failure::new(Exit::Refused, format!("{}, line {}: {}", file.display(), problem.line, problem.reason))
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! From the text of a dump to its SDL and its records.
+
+mod replay;
+
+use super::*;
+use insta::assert_snapshot;
+use vivarium_schema::{Catalog, sdl};
+use vivarium_sql_engine::TimeZone;
+
+/// Puts statements between pg_dump's first and last comment. They begin in line 4.
+pub(super) fn framed(body: &str) -> String {
+    format!("--\n-- PostgreSQL database dump\n--\n{body}\n--\n-- PostgreSQL database dump complete\n--\n")
+}
+
+fn read(body: &str) -> Result<(Source, Vec<Row>), Error> {
+    let dump = framed(body);
+    let mut reader = Reader::new(dump.as_bytes(), Source::default(), TimeZone::UTC);
+    let rows = std::iter::from_fn(|| reader.next_row().transpose()).collect::<Result<_, _>>()?;
+    Ok((reader.finish(), rows))
+}
+
+fn translated(source: &Source) -> String {
+    translate(source, &Catalog::default(), Timestamps::Unzoned).unwrap().sdl
+}
+
+fn mapped(source: &Source, sdl: &str) -> Result<Mapping, String> {
+    Mapping::new(source, &sdl::declare(sdl, None).unwrap(), TimeZone::UTC)
+}
+
+#[test]
+fn inserts_and_copy_give_the_same_rows() {
+    let table =
+        "CREATE TABLE public.t (a integer, twice integer GENERATED ALWAYS AS ((a * 2)) STORED, b text, c boolean);\n";
+    let cells =
+        |rows: &str| Vec::from_iter(read(&format!("{table}{rows}")).unwrap().1.into_iter().map(|row| row.cells));
+    let copied = cells("COPY public.t (a, b, c) FROM stdin;\n-1\tit's\\n\\\\, (\tt\n\\N\tNULL\t\\N\n\\.");
+    assert_eq!(
+        copied,
+        [[Some("-1"), Some("it's\n\\, ("), Some("t")], [None, Some("NULL"), None]]
+            .map(|row| row.map(|cell| cell.map(String::from)))
+    );
+    for inserts in [
+        "INSERT INTO public.t VALUES (-1, DEFAULT, 'it''s\n\\, (', true);\nINSERT INTO public.t VALUES (NULL, DEFAULT, 'NULL', NULL);",
+        "INSERT INTO public.t (c, a, b) OVERRIDING SYSTEM VALUE VALUES\n\t(true, -1, E'it\\'s\\n\\\\, ('),\n\t(NULL, NULL, 'NULL') ON CONFLICT DO NOTHING;",
+    ] {
+        assert_eq!(cells(inserts), copied, "{inserts}");
+    }
+}
+
+#[test]
+fn what_pg_dump_does_not_write_is_refused_with_its_line() {
+    for (rest, words) in [
+        ("INSERT INTO t VALUES (1, now());", "Line 5: This statement cannot be imported: INSERT"),
+        ("INSERT INTO t (a) VALUES (1);", "Line 5: This statement cannot"),
+        ("UPDATE t SET a = 1;", "Line 5: This statement cannot be imported: UPDATE"),
+        ("COPY t (a, b) FROM stdin WITH (FORMAT csv);\n\\.", "Line 5: This statement cannot"),
+        ("COPY t (a, b) FROM stdin;\n1\tx\n2\n\\.", "Line 7: The row has 1 values, and t takes 2."),
+        ("CREATE TABLE t (a integer);", "Line 5: This statement cannot"),
+    ] {
+        let error = read(&format!("CREATE TABLE t (a integer, b text);\n{rest}")).unwrap_err().to_string();
+        assert!(error.starts_with(words), "{error}");
+    }
+    assert!(matches!(read("COPY t (a) FROM stdin;\n1\n\\."), Err(Error::NoTables)));
+}
+
+#[test]
+fn what_is_not_carried_over_is_said() {
+    let (source, _) = read(
+        r#"CREATE TYPE public.mood AS ENUM ('so so', 'fine');
+        CREATE TABLE public.stores (id integer NOT NULL, boss_id integer NOT NULL, area point, big numeric(40,2), span interval,
+            moods public.mood[], doc jsonb NOT NULL, CONSTRAINT c CHECK ((public.f(id) > 0)));
+        CREATE TABLE public.staff (id bigint NOT NULL, store_id integer NOT NULL, code character(2) DEFAULT 'ab'::bpchar);
+        CREATE TABLE old.staff (since date) INHERITS (public.staff);
+        CREATE SEQUENCE public.s START WITH 1 INCREMENT BY 1;
+        CREATE SEQUENCE public.spare;
+        ALTER TABLE ONLY public.stores ALTER COLUMN id SET DEFAULT nextval('public.s'::regclass);
+        CREATE MATERIALIZED VIEW public."two
+lines" AS SELECT 1;
+        INSERT INTO public.stores VALUES (1, 1, '(1,2)', 1.00, '1 mon', '{"so so"}', 'null');
+        INSERT INTO public.spatial VALUES (1);
+        SELECT pg_catalog.setval('public.s', 41, true);
+        ALTER TABLE ONLY public.stores ADD CONSTRAINT p PRIMARY KEY (id);
+        ALTER TABLE ONLY public.staff ADD CONSTRAINT q PRIMARY KEY (id);
+        CREATE UNIQUE INDEX some ON public.staff USING btree (code) WHERE (id > 1);
+        ALTER TABLE ONLY public.stores ADD CONSTRAINT f FOREIGN KEY (boss_id) REFERENCES public.staff(id);
+        ALTER TABLE ONLY public.staff ADD CONSTRAINT g FOREIGN KEY (store_id) REFERENCES public.stores(id) ON DELETE CASCADE;
+        ALTER TABLE ONLY old.staff ADD CONSTRAINT h FOREIGN KEY (store_id) REFERENCES public.stores(id) NOT VALID;
+        GRANT SELECT ON TABLE public.staff TO reports;"#,
+    )
+    .unwrap();
+    let sdl = translated(&source);
+    mapped(&source, &sdl).unwrap();
+    assert_snapshot!(sdl, @"");
+}
+
+#[test]
+fn an_edited_schema_takes_the_rows_or_says_what_it_lacks() {
+    let (source, rows) = read(
+        "CREATE TABLE users (id numeric NOT NULL, mail text, password_hash text, age integer);
+         CREATE TABLE posts (user_id numeric);
+         INSERT INTO users VALUES (1.50, 'a@b.c', 'x', 7);
+         INSERT INTO posts VALUES (1.5);
+         ALTER TABLE users ADD CONSTRAINT p PRIMARY KEY (id);
+         ALTER TABLE posts ADD CONSTRAINT f FOREIGN KEY (user_id) REFERENCES users(id);",
+    )
+    .unwrap();
+    let sdl = r#"type Member @collection @table(name: "users", key: "number") { id: ID! number: Decimal! @unique @column(name: "id")
+        email: Email @column(name: "mail") passwordHash: String @hidden age: String extra: Int }
+        type Post @collection { id: ID! author: Member @column(name: "user_id") }"#;
+    let mapping = mapped(&source, sdl).unwrap();
+    let cells = |at: usize| Vec::from_iter(rows[at].cells.iter().cloned().map(Datum::from));
+    let fields = |at: usize| serde_json::Value::Object(mapping.fields(at, &cells(at)).unwrap());
+    assert_eq!(fields(0).to_string(), r#"{"number":"1.50","email":"a@b.c","passwordHash":"x","age":"7"}"#);
+    assert_eq!(fields(1)["author"], mapping.tables[0].global_id(mapping.id(0, &cells(0))).to_string());
+    let lacking = mapped(&source, &sdl.replace("age: String", "")).err().unwrap();
+    assert_eq!(lacking, "Its table users has no field for the column age.");
+}
