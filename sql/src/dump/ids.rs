@@ -6,7 +6,11 @@ use vivarium_storage::DocumentId;
 
 /// A UUID of version 8 that begins with a zero byte, so imported records come before those that are created later.
 /// Those with one integer for a key are in its order.
-pub(super) fn derive<'k>(table: &'k str, key: impl Iterator<Item = Option<&'k str>>, number: Option<i64>) -> DocumentId {
+pub(super) fn derive<'k>(
+    table: &'k str,
+    key: impl Iterator<Item = Option<&'k str>>,
+    number: Option<i64>,
+) -> DocumentId {
     let mut hasher = Sha256::new();
     for part in std::iter::once(Some(table)).chain(key) {
         hasher.update(part.map_or(u64::MAX, |text| text.len() as u64).to_be_bytes());

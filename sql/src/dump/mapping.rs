@@ -320,8 +320,9 @@ impl Builder<'_> {
         match field.kind {
             FieldKind::Enum(id) => {
                 let values = self.catalog.enum_type(id).into_iter().flat_map(|declared| &declared.values);
-                let labels = self.enums.iter().filter(|each| each.id == id).flat_map(|each| each.labels.iter().cloned());
- Conversion::Labels(labels.zip(values.map(|value| value.name.clone())).collect())
+                let labels =
+                    self.enums.iter().filter(|each| each.id == id).flat_map(|each| each.labels.iter().cloned());
+                Conversion::Labels(labels.zip(values.map(|value| value.name.clone())).collect())
             }
             FieldKind::Scalar(scalar) if field.list.is_none() && scalar.representation() == Representation::String => {
                 Conversion::Text

@@ -23,7 +23,8 @@ pub fn is_id(title: &str) -> bool {
 pub fn texts(titles: &[String]) -> Catalog {
     let field = |(at, title): (usize, &String)| format!("surveyed{at}: String {}", column(title));
     let fields = Vec::from_iter(titles.iter().enumerate().map(field)).join(" ");
-    let declared = |fields: &str| sdl::declare(&format!("type Row @collection {{ id: ID! {fields} surveyed: Int }}"), None);
+    let declared =
+        |fields: &str| sdl::declare(&format!("type Row @collection {{ id: ID! {fields} surveyed: Int }}"), None);
     // The reader refuses a title that no field has, and one that `@column` cannot hold is such a title.
     declared(&fields).or_else(|_| declared("")).expect("a collection with a plain field is valid")
 }
@@ -67,11 +68,18 @@ fn collection(survey: &Survey, suffix: &str) -> String {
         let field = names.find(is_free).expect("numbers do not end");
         // `place_city` could also be the member `city` of `place`.
         let is_near = |(other, (_, values)): (usize, &(String, Values))| {
-            other != at && (titles[other] == titles[at] || (matches!(values.form, Form::Object(_)) && titles[at].starts_with(&titles[other])))
+            other != at
+                && (titles[other] == titles[at]
+                    || (matches!(values.form, Form::Object(_)) && titles[at].starts_with(&titles[other])))
         };
-        let is_found = field == *title || (normalize_name(&field) == titles[at] && !survey.columns.iter().enumerate().any(is_near));
+        let is_found = field == *title
+            || (normalize_name(&field) == titles[at] && !survey.columns.iter().enumerate().any(is_near));
         let mut ty = field_type(values, survey.rows, &format!("{name}{}{suffix}", capitalize(&field)), &mut embedded);
-        if is_id(title) && is_sole_id && survey.has_key() && ["Int!", "BigInt!", "String!", "UUID!"].contains(&ty.as_str()) {
+        if is_id(title)
+            && is_sole_id
+            && survey.has_key()
+            && ["Int!", "BigInt!", "String!", "UUID!"].contains(&ty.as_str())
+        {
             table.push(format!("key: \"{field}\""));
             ty += " @unique";
         }
@@ -130,14 +138,33 @@ fn column(title: &str) -> String {
 
 /// `Sample Number` to `sampleNumber`. `fallback` stands before a name that does not begin with a letter.
 fn camel_case(title: &str, fallback: &str) -> String {
-    let word = |word: &str| capitalize(&if word.contains(char::is_lowercase) { word.to_owned() } else { word.to_lowercase() });
-    let joined: String = title.split(|letter: char| !letter.is_alphanumeric()).map(word).collect::<String>().chars().filter(char::is_ascii).collect();
-    if joined.starts_with(|first: char| first.is_ascii_alphabetic()) { sdl::root_fields(&joined).0 } else { format!("{fallback}{joined}") }
+    let word =
+        |word: &str| capitalize(&if word.contains(char::is_lowercase) { word.to_owned() } else { word.to_lowercase() });
+    let joined: String = title
+        .split(|letter: char| !letter.is_alphanumeric())
+        .map(word)
+        .collect::<String>()
+        .chars()
+        .filter(char::is_ascii)
+        .collect();
+    if joined.starts_with(|first: char| first.is_ascii_alphabetic()) {
+        sdl::root_fields(&joined).0
+    } else {
+        format!("{fallback}{joined}")
+    }
 }
 
 /// The name whose plural in the API is `name`, or else `name`.
 fn singular(name: &str) -> String {
-    let endings = [("People", "Person"), ("Children", "Child"), ("ies", "y"), ("sses", "ss"), ("xes", "x"), ("hes", "h"), ("s", "")];
+    let endings = [
+        ("People", "Person"),
+        ("Children", "Child"),
+        ("ies", "y"),
+        ("sses", "ss"),
+        ("xes", "x"),
+        ("hes", "h"),
+        ("s", ""),
+    ];
     let candidates = endings.iter().filter_map(|(many, one)| Some(format!("{}{one}", name.strip_suffix(many)?)));
     let is_plural = !["ss", "us", "is"].iter().any(|ending| name.ends_with(ending));
     let is_right = |one: &String| is_plural && !one.is_empty() && sdl::root_fields(one).1.eq_ignore_ascii_case(name);

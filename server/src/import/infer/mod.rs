@@ -24,7 +24,10 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
     let mut surveys: Vec<Survey> = Vec::new();
     for file in files {
         if file.as_os_str() == "-" || file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-            return Err(Failure::new(Exit::Usage, format!("{} is no file, and it has to be read twice.", file.display())));
+            return Err(Failure::new(
+                Exit::Usage,
+                format!("{} is no file, and it has to be read twice.", file.display()),
+            ));
         }
         let name = collection.map_or_else(|| stem(file), str::to_owned);
         let at = surveys.iter().position(|survey| survey.stem == name).unwrap_or_else(|| {
@@ -67,7 +70,8 @@ fn verify(survey: &mut Survey, types: &str, options: &ReadOptions) -> Result<boo
         let Some(((_, values), _)) = column else { return Err(survey::failure(file, error)) };
         values.form = match &values.form {
             Form::Scalars(fitting) if fitting.contains(&Scalar::String) && values.scalar() != Some(Scalar::String) => {
-                values.hint = Some("Its values can be read in two ways. With --decimal or --date-order they have a type.");
+                values.hint =
+                    Some("Its values can be read in two ways. With --decimal or --date-order they have a type.");
                 Form::Scalars(vec![Scalar::String])
             }
             Form::Mixed => return Err(survey::failure(file, error)),

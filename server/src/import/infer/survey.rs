@@ -53,7 +53,9 @@ impl Survey {
                     let id = tagged::document_id(&members).map(|id| ("id".to_owned(), id));
                     members = tagged::record(members);
                     let id = id.filter(|_| !members.contains_key("id"));
-                    self.add_row(id.into_iter().chain(members), options, |values, value| values.add_json(value, options, 0))?;
+                    self.add_row(id.into_iter().chain(members), options, |values, value| {
+                        values.add_json(value, options, 0)
+                    })?;
                 }
                 return Ok(());
             }
@@ -66,8 +68,13 @@ impl Survey {
         let fields = &catalog.collections[0].fields;
         while let Some(next) = rows.next() {
             let mut record = next.map_err(|error| failure(file, error))?.record;
-            let cells = titles.iter().zip(fields).filter_map(|(title, field)| Some((title.clone(), record.swap_remove(&field.name)?)));
-            let add = |values: &mut Values, cell: Value| cell.as_str().into_iter().for_each(|text| values.add_cell(text, &options));
+            let cells = titles
+                .iter()
+                .zip(fields)
+                .filter_map(|(title, field)| Some((title.clone(), record.swap_remove(&field.name)?)));
+            let add = |values: &mut Values, cell: Value| {
+                cell.as_str().into_iter().for_each(|text| values.add_cell(text, &options))
+            };
             self.add_row(cells, &ReadOptions::default(), add)?;
         }
         Ok(())
@@ -89,12 +96,16 @@ impl Survey {
             let Some(title) = explicit(title.trim(), options) else { continue };
             if is_id(&title) && !self.has_equal_ids {
                 let text = tagged::untagged(value.clone()).to_string().replace('"', "");
-                let hash = u64::from_le_bytes(Sha256::digest(&text)[..8].try_into().expect("eight bytes of thirty-two"));
+                let hash =
+                    u64::from_le_bytes(Sha256::digest(&text)[..8].try_into().expect("eight bytes of thirty-two"));
                 self.has_equal_ids = text.len() > KEY_BYTES_MAX || !self.ids.insert(hash);
             }
             add(member(&mut self.columns, &title), value);
             if self.columns.len() > COLUMNS_MAX {
-                let message = format!("{} has more than {COLUMNS_MAX} columns. Put those whose names are data into one object.", self.stem);
+                let message = format!(
+                    "{} has more than {COLUMNS_MAX} columns. Put those whose names are data into one object.",
+                    self.stem
+                );
                 return Err(Failure::new(Exit::Refused, message));
             }
         }
@@ -126,7 +137,8 @@ fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOption
 fn renamed(titles: Vec<String>, options: &ReadOptions) -> Vec<String> {
     let name = |(at, title): (usize, &String)| {
         let numbered = format!("{title}#{}", titles[..=at].iter().filter(|other| *other == title).count());
-        explicit(&numbered, options).and_then(|name| if name == numbered { explicit(title, options) } else { Some(name) })
+        explicit(&numbered, options)
+            .and_then(|name| if name == numbered { explicit(title, options) } else { Some(name) })
     };
     let mut seen = BTreeSet::new();
     titles.iter().enumerate().filter_map(name).filter(|name| seen.insert(name.clone())).collect()

@@ -82,7 +82,8 @@ impl Values {
             Value::Bool(_) => vec![Scalar::Boolean],
             Value::Number(number) => of_number(number.as_str()),
             Value::String(text) => {
-                let holds = |scalar: &Scalar| matches!(scalar, Scalar::Decimal | Scalar::Bytes) && coerces(*scalar, &text);
+                let holds =
+                    |scalar: &Scalar| matches!(scalar, Scalar::Decimal | Scalar::Bytes) && coerces(*scalar, &text);
                 tagged.filter(holds).into_iter().chain(self.of_text(&text, options)).collect()
             }
             Value::Array(items) => return self.add_list(items, options, depth),
@@ -163,7 +164,8 @@ impl Values {
         fitting.extend(is_uuid.then_some(Scalar::Uuid));
         let is_dated = (8..=40).contains(&text.len()) && text.starts_with(|first: char| first.is_ascii_digit());
         let is_iso = is_dated && text.get(..10).is_some_and(|date| coerces(Scalar::Date, date));
-        if !is_iso && !(is_dated && options.date_order.is_some() && text.contains(['/', '.', '-'])) {
+        let is_ordered = is_dated && options.date_order.is_some() && text.contains(['/', '.', '-']);
+        if !is_iso && !is_ordered {
             return fitting;
         }
         if !text.contains(':') {
@@ -175,7 +177,10 @@ impl Values {
         let is_utc = ["Z", "+00", "+00:00", "+0000", "UTC"].iter().any(|zone| text.ends_with(zone));
         match (is_exact, is_utc || options.time_zone.is_some()) {
             (true, true) => fitting.extend(datetime::instant(text, options).is_ok().then_some(Scalar::DateTime)),
-            (true, false) => self.hint = Some("Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset."),
+            (true, false) => {
+                self.hint =
+                    Some("Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.")
+            }
             (false, _) => self.hint = Some("Times that are finer than the microseconds of a DateTime."),
         }
         fitting

@@ -31,7 +31,8 @@ pub struct Targets {
 pub fn collection<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Collection> {
     let all = || catalog.collections.iter();
     let is_table = |one: &&Collection| one.table.as_ref().is_some_and(|table| table.name.as_deref() == Some(name));
-    let is_alike = |one: &&Collection| [&one.name, &one.plural].iter().any(|own| normalize_name(own) == normalize_name(name));
+    let is_alike =
+        |one: &&Collection| [&one.name, &one.plural].iter().any(|own| normalize_name(own) == normalize_name(name));
     let only_alike = || all().find(is_alike).filter(|_| all().filter(is_alike).count() == 1);
     catalog.collection_named(name).or_else(|| all().find(is_table)).or_else(only_alike)
 }

@@ -71,9 +71,8 @@ fn tag(members: &Map<String, Value>) -> Option<Value> {
     }
     let (name, value) = members.iter().next().filter(|_| members.len() == 1)?;
     Some(match name.as_str() {
-        "$oid" | "$numberDecimal" | "$uuid" | "$symbol" | "$code" | "@mod" | "@date" | "@time" | "@ts" | "@bytes" | "@uuid" => {
-            value.clone()
-        }
+        "$oid" | "$numberDecimal" | "$uuid" | "$symbol" | "$code" | "@mod" | "@date" | "@time" | "@ts" | "@bytes"
+        | "@uuid" => value.clone(),
         "$numberInt" | "$numberLong" | "$numberDouble" | "@int" | "@long" | "@double" => number(value),
         "$date" => date(value)?,
         "$binary" => uuid(value).unwrap_or_else(|| value.get("base64").unwrap_or(value).clone()),
