@@ -2,7 +2,12 @@
 
 use sqlparser::ast::{self, AccessExpr, Expr as Ast};
 
-use super::{Binder, Typed, coerce::comparison_type, refuse, scope::record};
+use super::{
+    Binder, Typed,
+    coerce::comparison_type,
+    refuse,
+    scope::{Clause, record},
+};
 use crate::{
     Error, NO_MODIFIER, Numeric, Result, Type, Value,
     error::excerpt,
@@ -43,10 +48,17 @@ impl Binder<'_> {
             },
             Ast::CompoundIdentifier(path) => self.column(&path.iter().map(identifier).collect::<Vec<_>>()),
             Ast::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
-            Ast::QualifiedWildcard(name, _) => self.qualified_star(name).map(record),
+            Ast::QualifiedWildcard(name, _) => self.whole_row(&object_name(name)?),
             Ast::Value(value) => self.literal(&value.value),
             Ast::TypedString(typed) => {
-                self.literal(&typed.value.value).and_then(|text| self.cast_to(text, &typed.data_type))
+                let text = self.literal(&typed.value.value)?;
+                match typed.data_type {
+                    // Before a literal, `char` has no length of 1.
+                    ast::DataType::Char(None) | ast::DataType::Character(None) => {
+                        Ok(Typed { ty: Type::Bpchar, ..text })
+                    }
+                    _ => self.cast_to(text, &typed.data_type),
+                }
             }
             Ast::Interval(interval) => self.interval(interval),
             Ast::Cast { kind: ast::CastKind::Cast | ast::CastKind::DoubleColon, expr, data_type, format: None } => {
@@ -66,7 +78,7 @@ impl Binder<'_> {
             Ast::Array(array) => self.array(array, None),
             Ast::Tuple(items) => self.row(items),
             Ast::Case { operand, conditions, else_result, .. } => {
-                self.case(operand.as_deref(), conditions, else_result.as_deref())
+                self.conditional(|binder| binder.case(operand.as_deref(), conditions, else_result.as_deref()))
             }
             Ast::Subquery(query) => self.subquery(query, SubqueryKind::Scalar),
             Ast::Exists { subquery, negated } => {
@@ -115,7 +127,7 @@ impl Binder<'_> {
         Ok(match value {
             V::Null => Typed::new(Expr::constant(Value::Null), Type::Unknown),
             V::Boolean(bool) => Typed::new(Expr::constant(*bool), Type::Bool),
-            V::Number(digits, false) => number(digits)?,
+            V::Number(digits, false) => self.number(digits)?,
             V::SingleQuotedString(string)
             | V::EscapedStringLiteral(string)
             | V::UnicodeStringLiteral(string)
@@ -138,6 +150,16 @@ impl Binder<'_> {
             }
             other => return Err(Error::unsupported(format_args!("the literal {}", excerpt(other)))),
         })
+    }
+
+    pub(super) fn number(&mut self, digits: &str) -> Result<Typed> {
+        let typed = match digits.parse::<i64>() {
+            Ok(int) => {
+                Typed::new(Expr::constant(int), if i32::try_from(int).is_ok() { Type::Int4 } else { Type::Int8 })
+            }
+            Err(_) => Typed::new(Expr::constant(digits.parse::<Numeric>()?), Type::Numeric),
+        };
+        self.weigh(&typed.expr).map(|()| typed)
     }
 
     fn interval(&mut self, interval: &ast::Interval) -> Result<Typed> {
@@ -197,6 +219,15 @@ impl Binder<'_> {
     pub(super) fn row<'e>(&mut self, items: impl IntoIterator<Item = &'e Ast>) -> Result<Typed> {
         let fields = items.into_iter().zip(1..).map(|(item, number)| Ok((format!("f{number}"), self.settled(item)?)));
         fields.collect::<Result<_>>().map(record)
+    }
+
+    /// Binds `CASE` or `COALESCE`, whose branches would not be skipped if they returned rows.
+    pub(super) fn conditional<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let clause = self.scope().clause;
+        self.in_clause(
+            if clause.sets { Clause { name: "CASE or COALESCE", sets: false, ..clause } } else { clause },
+            bind,
+        )
     }
 
     fn case(&mut self, operand: Option<&Ast>, branches: &[ast::CaseWhen], otherwise: Option<&Ast>) -> Result<Typed> {
@@ -295,13 +326,6 @@ pub(super) fn trim_function(side: &Option<ast::TrimWhereField>) -> &'static str 
         Some(ast::TrimWhereField::Trailing) => "rtrim",
         _ => "btrim",
     }
-}
-
-pub(super) fn number(digits: &str) -> Result<Typed> {
-    Ok(match digits.parse::<i64>() {
-        Ok(int) => Typed::new(Expr::constant(int), if i32::try_from(int).is_ok() { Type::Int4 } else { Type::Int8 }),
-        Err(_) => Typed::new(Expr::constant(digits.parse::<Numeric>()?), Type::Numeric),
-    })
 }
 
 fn text(string: &str) -> Typed {

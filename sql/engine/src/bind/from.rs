@@ -162,9 +162,9 @@ impl Binder<'_> {
                 self.functions("unnest", args, *with_ordinality, alias.as_ref())
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
-                let visible = if *lateral { self.scope().visible.clone() } else { Vec::new() };
+                let bind = |binder: &mut Self| binder.settled_query(subquery);
                 let (bound, captures) =
-                    self.seeing(visible, |binder| binder.framed(|binder| binder.settled_query(subquery)))?;
+                    if *lateral { self.looped(bind)? } else { self.seeing(Vec::new(), |binder| binder.framed(bind))? };
                 let captured = self.reach_all(captures);
                 let needs = captured.iter().flat_map(Expr::slots).collect();
                 self.leaf(
@@ -183,6 +183,7 @@ impl Binder<'_> {
                         name: identifier(&alias.name),
                         fields: names.fields.clone(),
                         scalar: false,
+                        present: None,
                     }];
                 }
                 Ok((from, names))
@@ -264,7 +265,10 @@ impl Binder<'_> {
             return Err(Error::too_complex(format!("a query joins more than {RELATIONS_MAX} relations")));
         }
         let (first, key) = (scope.fields.len(), if let Leaf::Table(table) = &leaf { &table.key[..] } else { &[] });
-        let names = scope.add(alias.map_or(name.to_owned(), |alias| identifier(&alias.name)), columns, key);
+        columns.push(Column::new("*", Type::Bool));
+        let mut names = scope.add(alias.map_or(name.to_owned(), |alias| identifier(&alias.name)), columns, key);
+        names.relations[0].fields.pop();
+        names.relations[0].present = names.fields.pop();
         Ok((From::Leaf(leaf, first..scope.fields.len()), names))
     }
 }

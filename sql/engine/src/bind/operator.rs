@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 
-use super::{Binder, Bound, Typed, coerce::comparison_type, expr::number};
+use super::{Binder, Bound, Typed, coerce::comparison_type};
 use crate::{
     Comparison, Error, Result, Type, Value,
     error::excerpt,
@@ -100,7 +100,7 @@ impl Binder<'_> {
     /// Returns a subquery, what it captures, and whether it is volatile.
     fn inner_query(&mut self, query: &ast::Query) -> Result<(Bound, Vec<Expr>, bool)> {
         let volatile_calls = self.volatile_calls;
-        let (bound, captures) = self.framed(|binder| binder.bind_query(query, None))?;
+        let (bound, captures) = self.looped(|binder| binder.bind_query(query, None))?;
         Ok((bound, self.reach_all(captures), self.volatile_calls > volatile_calls))
     }
 
@@ -128,12 +128,7 @@ impl Binder<'_> {
         match (op, operand) {
             (UnaryOperator::Not, _) => Ok(boolean(Op::Not, [self.condition(operand, "NOT")?])),
             (UnaryOperator::Minus, Ast::Value(ast::ValueWithSpan { value: ast::Value::Number(digits, false), .. })) => {
-                number(&format!("-{digits}"))
-            }
-            // The parser lets `^` bind tighter than a sign; PostgreSQL does not.
-            (UnaryOperator::Minus, Ast::BinaryOp { left, op: BinaryOperator::PGExp, right }) => {
-                let operands = vec![self.nest(|binder| binder.unary(op, left))?, self.expr(right)?];
-                self.call("^", operands)
+                self.number(&format!("-{digits}"))
             }
             _ => self.exprs([operand]).and_then(|operands| self.call(&op.to_string(), operands)),
         }

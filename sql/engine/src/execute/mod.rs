@@ -7,6 +7,7 @@ mod demand;
 mod evaluate;
 mod explain;
 mod join;
+mod scan;
 mod sort;
 mod subquery;
 mod window;
@@ -21,7 +22,7 @@ pub(crate) use context::{Context, Env, Reservation, lock};
 pub(crate) use demand::Demand;
 
 use crate::{
-    Error, Result, Row, Rows, Table, Value, deeper,
+    Result, Row, Rows, Value, deeper,
     plan::{Expr, Invocation, Node, Plan},
 };
 
@@ -33,7 +34,7 @@ pub(crate) struct Stream {
 }
 
 impl Env {
-    /// Opens an operator. `seed` is the row whose slots it fills: empty ones, or those of the left side of a lateral join.
+    /// Opens an operator. It fills slots of `seed`, which holds nulls, or the left row of a lateral join.
     pub fn open(&self, plan: &Plan, seed: &[Value], demand: Demand) -> Result<Stream> {
         self.context.step()?;
         let (env, wants_order) = (self.clone(), !demand.order.is_empty());
@@ -51,14 +52,10 @@ impl Env {
                 self.with_outer(&self.evaluate_all(captured, seed)?).open(input, &[], demand)
             }
             Node::Common(common) => self.common(common, demand),
-            Node::Place(input, places) => {
-                let (places, rows, seed) =
-                    (places.clone(), self.open(input, seed, demand.through_place(places))?, seed.to_vec());
-                Ok(rows.select(move |mut row| {
-                    let mut placed = seed.clone();
-                    places.iter().for_each(|(column, slot)| placed[*slot] = std::mem::take(&mut row[*column]));
-                    env.context.step().map(|()| Some(placed))
-                }))
+            Node::Place(input, places, present) => {
+                let mut filled = seed.to_vec();
+                present.iter().for_each(|slot| filled[*slot] = Value::Bool(true));
+                Ok(self.place(self.open(input, seed, demand.through_place(places))?, places.clone(), filled))
             }
             Node::Join(join) => self.join(join, seed, &demand),
             Node::Filter(input, conditions) => self.filter(input, conditions, seed, demand),
@@ -91,25 +88,13 @@ impl Env {
         Ok(stream)
     }
 
-    fn scan(&self, table: &Table, columns: &[usize], demand: &Demand) -> Result<Stream> {
-        let scanned = self.context.source.scan(table, &demand.scan(table, columns))?;
-        let (context, width, mut batches, mut batch) =
-            (self.context.clone(), columns.len(), scanned.batches, Vec::new().into_iter());
-        let mut stream = Stream::from_fn(move || {
-            loop {
-                match batch.next() {
-                    Some(row) if Row::len(&row) == width => return Ok(Some(row)),
-                    Some(_) => {
-                        return Err(Error::new("XX000", "a scan has returned other columns than were asked for"));
-                    }
-                    None => context.source.check()?,
-                }
-                let Some(next) = batches.next() else { return Ok(None) };
-                batch = next?.into_iter();
-            }
-        });
-        stream.ordered = scanned.ordered;
-        Ok(stream)
+    fn place(&self, input: Stream, places: Arc<[(usize, usize)]>, seed: Row) -> Stream {
+        let context = self.context.clone();
+        input.select(move |mut row| {
+            let mut placed = seed.clone();
+            places.iter().for_each(|(column, slot)| placed[*slot] = std::mem::take(&mut row[*column]));
+            context.step().map(|()| Some(placed))
+        })
     }
 
     fn filter(&self, input: &Plan, conditions: &Arc<[Expr]>, seed: &[Value], demand: Demand) -> Result<Stream> {

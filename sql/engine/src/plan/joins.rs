@@ -9,12 +9,14 @@ use crate::{Comparison, Table, deeper};
 const ROWS_UNKNOWN: u64 = 100_000;
 /// Finding a row by its key costs about as much as scanning so many.
 const LOOKUP_ROWS: u64 = 4;
+/// So many keys are always looked up: a prepared query may have been planned when the table was empty.
+const LOOKUPS_MIN: u64 = 200;
 
 type Slots = BTreeSet<usize>;
 
 /// `FROM` as it was written.
 pub(crate) enum From {
-    /// A relation, and which of the scope's fields are its columns.
+    /// A relation, and which of the scope's fields are its columns. The last is true in each of its rows.
     Leaf(Leaf, Range<usize>),
     Inner(Vec<From>, Vec<Expr>),
     Outer(JoinKind, Box<[From; 2]>, Vec<Expr>),
@@ -82,7 +84,11 @@ impl Planner<'_> {
     }
 
     fn leaf(&self, leaf: Leaf, fields: Range<usize>, conditions: Vec<Expr>) -> Part {
-        let used = self.fields[fields].iter().enumerate().filter_map(|(column, slot)| Some((column, (*slot)?)));
+        let present = self.fields[fields.end - 1];
+        let used = self.fields[fields.start..fields.end - 1]
+            .iter()
+            .enumerate()
+            .filter_map(|(column, slot)| Some((column, (*slot)?)));
         let mut places: Vec<(usize, usize)> = used.collect();
         let (input, needs, indexed, rows) = match leaf {
             Leaf::Computed(plan, needs) => (plan, needs, Slots::new(), None),
@@ -107,9 +113,9 @@ impl Planner<'_> {
             };
             narrowed |= equal && by_index;
         }
-        let slots = places.iter().map(|place| place.1).collect();
+        let slots = places.iter().map(|place| place.1).chain(present).collect();
         Part {
-            plan: Node::Place(input, places.into()).plan().filtered(conditions),
+            plan: Node::Place(input, places.into(), present).plan().filtered(conditions),
             slots,
             needs,
             indexed,
@@ -201,7 +207,7 @@ fn join(left: Part, right: Part, kind: JoinKind, on: Vec<Expr>) -> Part {
     });
     let method = match indexed {
         _ if lateral => JoinMethod::Lateral,
-        Some((key, slot)) => JoinMethod::Index { key, slot, keys_max: (right.rows / LOOKUP_ROWS).max(LOOKUP_ROWS) },
+        Some((key, slot)) => JoinMethod::Index { key, slot, keys_max: (right.rows / LOOKUP_ROWS).max(LOOKUPS_MIN) },
         None => JoinMethod::Hash,
     };
     let (slots, filled) = (&left.slots | &right.slots, right.slots.into_iter().collect());
