@@ -647,3 +647,28 @@ fn empty_bytes_survive_a_csv_export_and_import() {
     let read = target.data("{ blobs(orderBy: { n: ASC }) { nodes { n optional required } } }", json!({}));
     assert_eq!(read["blobs"]["nodes"], rows);
 }
+
+#[test]
+fn an_inferred_schema_takes_its_files_and_its_own_export() {
+    let test_dir = TestDir::new();
+    let files = [
+        test_dir.write("people.csv", "id,Full Name,zip,Größe\n7,Ann,01234,1.50\n8,Bob,99999,\n"),
+        test_dir.write("orders.json", r#"{"_id":{"$oid":"65a1"},"at":{"$date":1714979289000},"lines":[{"n":{"$numberLong":"2"}}],"any":{"a b":1}}"#),
+        test_dir.write("2024 pets.jsonl", r#"{"ref":{"@ref":{"id":"1"}},"ts":17,"data":{"born":{"@date":"2020-03-04"}}}"#),
+    ];
+    let files = files.each_ref().map(String::as_str);
+    let schema = test_dir.write("inferred.graphql", &succeed(&[&["schema", "infer"], &files[..]].concat()));
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema]);
+    import(&server, &files);
+    let export = |collection, more: &[&str]| {
+        succeed(&[&["export", "--url", &server.url, "--collection", collection], more].concat())
+    };
+    assert_eq!(
+        export("Order", &[]),
+        "{\"orderId\":\"65a1\",\"at\":\"2024-05-06T07:08:09Z\",\"lines\":[{\"n\":\"2\"}],\"any\":{\"a b\":1}}\n"
+    );
+    assert_eq!(export("Row2024Pet", &[]), "{\"row2024PetId\":\"1\",\"born\":\"2020-03-04\"}\n");
+    assert!(export("Person", &[]).contains(r#"{"personId":7,"fullName":"Ann","zip":"01234","gre":"1.50"}"#));
+    let exported = test_dir.write("Person.jsonl", &export("Person", &["--with-ids"]));
+    assert_eq!(counts(&import(&server, &[&exported])), [0, 2, 0]);
+}

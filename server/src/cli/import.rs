@@ -69,6 +69,10 @@ impl Import {
     /// # Errors
     /// A file, a server, or a line that does not fit.
     pub fn run(self) -> Result<(), Failure> {
+        let is_url = |file: &PathBuf| file.starts_with("postgres:") || file.starts_with("postgresql:");
+        if self.files.iter().any(is_url) {
+            return Err(Failure::new(Exit::Usage, "A database is no file. Name it with --from URL."));
+        }
         let client = self.server.client()?;
         let mut rejected = 0;
         let mut tell = |summary: &Summary| {

@@ -1,0 +1,32 @@
+//! `POST /admin/import/changes`: steps and position are one commit.
+
+use crate::harness::{Server, TestDir};
+use serde_json::{Value, json};
+
+const ID: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAA";
+
+fn send(server: &Server, (expected, next): (Value, Value), actions: &[Value]) -> Value {
+    let steps = Vec::from_iter(actions.iter().map(|action| json!({ "collection": "Visit", "action": action })));
+    let position = json!({ "key": "test", "expected": expected, "next": next });
+    server.post("/admin/import/changes", None, &json!({ "position": position, "steps": steps })).json()
+}
+
+#[test]
+fn a_batch_is_applied_once_and_whole_or_not_at_all() {
+    let folder = TestDir::new();
+    let schema = folder.write("schema.graphql", "type Visit @collection { id: ID! path: String! }");
+    let server = Server::start(&["--data", &folder.text("data"), "--schema", &schema]);
+    let count =
+        || server.data("{ visits { totalCount } }", json!({}))["visits"]["totalCount"].to_string().replace('"', "");
+    let (add, remove) = (json!({ "add": { "id": ID, "fields": { "path": "/" } } }), json!({ "remove": { "id": ID } }));
+    for applied in [true, false] {
+        let answer = send(&server, (Value::Null, json!(1)), &vec![add.clone(); 11]);
+        assert_eq!((answer, count()), (json!({ "applied": applied, "position": 1, "after": null }), "11".to_owned()));
+    }
+    let refused = send(&server, (json!(1), json!(2)), &[remove.clone(), json!({ "add": { "id": ID, "fields": {} } })]);
+    assert!(refused["errors"][0]["message"].as_str().unwrap().starts_with("Visit"), "{refused}");
+    let partial = send(&server, (json!(1), json!(2)), &[json!({ "clear": { "first": 5 } })]);
+    assert_eq!((&partial["errors"][0]["extensions"]["code"], count()), (&json!("QUERY_TOO_COMPLEX"), "11".to_owned()));
+    assert_eq!(send(&server, (json!(1), json!(2)), &vec![remove; 12])["applied"], true);
+    assert_eq!(count(), "0");
+}

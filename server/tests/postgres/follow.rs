@@ -1,0 +1,204 @@
+//! `--follow`: the same rows after any changes and any end of the follower, or a refusal that says what to do.
+
+use crate::harness::pause;
+use crate::source::{Postgres, interrupt};
+use crate::target::Target;
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+
+const TIMEOUT: Duration = Duration::from_secs(180);
+
+/// A follower that runs. It is killed when it is dropped.
+struct Follower {
+    child: Child,
+    lines: Receiver<String>,
+    said: String,
+}
+
+impl Follower {
+    fn start(postgres: &Postgres, target: &Target, arguments: &[&str]) -> Follower {
+        let mut command = target.command(&[&["--from", &postgres.url, "--follow"], arguments].concat());
+        let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
+        let (words, (sender, lines)) = (BufReader::new(child.stderr.take().unwrap()), channel());
+        std::thread::spawn(move || words.lines().map_while(Result::ok).try_for_each(|line| sender.send(line + "\n")));
+        Follower { child, lines, said: String::new() }
+    }
+
+    fn following(postgres: &Postgres, target: &Target, arguments: &[&str]) -> Follower {
+        Follower::start(postgres, target, arguments).after("Following")
+    }
+
+    fn after(mut self, words: &str) -> Follower {
+        while !self.said.contains(words) {
+            self.said += &self.lines.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("no {words:?} in: {}", self.said));
+        }
+        self
+    }
+
+    /// Ctrl-C, after which everything that was committed is in.
+    fn stop(self) {
+        interrupt(&self.child);
+        self.end(0, "pg_drop_replication_slot");
+    }
+
+    fn end(mut self, code: i32, words: &str) {
+        while let Ok(line) = self.lines.recv_timeout(TIMEOUT) {
+            self.said += &line;
+        }
+        assert!(self.said.contains(words), "{}", self.said);
+        assert_eq!(self.child.wait().unwrap().code(), Some(code), "{}", self.said);
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn await_that(what: &str, holds: impl Fn() -> bool) {
+    let began = Instant::now();
+    while !holds() {
+        assert!(began.elapsed() < TIMEOUT, "{what}");
+        pause(Duration::from_millis(20));
+    }
+}
+
+/// Transactions of a busy shop. None of them may be applied twice, and none left out.
+fn traffic(n: usize) -> String {
+    let customer = format!("(SELECT id FROM customers ORDER BY email OFFSET {} LIMIT 1)", n * 7 % 30);
+    format!(
+        r#"BEGIN;
+        WITH c AS (INSERT INTO customers (email, name, notes) VALUES ('n{n}@example.com', 'N', repeat(md5('{n}'), 200)) RETURNING id),
+          o AS (INSERT INTO orders (customer_id, placed_at) SELECT id, now() FROM c RETURNING id)
+        INSERT INTO order_lines SELECT id, 1, (SELECT min(sku) FROM products), {n} + 1 FROM o;
+        UPDATE customers SET last_order_id = currval('orders_id_seq'), referrer_id = id WHERE email = 'n{n}@example.com';
+        INSERT INTO audit."Page Views" VALUES ('/', 'ann'), ('/p{}', NULL);
+        COMMIT;
+        UPDATE customers SET id = id + 1000000, vip = NOT vip WHERE id = {customer};
+        UPDATE products SET sku = 'Q{n}', stock = stock + 1 WHERE sku = (SELECT min(sku) FROM products);
+        DELETE FROM customers WHERE id = {customer} AND {n} % 3 = 0;
+        DELETE FROM audit."Page Views" WHERE ctid = (SELECT min(ctid) FROM audit."Page Views") AND {n} % 2 = 0;
+        BEGIN; DELETE FROM payments; ROLLBACK;"#,
+        n % 3
+    )
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_follower_that_is_killed_under_writes_loses_and_doubles_nothing() {
+    let (mut postgres, target, is_done) = (Postgres::with_shop(), Target::start(), AtomicBool::new(false));
+    let position = || target.server.get("/kv/vivarium.import/position%2Fpostgres", None).text().to_owned();
+    let follower = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let began = Instant::now();
+            let goes_on = |_: &usize| !is_done.load(Ordering::Relaxed) && began.elapsed() < TIMEOUT;
+            (0..).take_while(goes_on).for_each(|n| drop(postgres.run(&traffic(n))));
+        });
+        let copying = Follower::start(&postgres, &target, &[]).after("Not carried over");
+        await_that("rows are copied", || !position().contains("reading"));
+        drop(copying);
+        for _ in 0..3 {
+            let (_killed, before) = (Follower::following(&postgres, &target, &[]), position());
+            await_that("changes are applied", || position() != before);
+        }
+        let follower = Follower::following(&postgres, &target, &[]);
+        is_done.store(true, Ordering::Relaxed);
+        follower
+    });
+    postgres.restart();
+    postgres.run(&traffic(1_000_000));
+    follower.after("Connected again").stop();
+    target.assert_has_rows_of(&postgres);
+    assert_eq!(postgres.run("SELECT count(*) FROM pg_replication_slots;"), "1\n");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn every_kind_of_change_arrives() {
+    let (postgres, target) = (Postgres::with_shop(), Target::start());
+    postgres.run(
+        "CREATE MATERIALIZED VIEW prices AS SELECT sku, price FROM products; CREATE UNIQUE INDEX ON prices (sku);
+         CREATE TABLE cards (id integer PRIMARY KEY, category_id integer NOT NULL UNIQUE REFERENCES categories);
+         INSERT INTO cards VALUES (1, 1), (2, 2);",
+    );
+    let rounds = [
+        // Keys that change places, with large values that the log lacks.
+        "BEGIN; UPDATE customers SET id = 0 WHERE id = 5; UPDATE customers SET id = 5 WHERE id = 10;
+         UPDATE customers SET id = 10 WHERE id = 0; COMMIT;
+         UPDATE customers SET name = 'Same notes' WHERE id = 15;
+         BEGIN; UPDATE customers SET email = 'x' WHERE id = 1; UPDATE customers SET email = 'c1@example.com' WHERE id = 2;
+         UPDATE customers SET email = 'c2@example.com' WHERE id = 1; COMMIT;
+         BEGIN; UPDATE customers SET last_order_id = 900 WHERE id = 3; INSERT INTO orders VALUES (900, 3, 'in progress', now()); COMMIT;
+         UPDATE payments SET day = day + 100 WHERE id < 5; DELETE FROM categories WHERE id = 3; DELETE FROM customers WHERE id % 4 = 0;
+         UPDATE cards SET id = id + 10;
+         BEGIN; UPDATE cards SET id = 5 WHERE id = 11; UPDATE cards SET id = 11 WHERE id = 12; COMMIT;
+         UPDATE products SET price = price + 1, picture = '\\x00ff', weight = 1 / 3.0; REFRESH MATERIALIZED VIEW CONCURRENTLY prices;
+         SELECT pg_logical_emit_message(true, 'p', '\\xff00'::bytea); VACUUM FULL orders;
+         UPDATE audit.\"Page Views\" SET path = '/home' WHERE path = '/'; DELETE FROM audit.\"Page Views\" WHERE path IS NULL;",
+        // More than one commit holds.
+        "INSERT INTO payments SELECT n, '2024-06-01', n FROM generate_series(100, 5300) n;",
+        "BEGIN; TRUNCATE payments, product_categories; INSERT INTO payments VALUES (1, '2020-01-01', 1);
+         INSERT INTO product_categories VALUES ('P1', 2); COMMIT;
+         BEGIN; TRUNCATE customers CASCADE; INSERT INTO customers (email, name) VALUES ('c1@example.com', 'Again'); COMMIT;",
+    ];
+    for changes in rounds {
+        let follower = Follower::following(&postgres, &target, &[]);
+        postgres.run(changes);
+        follower.stop();
+        target.assert_has_rows_of(&postgres);
+        assert_eq!(target.sql("SELECT * FROM cards ORDER BY id;"), "5|1\n11|2\n");
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn what_cannot_be_followed_is_refused_in_words() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    let refused = |arguments: &[&str], code, words| Follower::start(&postgres, &target, arguments).end(code, words);
+    let rows = "SELECT * FROM notes ORDER BY id;";
+    postgres.run(
+        "CREATE TABLE notes (id integer PRIMARY KEY, weight float8); CREATE TABLE log (line text); CREATE VIEW v AS SELECT 1;
+         INSERT INTO notes VALUES (1, 1);",
+    );
+    refused(&[], 4, "ALTER TABLE public.log REPLICA IDENTITY FULL;");
+    postgres.run("ALTER TABLE log REPLICA IDENTITY FULL;");
+    refused(&["--strict"], 4, "No replication slot is left");
+    assert_eq!(postgres.run("SELECT count(*) FROM pg_replication_slots;"), "0\n");
+    target.import(0, &["--from", &postgres.url]);
+    refused(&[], 4, "Note has records");
+
+    let mut restarted = Follower::following(&postgres, &target, &["--restart"]);
+    refused(&[], 4, "Another command follows");
+    for (change, words) in [
+        (
+            "INSERT INTO notes VALUES (2, 2); INSERT INTO notes VALUES (3, 'NaN');",
+            "column weight: Its field cannot hold \"NaN\"",
+        ),
+        (
+            "ALTER TABLE notes ALTER weight TYPE float8 USING weight * 2;",
+            "The schema of the source has changed: public.notes.",
+        ),
+        ("ALTER TABLE log RENAME TO other;", "has changed: public.log, public.other."),
+    ] {
+        postgres.run(change);
+        restarted.end(4, words);
+        postgres.run("DELETE FROM notes WHERE id = 3; ALTER TABLE IF EXISTS other RENAME TO log;");
+        restarted = Follower::following(&postgres, &target, &["--restart"]);
+        assert_eq!(target.sql(rows), postgres.run(rows));
+    }
+    restarted.stop();
+
+    refused(&["--time-zone", "UTC"], 2, "without --time-zone");
+    postgres
+        .run("DELETE FROM notes; SELECT pg_logical_slot_get_changes(slot_name, NULL, NULL) FROM pg_replication_slots;");
+    refused(&[], 4, "is ahead of this database");
+    postgres
+        .run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots; ALTER TABLE notes ADD text text;");
+    refused(&[], 4, "is gone");
+    refused(&["--restart"], 4, "no field for the column text");
+}
