@@ -31,6 +31,9 @@ pub struct Options {
     pub on_conflict: OnConflict,
     /// Where to report progress.
     pub show: ProgressOutput,
+    /// The jobs are in the order of their required references. A record that waits for an optional one is then created at
+    /// once, so that the rows that refer to it need not wait too.
+    pub is_ordered: bool,
 }
 
 /// One file to import.
@@ -331,6 +334,12 @@ impl Run<'_> {
             cancel: &self.cancel,
         };
         match sender.send(rows, stage) {
+            Ok(mut written) if self.options.is_ordered && stage == Stage::Whole => {
+                let waiting: Vec<BatchRow> =
+                    written.waiting.drain(..).map(|refusal| rows[refusal.row].clone()).collect();
+                self.record_result(rows, written, stage)?;
+                self.send(collection, &waiting, Stage::Partial)
+            }
             Ok(written) => self.record_result(rows, written, stage),
             Err(SendError::Fatal(failure)) => Err(ImportError::Fatal(failure)),
             Err(SendError::TooLarge(reason)) => match rows {

@@ -55,7 +55,12 @@ pub async fn upload(
     catalog: Arc<Catalog>,
     params: ImportParams,
 ) -> Result<UploadSummary, String> {
-    let options = Options { read: params.options()?, on_conflict: params.on_conflict, show: ProgressOutput::Silent };
+    let options = Options {
+        read: params.options()?,
+        on_conflict: params.on_conflict,
+        show: ProgressOutput::Silent,
+        is_ordered: false,
+    };
     let collection = params.collection(&catalog)?.id;
     let source = Source {
         identity: SourceIdentity::uploaded(&params.file),

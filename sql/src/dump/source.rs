@@ -149,7 +149,7 @@ impl Source {
             self.remark("large object", statement.list()?.first_mut()?.text()?, LEFT_OUT);
         } else if statement.sees("GRANT") && statement.seek("ON") {
             self.remark("grant", format!("on {}", statement.rest()), "left out: rights are @access rules");
-        } else if statement.eat("ALTER DOMAIN") && statement.has("CHECK") {
+        } else if statement.has("CHECK") && statement.eat("ALTER DOMAIN") {
             self.remark("check", format!("of {}", statement.name()?), LEFT_OUT);
         } else {
             let others =

@@ -48,7 +48,7 @@ pub fn load(
         let parser = Box::new(move |frames| self::records(own, at, frames));
         jobs.push(Job { collection: table.collection_id, source, rejects: rejects(at)?, parser: Some(parser) });
     }
-    let options = Options { on_conflict: settings.on_conflict, ..Options::default() };
+    let options = Options { on_conflict: settings.on_conflict, is_ordered: true, ..Options::default() };
     let destination = Destination::Server(client.clone());
     import(&destination, mapping.catalog(), jobs, &options, |summary, _| tell(summary))
         .map_err(|(ended, records)| ended.failure(records))?;

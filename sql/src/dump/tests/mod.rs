@@ -73,6 +73,7 @@ fn what_is_not_carried_over_is_said() {
         CREATE TABLE old.staff (since date) INHERITS (public.staff);
         CREATE SEQUENCE public.s START WITH 1 INCREMENT BY 1;
         CREATE SEQUENCE public.spare;
+        ALTER DOMAIN public.other OWNER TO shop;
         ALTER TABLE ONLY public.stores ALTER COLUMN id SET DEFAULT nextval('public.s'::regclass);
         CREATE MATERIALIZED VIEW public."two
 lines" AS SELECT 1;
@@ -90,7 +91,56 @@ lines" AS SELECT 1;
     .unwrap();
     let sdl = translated(&source);
     mapped(&source, &sdl).unwrap();
-    assert_snapshot!(sdl, @"");
+    assert_snapshot!(sdl, @r##"
+    enum Mood {
+      so_so @sql(name: "so so")
+      fine
+    }
+
+    type OldStaff @collection @table(name: "old_staff", key: []) {
+      id: ID!
+      oldStaffId: BigInt! @column(name: "id")
+      storeId: Int!
+      code: String @check(expr: { regex: "(?s)^.{0,2}$" }) @default(value: "ab")
+      since: Date
+    }
+
+    type Store @collection @table(key: "storeId") {
+      id: ID!
+      storeId: Int! @autoIncrement(start: 42) @column(name: "id") @unique
+      boss: Staff @relation(inverse: "stores")
+      area: String
+      big: Decimal
+      span: String
+      moods: [Mood]
+      doc: JSON
+      staffs: [Staff!]! @relation(inverse: "store")
+    }
+
+    type Staff @collection @table(name: "staff", key: "staffId") {
+      id: ID!
+      staffId: BigInt! @column(name: "id") @unique
+      store: Store! @relation(inverse: "staffs", onDelete: CASCADE)
+      code: String @check(expr: { regex: "(?s)^.{0,2}$" }) @default(value: "ab")
+      stores: [Store!]! @relation(inverse: "boss")
+    }
+
+    # Not carried over from PostgreSQL as it was:
+    # check ((public.f(id) > 0)) of stores: left out: this check is not supported
+    # column type stores.area: point becomes String
+    # column type stores.big: numeric(40,2) loses its limit
+    # column type stores.doc: JSON's null becomes null
+    # column type stores.span: interval becomes String, because of the value 1 mon
+    # constraint NOT NULL of stores.boss_id: left out: the references form a circle
+    # constraint h of old.staff: left out: it is not validated, so rows may break it
+    # grant on TABLE public.staff TO reports: left out: rights are @access rules
+    # index some: left out: it is partial, or no B-tree
+    # inheritance old.staff: a collection of its own, whose records are not in staff
+    # materialized view two lines: left out
+    # sequence spare: left out: no column takes its numbers
+    # table spatial: its rows are left out: the dump does not declare it
+    # table name old.staff: becomes old_staff
+    "##);
 }
 
 #[test]

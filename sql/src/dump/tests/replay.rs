@@ -186,7 +186,7 @@ impl Server {
             Action::Link { id, other, .. } => self.links.extend([[id, other]]),
             Action::Unlink { id, other, .. } => self.links.retain(|ends| *ends != [id.as_str(), other.as_str()]),
             Action::Clear { field: None, .. } => self.records.retain(|_, record| record.0 != collection),
-            Action::Clear { field: Some(field), .. } if !field.ends_with('s') => {
+            Action::Clear { field: Some(field), .. } if !is_links(&collection, &field) => {
                 let own = self.records.values_mut().filter(|record| record.0 == collection);
                 own.for_each(|record| record.1[&field] = Value::Null);
             }
@@ -201,6 +201,10 @@ impl Server {
             references.filter_map(|(_, value)| value.as_str()).chain(self.links.iter().flatten().map(String::as_str));
         ids.into_iter().all(|id| self.records.contains_key(id))
     }
+}
+
+fn is_links(collection: &str, field: &str) -> bool {
+    MAPPING.catalog().collection_named(collection).unwrap().field_named(field).unwrap().is_to_many()
 }
 
 proptest! {
