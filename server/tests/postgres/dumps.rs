@@ -92,6 +92,10 @@ fn every_format_of_a_dump_gives_the_rows_of_the_shop() {
         let said = target.import(0, &[file, "--json"]);
         assert!(said.matches("\"created\":0,").count() == 8 && said.contains("\"there\":360,"), "{file}: {said}");
     }
+    postgres.dump(&target.folder.text("schema.sql"), &["--schema-only"]);
+    postgres.dump(&target.folder.text("data.sql"), &["--data-only", "--disable-triggers"]);
+    assert!(target.import(4, &["data.sql"]).contains("declares no table"));
+    assert!(target.import(0, &["schema.sql", "data.sql"]).contains("360 there already"));
     target.assert_has_rows_of(&postgres);
     let category = "INSERT INTO categories (name) VALUES ('New') RETURNING id;";
     assert_eq!([target.sql(category), postgres.run(category)], ["5\n", "5\n"]);

@@ -165,7 +165,12 @@ impl Source {
         let kind = long.or_else(|| statement.identifier())?;
         statement.eat("IF NOT EXISTS");
         let written = statement;
-        let name = statement.name().unwrap_or_else(|| Name { name: written.rest().to_owned(), ..Name::default() });
+        let Some(name) = statement.name() else {
+            // A cast or an operator has no identifier.
+            let words = Vec::from_iter(written.rest().split_ascii_whitespace()).join(" ");
+            self.remark(&kind, super::excerpt(&words), LEFT_OUT);
+            return matches!(kind.as_str(), "cast" | "operator").then_some(());
+        };
         match kind.as_str() {
             "table" => self.table(name, statement)?,
             "index" => self.index(name.name, is_unique, statement)?,
@@ -263,7 +268,7 @@ impl Source {
         }
         column.name = name;
         column.not_null |= definition.has("NOT NULL");
-        column.is_generated = definition.has("GENERATED");
+        column.is_generated = definition.has("GENERATED") && !definition.has("IDENTITY");
         if definition.seek("DEFAULT") {
             column.set_default(definition.until(&CLAUSES));
         }

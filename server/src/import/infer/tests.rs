@@ -20,15 +20,52 @@ fn a_table_gets_the_narrowest_types_that_lose_nothing() {
     let people = "Staff list\n\nid,Full Name,zip,age,views,price,ratio,ok,born,seen,local,Größe,not,empty\n\
         1,Ann,01234,7,3000000000,1.50,1e-40,true,2024-01-31,2024-01-31T10:00:00Z,2024-01-31 10:00,NA,x,\n\
         2,Bob,56789,NA,1,2,0.5,FALSE,,2024-01-31 10:00:00.5+00,2024-02-01 11:00,M,y,\n";
-    assert_snapshot!(inferred(&[("people.csv", people)], &ReadOptions::default()).unwrap(), @"");
+    assert_snapshot!(inferred(&[("people.csv", people)], &ReadOptions::default()).unwrap(), @r#"
+    type Person @collection @table(key: "personId") {
+      id: ID!
+      personId: Int! @unique @column(name: "id")
+      fullName: String!
+      zip: String!
+      age: Int
+      views: BigInt!
+      price: Decimal!
+      ratio: Float!
+      ok: Boolean!
+      born: Date
+      seen: DateTime!
+      # Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.
+      local: String!
+      gre: String @column(name: "Größe")
+      not2: String! @column(name: "not")
+      # The files have no value for it.
+      empty: String
+    }
+    "#);
 }
 
 #[test]
 fn options_settle_what_could_be_read_in_two_ways() {
     let file = [("2024-sales.csv", "day;sum;at;note\n3/4/2024;1.234;2024-04-03 10:00;x\n")];
-    assert_snapshot!(inferred(&file, &ReadOptions::default()).unwrap(), @"");
+    assert_snapshot!(inferred(&file, &ReadOptions::default()).unwrap(), @r#"
+    type Row2024Sale @collection @table(name: "2024-sales") {
+      id: ID!
+      day: String!
+      # Its values can be read in two ways. With --decimal or --date-order they have a type.
+      sum: String!
+      # Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.
+      at: String!
+      note: String!
+    }
+    "#);
     let options = json!({ "decimal": ",", "dateOrder": "dmy", "timeZone": "UTC", "columns": ["note=", "sum=total"] });
-    assert_snapshot!(inferred(&file, &serde_json::from_value(options).unwrap()).unwrap(), @"");
+    assert_snapshot!(inferred(&file, &serde_json::from_value(options).unwrap()).unwrap(), @r#"
+    type Row2024Sale @collection @table(name: "2024-sales") {
+      id: ID!
+      day: Date!
+      total: Int!
+      at: DateTime!
+    }
+    "#);
 }
 
 #[test]
@@ -36,7 +73,33 @@ fn documents_of_mongodb_and_fauna_keep_their_ids_and_types() {
     let mongo = r#"{"_id":{"$oid":"65a1"},"at":{"$date":{"$numberLong":"1714979289000"}},"sum":{"$numberDecimal":"1.50"},"n":{"$numberLong":"1"},"raw":{"$binary":{"base64":"AQI=","subType":"00"}},"lines":[{"sku":"a","weight":0.5}],"any":1,"grid":[[1]],"map":{"a b":1}}
         {"_id":{"$oid":"65a2"},"at":{"$date":"2024-05-06T07:08:09.123Z"},"lines":[{"sku":"b"}],"any":"x"}"#;
     let fauna = r#"[{"ref":{"@ref":{"id":"1"}},"ts":17,"data":{"born":{"@date":"1980-03-04"},"boss":{"@ref":{"id":"2"}},"tags":["a",null]}}]"#;
-    assert_snapshot!(inferred(&[("orders.jsonl", mongo), ("Status.json", fauna)], &ReadOptions::default()).unwrap(), @"");
+    assert_snapshot!(inferred(&[("orders.jsonl", mongo), ("Status.json", fauna)], &ReadOptions::default()).unwrap(), @r#"
+    type Order @collection @table(key: "orderId") {
+      id: ID!
+      orderId: String! @unique @column(name: "_id")
+      at: DateTime!
+      sum: Decimal
+      n: BigInt
+      raw: Bytes
+      lines: [OrderLines!]!
+      any: JSON!
+      grid: JSON
+      map: JSON
+    }
+
+    type OrderLines {
+      sku: String!
+      weight: Float
+    }
+
+    type Status @collection @table(key: "statusId") {
+      id: ID!
+      statusId: String! @unique @column(name: "id")
+      born: Date!
+      boss: String!
+      tags: [String]!
+    }
+    "#);
 }
 
 #[test]

@@ -128,8 +128,10 @@ impl<'a> Follower<'a> {
         let mut since = Instant::now();
         output::print_info(&format!("{failure}\nTrying again for {} minutes.", OUTAGE_MAX.as_secs() / 60));
         while failure.exit == Exit::Unreachable && since.elapsed() < OUTAGE_MAX && signal.recv_timeout(RETRY).is_err() {
+            self.psql.close();
             failure = match Follower::connect(self.client, self.url, self.settings) {
-                Err(failure) => failure,
+                // PostgreSQL keeps the lock of a session until it notices that its connection is lost.
+                Err(failure) => Failure::new(Exit::Unreachable, failure.message),
                 Ok(again) if again.position.value.as_ref().is_none_or(|state| state.stage != Stage::Following) => break,
                 Ok(again) => {
                     *self = again;

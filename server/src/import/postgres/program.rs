@@ -61,6 +61,12 @@ impl Program {
         self.child.stdin.take()
     }
 
+    /// Ends it, unless it has ended already.
+    pub fn end(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+
     /// Waits for its end, once its output has ended.
     ///
     /// # Errors
@@ -109,8 +115,6 @@ impl Read for EndMark {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.end();
     }
 }

@@ -97,6 +97,11 @@ impl Psql {
         }
     }
 
+    /// Ends the session, which frees its locks.
+    pub fn close(&mut self) {
+        self.program.end();
+    }
+
     fn ended(&mut self) -> Failure {
         self.program.wait().err().unwrap_or_else(|| Failure::new(Exit::Unreachable, "psql has ended."))
     }
