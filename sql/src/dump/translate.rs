@@ -161,7 +161,7 @@ impl Translator<'_> {
     }
 
     fn constrain(&mut self, place: usize) {
-        let (table, name) = (self.table(place).clone(), quote(&self.tables[place].1).into_owned());
+        let (table, name) = (self.table(place).clone(), quote(&self.tables[place].1));
         // A unique reference is one to one, so indexes come before foreign keys.
         for index in &table.indexes {
             let columns = list(&index.columns);
