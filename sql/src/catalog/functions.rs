@@ -13,6 +13,9 @@ use vivarium_sql_engine::{Column, Error, Result, Returns, Signature, Value, obje
 /// Longer than two quoted names with a dot between them.
 const NAME_BYTES_MAX: usize = 2_000;
 
+/// The number and the name of the only encoding.
+const UTF8: (i64, &str) = (6, "UTF8");
+
 type Overloads = &'static [&'static [Type]];
 
 const OF_OID: Overloads = &[&[Oid]];
@@ -75,7 +78,11 @@ impl SystemCatalog {
             "obj_description" => self.description(oid, arguments.get(1).map(text)).into(),
             "col_description" => attribute().and_then(|attribute| attribute.description.as_deref()).into(),
             "pg_table_is_visible" => relation.map(|relation| relation.namespace != INFORMATION_SCHEMA).into(),
-            "pg_encoding_to_char" => if oid == 6 { "UTF8" } else { "" }.into(),
+            "getdatabaseencoding" => UTF8.1.into(),
+            "pg_encoding_to_char" => if int(0) == UTF8.0 { UTF8.1 } else { "" }.into(),
+            "pg_char_to_encoding" => {
+                Value::Int(if text(&arguments[0]).eq_ignore_ascii_case(UTF8.1) { UTF8.0 } else { -1 })
+            }
             "pg_my_temp_schema" => Value::Int(0),
             "pg_relation_is_publishable" | "pg_is_other_temp_schema" => false.into(),
             _ if name.starts_with("to_reg") => {
@@ -212,6 +219,7 @@ fn signature(name: &str) -> Option<(Overloads, Type)> {
         | "pg_get_function_result"
         | "pg_get_function_arguments"
         | "pg_get_function_identity_arguments"
+        | "pg_get_function_sqlbody"
         | "pg_get_partkeydef"
         | "pg_get_statisticsobjdef"
         | "pg_get_statisticsobjdef_columns"
@@ -222,9 +230,15 @@ fn signature(name: &str) -> Option<(Overloads, Type)> {
         | "pg_type_is_visible"
         | "pg_function_is_visible"
         | "pg_collation_is_visible"
+        | "pg_conversion_is_visible"
+        | "pg_operator_is_visible"
+        | "pg_statistics_obj_is_visible"
+        | "pg_ts_config_is_visible"
         | "pg_relation_is_publishable"
         | "pg_is_other_temp_schema" => (OF_OID, Bool),
         "pg_my_temp_schema" => (&[&[]], Oid),
+        "getdatabaseencoding" => (&[&[]], Name),
+        "pg_char_to_encoding" => (&[&[Text]], Int4),
         "pg_encoding_to_char" => (&[&[Int4]], Name),
         "pg_table_size" | "pg_relation_size" | "pg_total_relation_size" | "pg_indexes_size" => (&[&[RegClass]], Int8),
         "pg_database_size" | "pg_tablespace_size" => (&[&[Text], &[Oid]], Int8),

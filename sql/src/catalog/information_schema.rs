@@ -3,11 +3,9 @@
 use super::SystemCatalog;
 use super::layout::Rows;
 use super::objects::{Attribute, Constraint, Kind, NAMESPACES, Namespace, PUBLIC, Relation, Rule, sequence_max};
+use crate::tables::value::MODIFIER_OFFSET;
 use vivarium_schema::catalog::OnDelete;
 use vivarium_sql_engine::Type;
-
-/// What PostgreSQL adds to every modifier of a length or a precision.
-const MODIFIER_OFFSET: i32 = 4;
 
 pub(super) fn fill(catalog: &SystemCatalog, view: &str, rows: &mut Rows) {
     let (objects, asker) = (catalog.objects(), &catalog.asker);

@@ -261,7 +261,12 @@ impl Schema {
         }
         let default = self.default_text(table, column);
         let (member, implied) = (self.member(table, field), type_check(old.ty, old.modifier));
-        member.directives.retain(|each| each.name != "check" || each.argument("expr") != implied.as_ref());
+        let is_implied = |it: &Directive| {
+            it.name == "check" && it.argument("expr") == implied.as_ref() && it.argument("message").is_none()
+        };
+        if let Some(at) = member.directives.iter().position(is_implied) {
+            member.directives.remove(at);
+        }
         new.apply(member);
         let sql = &mut self.slot(table, column).sql;
         (sql.ty, sql.modifier) = (new.ty, new.modifier);

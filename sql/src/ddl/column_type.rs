@@ -2,7 +2,7 @@
 
 use super::default::{Constant, constant};
 use super::schema::{Schema, unqualified};
-use crate::tables::value::{scalar_type, type_check};
+use crate::tables::value::{MODIFIER_OFFSET, scalar_type, type_check};
 use sqlparser::ast::{self, ArrayElemTypeDef, DataType, Expr, SequenceOptions};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{ColumnType, Scalar};
@@ -13,7 +13,6 @@ use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type};
 const LENGTH_MAX: i32 = 1_000;
 /// Those of a Decimal.
 const DIGITS_MAX: i32 = 28;
-const MODIFIER_OFFSET: i32 = 4;
 
 /// A type in both languages.
 #[derive(Clone, Debug)]

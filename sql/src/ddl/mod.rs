@@ -192,7 +192,7 @@ fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
         S::CreateRole(_) | S::AlterRole { .. } | S::CreateUser(_) => {
             ("a role", "Users are API keys, and their roles are those of the @access rules in the SDL.")
         }
-        S::CreateDatabase { .. } => ("CREATE DATABASE", "Create it with POST /db, or with the command line."),
+        S::CreateDatabase { .. } => ("CREATE DATABASE", "Create it with POST /db, or with `vivarium database create`."),
         _ => return None,
     })
 }

@@ -56,7 +56,10 @@ fn embedded_checks<'c>(catalog: &'c Catalog, fields: &[Field], path: &[String], 
 
 fn is_implied(column: &Column, check: &catalog::Check) -> bool {
     let filter = value::type_check(column.sql.ty, column.sql.modifier);
-    filter.is_some() && check.field.is_some() && check.predicate.field(&column.filter_path[0]) == filter.as_ref()
+    filter.is_some()
+        && check.field.is_some()
+        && check.message.is_none()
+        && check.predicate.field(&column.filter_path[0]) == filter.as_ref()
 }
 
 struct Printer<'a> {

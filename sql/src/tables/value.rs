@@ -15,7 +15,7 @@ const DAY_MICROS: i64 = 86_400_000_000;
 /// The years 1 to 9999, in days since 1970.
 const DAYS: std::ops::Range<i64> = -719_162..2_932_897;
 /// What PostgreSQL adds to every modifier of a length or a precision.
-const MODIFIER_OFFSET: i32 = 4;
+pub(crate) const MODIFIER_OFFSET: i32 = 4;
 
 impl Column {
     /// A stored value as SQL sees it. An id is a `ValueRef::Uuid`. `catalog` is the role's.

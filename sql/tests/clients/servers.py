@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -14,6 +14,8 @@ import psycopg
 
 START_SECONDS_MAX = 60
 CLIENT_SECONDS_MAX = 60
+# Runs side by side begin at different ports.
+PORTS = iter(range(20_000 + os.getpid() % 1_000 * 10, 32_000))
 POSTGRES_BIN = Path(os.environ["POSTGRES_BIN"])
 
 
@@ -96,6 +98,9 @@ def answers(server: Server) -> bool:
 
 
 def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return int(listener.getsockname()[1])
+    """A port below those that the kernel gives to clients, one of which could take it before the server does."""
+    for port in PORTS:
+        with socket.socket() as listener, suppress(OSError):
+            listener.bind(("127.0.0.1", port))
+            return port
+    raise AssertionError("no port is free")

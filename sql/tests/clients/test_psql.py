@@ -41,6 +41,11 @@ def test_lists_of_the_server_have_their_row(server: Server, command: str, expect
     assert expected in server.psql(command)
 
 
+def test_lists_of_what_there_is_none_of_do_not_fail(server: Server) -> None:
+    commands = ["dv", "dm", "dE", "df+", "da", "dD", "dc", "do", "dO", "dP", "dX", "dy", "dRp", "dRs", "des", "dl"]
+    assert "books" not in server.psql(*(f"\\{command}" for command in commands))
+
+
 def test_copy_goes_both_ways(server: Server) -> None:
     rows = 'n,word\n1,"a, ""b"""\n2,\n'
     server.psql("CREATE TABLE words (n integer PRIMARY KEY, word text)")

@@ -4,6 +4,7 @@ mod catalog;
 mod ddl;
 mod directives;
 mod mapping;
+mod migrations;
 
 use std::path::Path;
 use vivarium_schema::{Catalog, sdl};

@@ -1,0 +1,73 @@
+//! Sequences of DDL in any order. A draft keeps its own index of names beside the text; here the two must never part.
+
+use super::declare;
+use vivarium_schema::sdl;
+use vivarium_sql::ddl::Draft;
+use vivarium_sql_engine::parse;
+
+/// `$t` and `$u` stand for tables, `$a` and `$b` for columns.
+const STATEMENTS: [&str; 26] = [
+    "CREATE TABLE $t (id serial PRIMARY KEY, x int, y varchar(5) DEFAULT 'y')",
+    "CREATE TABLE $t (x int, y int, PRIMARY KEY (x, y))",
+    "CREATE TABLE $t (id int PRIMARY KEY REFERENCES $u, user_id int UNIQUE)",
+    "CREATE TABLE $t (x int REFERENCES $u, y int REFERENCES $u ON DELETE CASCADE, PRIMARY KEY (x, y))",
+    "DROP TABLE $t CASCADE",
+    "DROP TABLE $t, $u",
+    "ALTER TABLE $t RENAME TO $u",
+    "ALTER TABLE $t ADD $a int DEFAULT 1",
+    "ALTER TABLE $t ADD $a int REFERENCES $u",
+    "ALTER TABLE $t DROP $a",
+    "ALTER TABLE $t RENAME $a TO $b",
+    "ALTER TABLE $t ALTER $a SET NOT NULL",
+    "ALTER TABLE $t ALTER $a DROP NOT NULL",
+    "ALTER TABLE $t ALTER $a TYPE smallint",
+    "ALTER TABLE $t ALTER $a SET DEFAULT 2",
+    "ALTER TABLE $t ADD PRIMARY KEY ($a)",
+    "ALTER TABLE $t ADD UNIQUE ($a)",
+    "ALTER TABLE $t ADD UNIQUE ($a, $b)",
+    "ALTER TABLE $t ADD CHECK ($a > 0 OR $b IS NULL)",
+    "ALTER TABLE $t ADD FOREIGN KEY ($a) REFERENCES $u",
+    "ALTER TABLE $t ADD FOREIGN KEY ($a) REFERENCES $u ($b)",
+    "ALTER TABLE $t ADD FOREIGN KEY (x, y) REFERENCES $u",
+    "ALTER TABLE $t DROP CONSTRAINT $t_$a_fkey",
+    "ALTER TABLE $t DROP CONSTRAINT IF EXISTS $t_$a_key, DROP CONSTRAINT $t_pkey CASCADE",
+    "CREATE INDEX ON $t ($a)",
+    "DROP INDEX $t_$a_idx",
+];
+const TABLES: [&str; 3] = ["users", "user_groups", "posts"];
+const COLUMNS: [&str; 4] = ["id", "x", "y", "user_id"];
+
+#[test]
+fn whatever_a_draft_accepts_can_be_applied() {
+    // `SEEDS=5000` runs more.
+    let seeds = std::env::var_os("SEEDS").and_then(|text| text.to_str()?.parse().ok()).unwrap_or(60_u64);
+    let mut accepted_in_all = 0;
+    for seed in 0..seeds {
+        let mut state = seed;
+        let mut draw = |bound: usize| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            (state >> 33) as usize % bound
+        };
+        let (mut catalog, mut accepted) = (declare(""), Vec::new());
+        for _ in 0..4 {
+            let draft = Draft::new(&catalog).unwrap();
+            let mut draft = if seed % 2 == 0 { draft.linking() } else { draft };
+            for _ in 0..20 {
+                let text =
+                    STATEMENTS[draw(STATEMENTS.len())].replace("$t", TABLES[draw(3)]).replace("$u", TABLES[draw(3)]);
+                let text = text.replace("$a", COLUMNS[draw(4)]).replace("$b", COLUMNS[draw(4)]);
+                if draft.apply(&parse(&text).unwrap()[0]).is_ok() {
+                    accepted.push(text);
+                }
+            }
+            let steps =
+                draft.finish().unwrap_or_else(|error| panic!("seed {seed}: {error:?}\n{accepted:#?}\n{}", draft.sdl()));
+            for step in steps {
+                catalog = sdl::declare(&step.sdl, Some(&catalog)).unwrap();
+            }
+            accepted.push("COMMIT".to_owned());
+        }
+        accepted_in_all += accepted.len() as u64;
+    }
+    assert!(accepted_in_all > 12 * seeds, "only {accepted_in_all} statements were accepted");
+}
