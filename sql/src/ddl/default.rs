@@ -39,6 +39,9 @@ pub(super) enum Constant {
 impl Schema {
     pub(super) fn set_default(&mut self, table: &str, column: &str, expr: &Expr) -> Result<()> {
         let (field, ty) = (self.own_field(table, column)?, self.column(table, column)?.sql.ty);
+        if self.tables[table].foreign_key(column).is_some_and(|key| key.columns.len() > 1) {
+            return Err(Error::unsupported("a default for one column of a foreign key"));
+        }
         let member = self.member(table, &field);
         if member.directive("computed").is_some() {
             return Err(Error::syntax(format!("column \"{column}\" of relation \"{table}\" is a generated column")));

@@ -49,7 +49,7 @@ impl Schema {
         member.set_argument("relation", "inverse", Some(Input::String(inverse.clone())));
         member.set_argument("relation", "onDelete", on_delete.map(|name| Input::Enum(name.to_owned())));
         member.set_argument("column", "references", self.referenced_fields(&key)?);
-        let default = self.default_text(table, &key.columns[0]).filter(|_| fields.len() == 1);
+        let default = self.default_text(table, &key.columns[0]);
         self.replace_fields(table, &key, &fields, member);
         let mut other_side = Item::member(&inverse, &format!("[{type_name}!]!"));
         other_side.set_argument("relation", "inverse", Some(Input::String(field.clone())));
@@ -194,6 +194,11 @@ impl Schema {
         let fields = key.columns.iter().map(|column| self.own_field(table, column)).collect::<Result<Vec<_>>>()?;
         let item = self.definition(&entry.type_name).expect("names follow the text");
         let mut directives = item.members.iter().filter(|it| fields.contains(&it.name)).flat_map(|it| &it.directives);
+        let is_default =
+            |it: &Directive| it.name == "default" || it.name == "column" && it.argument("default").is_some();
+        if fields.len() > 1 && directives.clone().any(is_default) {
+            return refuse("several columns of which one has a default");
+        }
         match directives.find(|it| ["computed", "access", "readOnly"].contains(&it.name.as_str())) {
             Some(directive) => refuse(&format!("a column with @{}", directive.name)),
             None => Ok(fields),
@@ -243,11 +248,7 @@ impl Schema {
         }
         let old = self.member(table, &fields[0]);
         member.directives.extend(old.directive("unique").cloned());
-        member.set_argument(
-            "column",
-            "default",
-            old.argument("column", "default").filter(|_| fields.len() == 1).cloned(),
-        );
+        member.set_argument("column", "default", old.argument("column", "default").cloned());
         let was_numbered = old.directive("autoIncrement").is_some();
         old.replace(member);
         if was_numbered {
