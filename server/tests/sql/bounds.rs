@@ -83,3 +83,13 @@ fn connections_and_their_time_are_bounded() {
     assert_eq!(long.answer().code(), "25P04");
     assert_eq!(server.sign_in("someone", "main", "").unwrap().answer().code(), "57P05");
 }
+
+#[test]
+fn connections_that_never_sign_in_are_bounded_too() {
+    let server = SqlServer::with("", "sql.connections_max = 2");
+    let mut session = server.session("");
+    let _silent = [(); 15].map(|()| Client::connect(&server.address));
+    assert_eq!(Client::connect(&server.address).answer().code(), "53300");
+    assert_eq!(session.rows("SELECT 1"), "1");
+    assert_eq!(server.metric("vivarium_sql_connections"), 16.0);
+}

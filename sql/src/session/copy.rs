@@ -24,7 +24,7 @@ pub(super) struct Copy {
 
 enum Direction {
     Out(Query),
-    In { table: String, columns: Vec<usize>, insert: Insert },
+    In { table: String, columns: Vec<usize>, insert: Box<Insert> },
 }
 
 impl Copy {
@@ -49,7 +49,7 @@ impl Copy {
                 let columns = positions(table, columns)?;
                 if !to {
                     let format = format(columns.iter().map(|at| table.columns[*at].sql.name.as_str()).collect())?;
-                    let insert = Insert::of_table(table, binder)?;
+                    let insert = Box::new(Insert::of_table(table, binder)?);
                     return Ok(Copy {
                         format,
                         direction: Direction::In { table: table.name.clone(), columns, insert },
