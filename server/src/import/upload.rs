@@ -55,7 +55,12 @@ pub async fn upload(
     catalog: Arc<Catalog>,
     params: ImportParams,
 ) -> Result<UploadSummary, String> {
-    let options = Options { read: params.options()?, on_conflict: params.on_conflict, show: ProgressOutput::Silent };
+    let options = Options {
+        read: params.options()?,
+        on_conflict: params.on_conflict,
+        show: ProgressOutput::Silent,
+        is_ordered: false,
+    };
     let collection = params.collection(&catalog)?.id;
     let source = Source {
         identity: SourceIdentity::uploaded(&params.file),
@@ -63,7 +68,7 @@ pub async fn upload(
         bytes: Some(file.len() as u64),
         reader: Box::new(Cursor::new(file)),
     };
-    let job = Job { collection, source, rejects: Some(Rejects::Memory(Vec::new())) };
+    let job = Job { collection, source, rejects: Some(Rejects::Memory(Vec::new())), parser: None };
     let destination = Destination::InProcess(database, session, Handle::current());
     let (done, answer) = oneshot::channel();
     // Parsing and waiting for commits both block. If the client disconnects, the thread is not awaited; imported rows
