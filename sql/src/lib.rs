@@ -2,6 +2,7 @@
 
 pub mod catalog;
 pub mod ddl;
+pub mod dump;
 pub mod port;
 mod scan;
 mod session;
