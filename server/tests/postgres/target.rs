@@ -30,7 +30,7 @@ pub struct Target {
 impl Target {
     pub fn start() -> Target {
         let folder = TestDir::new();
-        let server = Server::start(&["--data", &folder.text("data"), "--dev", "--sql-listen", "127.0.0.1:0"]);
+        let server = Server::start(&["--data", &folder.text("data"), "--sql-listen", "127.0.0.1:0"]);
         let line = server.await_log("serving SQL");
         let port: String = line.rsplit("127.0.0.1:").next().unwrap().chars().take_while(char::is_ascii_digit).collect();
         Target { folder, server, sql_url: format!("postgres://admin@127.0.0.1:{port}/main") }

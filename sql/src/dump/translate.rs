@@ -8,7 +8,7 @@ use super::remark::Remark;
 use super::source::{Column, ForeignKey, Source, Table};
 use super::tokens::Name;
 use crate::ddl::Draft;
-use crate::tables::names::{list, literal, quote};
+use crate::tables::names::literal;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
 use vivarium_sql_engine::{Error, NO_MODIFIER, Type, parse};
@@ -325,4 +325,13 @@ fn has_limit(ty: Type, modifier: i32) -> Option<bool> {
         Type::Varchar | Type::Bpchar => Some(ty.element().is_none()),
         _ => None,
     }
+}
+
+/// Always in quotes: the parser has keywords that PostgreSQL lacks.
+fn quote(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+fn list(names: &[String]) -> String {
+    Vec::from_iter(names.iter().map(|name| quote(name))).join(", ")
 }

@@ -253,6 +253,10 @@ fn fields(
 ) -> Result<(Vec<Column>, Option<InputError>), InputError> {
     let mut columns: Vec<Column> = Vec::with_capacity(titles.len());
     let mut unknown: Vec<(String, InputError)> = Vec::new();
+    let field = |title: &String| {
+        let found = targets.find(title).ok().flatten().map(|target| target.path.join("."));
+        (title.trim().to_owned(), found)
+    };
     for (at, title) in titles.iter().enumerate() {
         let title = title.trim().to_owned();
         // Columns with the same title are addressed by number.
@@ -282,7 +286,10 @@ fn fields(
                 format!("--columns \"{title}=\"")
             };
             let reason = format!("Two columns are {name}. Leave one out, as with {way_out}.");
-            return Err(InputError::ambiguous("columns", reason));
+            return Err(InputError {
+                header: titles.iter().map(field).collect(),
+                ..InputError::ambiguous("columns", reason)
+            });
         }
         columns.push(Column { title, to });
     }
@@ -295,10 +302,6 @@ fn fields(
         let (count, all) = (all.len(), all.join(","));
         input_error.reason += &format!(" {count} columns are no fields: --columns \"{all}\" leaves them out.");
     }
-    let field = |title: &String| {
-        let found = targets.find(title).ok().flatten().map(|target| target.path.join("."));
-        (title.trim().to_owned(), found)
-    };
     let input_error = InputError { column: Some(title), header: titles.iter().map(field).collect(), ..input_error };
     // If no column matches, this is not a header, and the rows cannot be checked for ambiguities.
     if has_fields { Ok((columns, Some(input_error))) } else { Err(input_error) }
