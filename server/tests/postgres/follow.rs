@@ -1,6 +1,6 @@
 //! `--follow`: the same rows after any changes and any end of the follower, or a refusal that says what to do.
 
-use crate::harness::pause;
+use crate::harness::{pause, succeed};
 use crate::source::{Postgres, interrupt};
 use crate::target::Target;
 use std::io::{BufRead, BufReader};
@@ -68,6 +68,10 @@ fn await_that(what: &str, holds: impl Fn() -> bool) {
     }
 }
 
+fn position(target: &Target) -> String {
+    target.server.get("/kv/vivarium.import/position%2Fpostgres", None).text().to_owned()
+}
+
 /// Transactions of a busy shop. None of them may be applied twice, and none left out.
 fn traffic(n: usize) -> String {
     let customer = format!("(SELECT id FROM customers ORDER BY email OFFSET {} LIMIT 1)", n * 7 % 30);
@@ -92,7 +96,7 @@ fn traffic(n: usize) -> String {
 #[ignore = "needs PostgreSQL"]
 fn a_follower_that_is_killed_under_writes_loses_and_doubles_nothing() {
     let (mut postgres, target, is_done) = (Postgres::with_shop(), Target::start(), AtomicBool::new(false));
-    let position = || target.server.get("/kv/vivarium.import/position%2Fpostgres", None).text().to_owned();
+    let position = || position(&target);
     let follower = std::thread::scope(|scope| {
         scope.spawn(|| {
             let began = Instant::now();
@@ -140,8 +144,6 @@ fn every_kind_of_change_arrives() {
          UPDATE products SET price = price + 1, picture = '\\x00ff', weight = 1 / 3.0; REFRESH MATERIALIZED VIEW CONCURRENTLY prices;
          SELECT pg_logical_emit_message(true, 'p', '\\xff00'::bytea); VACUUM FULL orders;
          UPDATE audit.\"Page Views\" SET path = '/home' WHERE path = '/'; DELETE FROM audit.\"Page Views\" WHERE path IS NULL;",
-        // More than one commit holds.
-        "INSERT INTO payments SELECT n, '2024-06-01', n FROM generate_series(100, 5300) n;",
         "BEGIN; TRUNCATE payments, product_categories; INSERT INTO payments VALUES (1, '2020-01-01', 1);
          INSERT INTO product_categories VALUES ('P1', 2); COMMIT;
          BEGIN; TRUNCATE customers CASCADE; INSERT INTO customers (email, name) VALUES ('c1@example.com', 'Again'); COMMIT;",
@@ -153,6 +155,30 @@ fn every_kind_of_change_arrives() {
         target.assert_has_rows_of(&postgres);
         assert_eq!(target.sql("SELECT * FROM cards ORDER BY id;"), "5|1\n11|2\n");
     }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_transaction_of_several_commits_is_resumed_in_its_middle() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    postgres.run("CREATE TABLE hits (n integer); ALTER TABLE hits REPLICA IDENTITY FULL; CREATE TABLE totals (total integer PRIMARY KEY);");
+    let follower = Follower::following(&postgres, &target, &[]);
+    // Rows without a key would be doubled by a second application. The check refuses the second commit.
+    let open = target.sdl();
+    let apply =
+        |sdl: &str| succeed(&["schema", "apply", "--url", &target.server.url, &target.folder.write("s.graphql", sdl)]);
+    apply(&open.replace("total: Int!", "total: Int! @check(expr: { gte: 0 })"));
+    postgres.run("BEGIN; INSERT INTO hits SELECT generate_series(1, 5000); INSERT INTO totals VALUES (-1); COMMIT;");
+    follower.end(4, "cannot be applied. ");
+    assert!(position(&target).contains("\"steps\":[5000,5001]"), "{}", position(&target));
+    apply(&open);
+    let rows = "SELECT count(*), count(DISTINCT n), sum(n) FROM hits;";
+    Follower::following(&postgres, &target, &[]).stop();
+    assert_eq!([target.sql(rows), target.sql("SELECT * FROM totals;")], [postgres.run(rows), "-1\n".to_owned()]);
+
+    postgres.run("BEGIN; TRUNCATE hits; INSERT INTO hits VALUES (7); COMMIT;");
+    Follower::following(&postgres, &target, &[]).stop();
+    assert_eq!(target.sql(rows), "1|1|7\n");
 }
 
 #[test]

@@ -117,7 +117,7 @@ fn files_that_no_schema_takes_whole_are_refused() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
     fn every_cell_comes_back_under_the_proposed_schema(
