@@ -51,8 +51,8 @@ pub use running_node::Status;
 pub use shard_rpc::ShardReport;
 pub use state_machine::{FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
 pub use transaction::{
-    ClusterSnapshot, CommitOptions, Consistency, ReadLimit, RetryTicket, TombstoneId, Transaction, tombstone_marker,
-    tombstones,
+    ClusterSnapshot, CommitOptions, Consistency, ReadLimit, RetryTicket, Savepoint, TombstoneId, Transaction,
+    tombstone_marker, tombstones,
 };
 pub use transport::PeerTls;
 pub use vivarium_storage::engine::{Change, ChangeKind, ChangePage, CommitChanges, Retention};

@@ -1,4 +1,4 @@
-//! `vivarium schema`: print, diff, apply, history and indexes.
+//! `vivarium schema`: print, diff, apply, history, indexes and infer.
 
 use super::schema_progress;
 use super::server_args::ServerArgs;
@@ -25,6 +25,8 @@ pub enum Schema {
     History(History),
     /// List all indexes
     Indexes(Indexes),
+    /// Propose a schema for CSV and JSON files
+    Infer(super::infer::Infer),
 }
 
 #[derive(Args)]
@@ -34,6 +36,9 @@ pub struct Print {
     /// Print the generated API instead
     #[arg(long)]
     api: bool,
+    /// Print the tables that SQL sees, as statements of PostgreSQL
+    #[arg(long, conflicts_with = "api")]
+    sql: bool,
 }
 
 #[derive(Args)]
@@ -106,6 +111,7 @@ impl Schema {
             Schema::Apply(apply) => apply.run(),
             Schema::History(history) => history.run(),
             Schema::Indexes(indexes) => indexes.run(),
+            Schema::Infer(infer) => infer.run(),
         }
     }
 }
@@ -122,10 +128,25 @@ struct DeclaredSchema {
 
 impl Print {
     fn run(self) -> Result<(), Failure> {
+        if self.sql {
+            return self.print_sql();
+        }
         let field = if self.api { "api" } else { "schema" };
         let declared: SchemaResponse =
             self.server.client()?.admin(&format!("{{ schema: {field} {{ sdl }} }}"), &json!({}))?;
         output::data(&declared.schema.sdl)
+    }
+
+    #[cfg(feature = "sql")]
+    fn print_sql(&self) -> Result<(), Failure> {
+        output::data(&vivarium_sql::ddl::print(&super::import::fetch_catalog(&self.server.client()?)?))
+    }
+
+    #[cfg(not(feature = "sql"))]
+    fn print_sql(&self) -> Result<(), Failure> {
+        let message = "This program was built without SQL, which --sql needs. Install a release package, or build it \
+                       with `cargo build --release --features sql`.";
+        Err(Failure::new(Exit::Usage, message))
     }
 }
 

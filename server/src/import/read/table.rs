@@ -58,8 +58,8 @@ impl Table {
     ///
     /// # Errors
     /// A header that does not fit, with the option that would help.
-    pub fn begin(text: Text, targets: &Targets, options: &ReadOptions) -> Result<Table, InputError> {
-        let found = dialect::find(&text.sample, targets, options);
+    pub fn begin(text: Text, mut targets: Targets, options: &ReadOptions) -> Result<Table, InputError> {
+        let found = dialect::find(&text.sample, &targets, options);
         let backslashes = Backslashes::of(&found, options)?;
         let escaped = backslashes == Backslashes::Escape;
         let mut lines = Lines::new(text.reader);
@@ -78,7 +78,8 @@ impl Table {
         };
         let quotes_are_significant = quotes_are_significant || escaped;
         let spaced = titles.iter().skip(1).any(|title| title.starts_with(' '));
-        let (columns, unknown) = fields(&titles, &found.rows, targets)?;
+        targets.note(titles.iter().map(String::as_str));
+        let (columns, unknown) = fields(&titles, &found.rows, &targets)?;
         let syntax = Syntax { delimiter: found.delimiter, spaced: spaced && !escaped, escaped };
         // Without a header the names come from options, which may differ in the next run.
         let name =
@@ -252,6 +253,10 @@ fn fields(
 ) -> Result<(Vec<Column>, Option<InputError>), InputError> {
     let mut columns: Vec<Column> = Vec::with_capacity(titles.len());
     let mut unknown: Vec<(String, InputError)> = Vec::new();
+    let field = |title: &String| {
+        let found = targets.find(title).ok().flatten().map(|target| target.path.join("."));
+        (title.trim().to_owned(), found)
+    };
     for (at, title) in titles.iter().enumerate() {
         let title = title.trim().to_owned();
         // Columns with the same title are addressed by number.
@@ -281,7 +286,10 @@ fn fields(
                 format!("--columns \"{title}=\"")
             };
             let reason = format!("Two columns are {name}. Leave one out, as with {way_out}.");
-            return Err(InputError::ambiguous("columns", reason));
+            return Err(InputError {
+                header: titles.iter().map(field).collect(),
+                ..InputError::ambiguous("columns", reason)
+            });
         }
         columns.push(Column { title, to });
     }
@@ -294,10 +302,6 @@ fn fields(
         let (count, all) = (all.len(), all.join(","));
         input_error.reason += &format!(" {count} columns are no fields: --columns \"{all}\" leaves them out.");
     }
-    let field = |title: &String| {
-        let found = targets.find(title).ok().flatten().map(|target| target.path.join("."));
-        (title.trim().to_owned(), found)
-    };
     let input_error = InputError { column: Some(title), header: titles.iter().map(field).collect(), ..input_error };
     // If no column matches, this is not a header, and the rows cannot be checked for ambiguities.
     if has_fields { Ok((columns, Some(input_error))) } else { Err(input_error) }

@@ -1,0 +1,292 @@
+//! Chooses among the overloads of a name, by PostgreSQL's rules.
+//!
+//! Besides names of `pg_type`, a signature may hold `T`, for each of the types after `for`; `any`; `shown`, anything
+//! but an array, cast to text; and `E` and `_E`, one common type and its arrays. `?` marks an optional argument and
+//! `*` a repeated one. The result may be several columns, `name:type`.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
+
+use super::{Body, Callee, TABLES};
+use crate::{
+    Column, Error, Result, Returns, Signature, Source, Type,
+    bind::common_type,
+    value::cast::{Coercion, coercion},
+};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Pattern {
+    Is(Type),
+    Any,
+    Shown,
+    Element,
+    Array,
+}
+
+#[derive(Clone)]
+struct Overload {
+    parameters: Vec<Pattern>,
+    required: usize,
+    repeats: bool,
+    results: Vec<(String, Pattern)>,
+    body: Body,
+}
+
+static OVERLOADS: LazyLock<BTreeMap<&'static str, Vec<Overload>>> = LazyLock::new(|| {
+    let mut overloads = BTreeMap::<_, Vec<_>>::new();
+    for (signatures, body) in TABLES.iter().copied().flatten() {
+        let (signatures, types) = signatures.split_once(" for ").unwrap_or((signatures, "void"));
+        for (ty, signature) in
+            types.split(' ').flat_map(|ty| signatures.split(';').map(move |signature| (ty, signature)))
+        {
+            let (names, rest) = signature.split_once('(').expect("a signature has parameters");
+            names
+                .split_whitespace()
+                .for_each(|name| overloads.entry(name).or_default().push(Overload::parse(rest, ty, *body)));
+        }
+    }
+    overloads
+});
+
+/// Returns the overload that arguments of these types call.
+pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn Source) -> Result<Arc<Callee>> {
+    let is_operator = !name.starts_with(|c: char| c.is_alphabetic() || c == '_');
+    let hosted: Vec<Overload> =
+        if is_operator { Vec::new() } else { source.functions(name).into_iter().map(Overload::from).collect() };
+    let candidates = hosted.iter().chain(OVERLOADS.get(name).into_iter().flatten());
+    let fitting = candidates.filter_map(|overload| Some((overload, overload.instantiate(name, types)?)));
+    // The first of equals wins.
+    let best = fitting.min_by_key(|(overload, _)| std::cmp::Reverse(overload.score(types, is_operator)));
+    let untyped = is_operator && types.iter().all(|ty| *ty == Type::Unknown);
+    let names: Vec<String> = types.iter().map(Type::to_string).collect();
+    let call = match &names[..] {
+        [left, right] if is_operator => format!("operator {left} {name} {right}"),
+        _ => format!("{} {name}({})", if is_operator { "operator" } else { "function" }, names.join(", ")),
+    };
+    match best {
+        Some((_, callee)) if untyped && !callee.types[0].is_string() => {
+            Err(Error::new("42725", format!("{call} is not unique")).with_hint("Cast one of the operands."))
+        }
+        Some((_, callee)) => Ok(Arc::new(callee)),
+        None => Err(Error::new("42883", format!("{call} does not exist"))
+            .with_hint("Cast the arguments, or see the SQL reference for the functions that Vivarium has.")),
+    }
+}
+
+impl Overload {
+    /// Reads what follows the opening parenthesis.
+    fn parse(text: &str, each: &str, body: Body) -> Self {
+        let pattern = |word: &str| match word.trim_end_matches(['?', '*']) {
+            "any" => Pattern::Any,
+            "shown" => Pattern::Shown,
+            "E" => Pattern::Element,
+            "_E" => Pattern::Array,
+            name => Pattern::Is(Type::from_name(&name.replace('T', each)).expect("signatures name types")),
+        };
+        let (parameters, results) = text.split_once(") ").expect("a signature has a result");
+        let parameters: Vec<&str> = parameters.split(", ").filter(|word| !word.is_empty()).collect();
+        let results = results.split(' ').map(|result| result.split_once(':').unwrap_or(("", result)));
+        Self {
+            required: parameters.iter().filter(|word| !word.ends_with(['?', '*'])).count(),
+            repeats: parameters.last().is_some_and(|word| word.ends_with('*')),
+            parameters: parameters.into_iter().map(pattern).collect(),
+            results: results.map(|(name, ty)| (name.to_owned(), pattern(ty))).collect(),
+            body,
+        }
+    }
+
+    fn pairs<'a>(&'a self, types: &'a [Type]) -> impl Iterator<Item = (Pattern, Type)> + 'a {
+        types.iter().enumerate().map(|(at, ty)| (self.parameters[at.min(self.parameters.len() - 1)], *ty))
+    }
+
+    fn instantiate(&self, name: &str, types: &[Type]) -> Option<Callee> {
+        if types.len() < self.required || (types.len() > self.parameters.len() && !self.repeats) {
+            return None;
+        }
+        let elements =
+            self.pairs(types).filter(|pair| pair.1 != Type::Unknown).filter_map(|(pattern, ty)| match pattern {
+                Pattern::Element => Some(Some(ty)),
+                Pattern::Array => Some(ty.element()),
+                _ => None,
+            });
+        let element = common_type(&elements.collect::<Option<Vec<Type>>>()?)?;
+        let concrete = |(pattern, given): (Pattern, Type)| match pattern {
+            Pattern::Is(ty) => (coercion(given, ty) == Some(Coercion::Implicit)).then_some(ty),
+            Pattern::Any => Some(if given == Type::Unknown { Type::Text } else { given }),
+            Pattern::Shown => given.element().is_none().then_some(Type::Text),
+            Pattern::Element => Some(element),
+            Pattern::Array => element.array(),
+        };
+        let types: Vec<Type> = self.pairs(types).map(concrete).collect::<Option<_>>()?;
+        let columns =
+            self.results.iter().map(|(name, pattern)| Some(Column::new(name, concrete((*pattern, Type::Unknown))?)));
+        let columns: Arc<[Column]> = columns.collect::<Option<_>>()?;
+        let result = match &columns[..] {
+            [only] => only.ty,
+            [x, _] if x.name == "x" => Type::Numbered(types.first()?.static_element()?),
+            _ => Type::Record,
+        };
+        Some(Callee { name: name.to_owned(), body: self.body, types, result, columns })
+    }
+
+    /// Prefers exact matches, then the preferred type of each category, and text for an untyped argument.
+    fn score(&self, types: &[Type], is_operator: bool) -> [usize; 5] {
+        let is_preferred = |ty| matches!(ty, Type::Float8 | Type::Text | Type::TimestampTz | Type::Interval);
+        let count = |test: &dyn Fn(Type, Type) -> bool| {
+            self.pairs(types).filter(|(pattern, given)| matches!(pattern, Pattern::Is(ty) if test(*ty, *given))).count()
+        };
+        // An operator's untyped operand is first tried as of the other's type.
+        let alike = is_operator
+            && types.iter().any(|given| self.parameters == [Pattern::Is(*given); 2])
+            && types.contains(&Type::Unknown);
+        [
+            usize::from(alike),
+            count(&|ty, given| ty == given),
+            count(&|ty, given| ty == given || (is_preferred(ty) && ty.category() == given.category())),
+            count(&|ty, given| given == Type::Unknown && ty.is_string()),
+            count(&|ty, given| given == Type::Unknown && is_preferred(ty)),
+        ]
+    }
+}
+
+impl From<Signature> for Overload {
+    fn from(signature: Signature) -> Self {
+        let (columns, body) = match signature.returns {
+            Returns::Value(ty) => (vec![Column::new("", ty)], Body::Host { volatile: signature.volatile }),
+            Returns::Rows(columns) => (columns, Body::HostSet),
+        };
+        Self {
+            required: signature.arguments.len(),
+            repeats: false,
+            parameters: signature.arguments.into_iter().map(Pattern::Is).collect(),
+            results: columns.into_iter().map(|column| (column.name, Pattern::Is(column.ty))).collect(),
+            body,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Explained, MEMORY_BYTES_MAX, Scan, Scanned, Session, Table, TimeZone, Value, execute::Context};
+
+    /// The extremes of each type, and texts that mean something to some function.
+    fn extremes(ty: Type) -> &'static str {
+        match ty {
+            Type::Bool => "t",
+            Type::Int2 => "0|-1|32767|-32768",
+            Type::Int4 => "0|1|-1|2147483647|-2147483648",
+            Type::Int8 => "0|-1|9223372036854775807|-9223372036854775808",
+            Type::Float4 | Type::Float8 => "0|-1.5|0.5|3e38|NaN|inf|-inf",
+            Type::Numeric => "0|-1.5|1e400|1e-400|2147483647",
+            Type::Date | Type::Timestamp | Type::TimestampTz => "0001-01-02|9999-12-31 12:00|infinity|-infinity",
+            Type::Time => "00:00|24:00",
+            Type::Interval => {
+                "0|-1 us|2147483647 mons 2147483647 days 9223372036854775807 us|\
+                -2147483648 mons -2147483648 days -9223372036854775808 us"
+            }
+            Type::Json | Type::Jsonb => "null|[]|[1, [\"é\"]]|{\"é\": {\"0\": -1e2}}",
+            Type::Array(Type::Text) => "{}|{é,0}|{-9223372036854775808,NULL}",
+            Type::Array(_) => "{}|{0,NULL,1}|[2147483647:2147483647]={1}|[-2147483648:-2147483648]={1}",
+            Type::Record => "",
+            _ => "|é\\|%é%1$|epoch|week|millennium|hex|+15|FM0,.|HH12thIYYYMonTZHUS\"|(é)?",
+        }
+    }
+
+    struct Host;
+
+    impl Session for Host {
+        fn time_zone(&self) -> TimeZone {
+            crate::time_zone("UTC-14").unwrap()
+        }
+
+        fn now(&self) -> i64 {
+            0
+        }
+    }
+
+    impl Source for Host {
+        fn table(&self, _: Option<&str>, _: &str) -> Result<Option<Table>> {
+            unreachable!()
+        }
+
+        fn scan(&self, _: &Table, _: &Scan) -> Result<Scanned> {
+            unreachable!()
+        }
+
+        fn explain(&self, _: &Table, _: &Scan) -> Result<Explained> {
+            unreachable!()
+        }
+
+        fn functions(&self, _: &str) -> Vec<Signature> {
+            unreachable!()
+        }
+
+        fn call(&self, _: &str, _: &[Value]) -> Result<Value> {
+            unreachable!()
+        }
+
+        fn random(&self) -> u64 {
+            u64::MAX
+        }
+
+        fn check(&self) -> Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn the_reference_lists_every_function() {
+        let reference =
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/sql-reference.md")).unwrap();
+        let listed: Vec<&str> = reference.split([' ', '`']).collect();
+        for name in OVERLOADS.keys().filter(|name| name.contains(char::is_alphabetic)) {
+            assert!(listed.contains(name) || listed.contains(&name.replace("json_", "jsonb_").as_str()), "{name}");
+        }
+    }
+
+    #[test]
+    fn every_function_answers_extreme_values_with_a_value_or_a_users_error() {
+        const CALLS_MAX: usize = 1500;
+        let context = Context::new(Arc::new(Host), Vec::new(), MEMORY_BYTES_MAX);
+        let overloads =
+            OVERLOADS.iter().flat_map(|(name, overloads)| overloads.iter().map(move |overload| (name, overload)));
+        for (name, overload) in overloads.filter(|(_, overload)| !matches!(overload.body, Body::Window(_))) {
+            let given = overload.parameters.iter().map(|pattern| match pattern {
+                Pattern::Is(ty) => *ty,
+                Pattern::Array => Type::Array(&Type::Int4),
+                _ => Type::Int4,
+            });
+            let callee = overload.instantiate(name, &given.collect::<Vec<_>>()).unwrap();
+            let values = |ty: &Type| {
+                let texts = extremes(*ty).split('|').filter_map(|text| Value::from_text(text, *ty, &Host).ok());
+                texts.chain([Value::Null]).collect()
+            };
+            let choices: Vec<Vec<Value>> = callee.types.iter().map(values).collect();
+            let count: usize = choices.iter().map(Vec::len).product();
+            for mut number in (0..count).step_by((count / CALLS_MAX) | 1) {
+                let next = |values: &Vec<Value>| {
+                    let at = number % values.len();
+                    number /= values.len();
+                    values[at].clone()
+                };
+                let args: Vec<Value> = choices.iter().map(next).collect();
+                let result = match callee.body {
+                    Body::Aggregate(_) => {
+                        let (mut state, mut memory) = (crate::function::Accumulator::default(), context.reserve());
+                        (0..2)
+                            .try_for_each(|_| state.add(&callee, &args, &mut memory))
+                            .and_then(|()| state.finish(&callee, &context))
+                    }
+                    _ => callee
+                        .rows(&args, &context)
+                        .and_then(|rows| Ok(rows.take(3).last().transpose()?.and_then(|mut row| row.pop()).into())),
+                };
+                let shown = result.and_then(|value| value.to_text(callee.columns[callee.columns.len() - 1].ty, &Host));
+                assert!(!shown.is_err_and(|error| error.code == "XX000"), "{name}{args:?}");
+            }
+        }
+    }
+}

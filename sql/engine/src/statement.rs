@@ -1,0 +1,124 @@
+//! The way in: a query is prepared once and executed often; a write binds its parts and evaluates them row by row.
+
+use std::sync::Arc;
+
+use sqlparser::ast;
+
+use crate::{
+    Binder, Column, Error, Result, Row, Source, Type, Value,
+    execute::{Context, Demand, Env},
+    plan::{Expr, Plan},
+    value::row_size,
+};
+
+/// How much a statement may hold for sorts, joins and groups.
+pub const MEMORY_BYTES_MAX: usize = 256 << 20;
+
+/// Binds and plans a query. `declared` are the types that the client gave its parameters, `Unknown` where it gave none.
+///
+/// # Errors
+/// Class 42 for what PostgreSQL refuses too, 0A000 for what only the engine lacks.
+pub fn prepare(query: &ast::Query, declared: &[Type], source: &dyn Source) -> Result<Prepared> {
+    let mut binder = Binder::new(source, declared);
+    let query = binder.query(query)?;
+    Ok(Prepared { query, parameters: binder.parameters() })
+}
+
+/// A query and the types of its parameters. It holds while the tables that it names keep their columns.
+#[derive(Clone, Debug)]
+pub struct Prepared {
+    /// The query.
+    pub query: Query,
+    /// The types of `$1`, `$2` and so on.
+    pub parameters: Vec<Type>,
+}
+
+impl Prepared {
+    /// Begins to execute with a value of each parameter's type.
+    pub fn execute(&self, source: Arc<dyn Source>, parameters: Row) -> Result<Rows> {
+        Execution::new(source, parameters).rows(&self.query)
+    }
+}
+
+/// A planned query.
+#[derive(Clone, Debug)]
+pub struct Query {
+    /// The columns of its rows.
+    pub columns: Vec<Column>,
+    pub(crate) plan: Plan,
+}
+
+/// A bound expression.
+#[derive(Clone, Debug)]
+pub struct Expression {
+    /// The name and type of its result.
+    pub column: Column,
+    pub(crate) expr: Expr,
+}
+
+/// A name and columns that an expression may refer to. Its row holds the columns of all relations, one after another.
+#[derive(Clone, Debug)]
+pub struct Relation {
+    /// The table's name or alias, or `excluded`.
+    pub name: String,
+    /// Its columns.
+    pub columns: Vec<Column>,
+}
+
+/// One run of a statement: its parameters, its memory, and the results of its subqueries.
+pub struct Execution(Arc<Owner>);
+
+/// Closes the context when the execution and all its rows are gone.
+struct Owner(Env);
+
+/// The rows of a query, computed as they are asked for. Nothing follows an error.
+pub type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
+
+impl Execution {
+    /// Begins a run with [`MEMORY_BYTES_MAX`].
+    pub fn new(source: Arc<dyn Source>, parameters: Row) -> Self {
+        Self::with_memory(source, parameters, MEMORY_BYTES_MAX)
+    }
+
+    /// Begins a run that fails with 53200 when it holds more than so many bytes.
+    pub fn with_memory(source: Arc<dyn Source>, parameters: Row, bytes_max: usize) -> Self {
+        Self(Arc::new(Owner(Context::new(source, parameters, bytes_max).into())))
+    }
+
+    /// Begins to compute a query's rows. One that sorts or groups reads its input before this returns.
+    pub fn rows(&self, query: &Query) -> Result<Rows> {
+        let mut running = Some((self.0.0.open(&query.plan, &[], Demand::default())?, self.0.clone()));
+        Ok(Box::new(std::iter::from_fn(move || {
+            let next = running.as_mut()?.0.next().map(|row| row.and_then(bounded));
+            running.take_if(|_| !matches!(next, Some(Ok(_))));
+            next
+        })))
+    }
+
+    /// Evaluates an expression over a row of the scope in which it was bound.
+    pub fn evaluate(&self, expression: &Expression, row: &[Value]) -> Result<Value> {
+        self.0.0.evaluate(&expression.expr, row)
+    }
+
+    /// Returns the lines of `EXPLAIN`. It reads no table.
+    pub fn explain(&self, query: &Query) -> Result<Vec<String>> {
+        let running = &self.0.0.context;
+        let mut context = Context::new(running.source.clone(), running.parameters.clone(), MEMORY_BYTES_MAX);
+        context.explaining = true;
+        Env::from(context).explain(&query.plan)
+    }
+}
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        self.0.context.close();
+    }
+}
+
+/// A row may repeat one large value many times at no cost, until the host writes it out.
+fn bounded(row: Row) -> Result<Row> {
+    if row_size(&row) > MEMORY_BYTES_MAX {
+        return Err(Error::new("54000", format!("a row is larger than {} MiB", MEMORY_BYTES_MAX >> 20)));
+    }
+    Ok(row)
+}

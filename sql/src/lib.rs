@@ -1,0 +1,10 @@
+//! Collections as tables: their mapping, PostgreSQL's protocol and catalogs, and readers of its dumps.
+
+pub mod catalog;
+pub mod ddl;
+pub mod dump;
+pub mod port;
+mod scan;
+mod session;
+pub mod tables;
+mod write;
