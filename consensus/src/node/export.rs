@@ -31,7 +31,7 @@ impl Node {
     pub async fn export_all_shards(&self, export: Export) -> Result<ClusterExport> {
         let (shards, export) = (self.running()?.shards.clone(), GatheringExport::new(export));
         let (snapshot, pin) = (export.snapshot(), Read::Pin { id: self.runtime().random() });
-        let found = shards.read((snapshot, snapshot.version()), (export.missing(), pin), None).await?;
+        let (found, _) = shards.read((snapshot, snapshot.version()), (export.missing(), pin), None).await?;
         let pin = |(node, found)| if let Found::Pin(pin) = found { Ok((node, pin)) } else { Err(Error::Reopened) };
         let pins = found.into_iter().map(pin).collect::<Result<_>>()?;
         Ok(ClusterExport { export, shards, pins })

@@ -34,7 +34,8 @@ struct Routing<'a> {
 }
 
 impl LocalShards {
-    /// Runs `read` on `shards` as of `at`, which `snapshot` has applied. Returns what each node found.
+    /// Runs `read` on `shards` as of `at`, which `snapshot` has applied. Returns what each node found, and the time spent
+    /// waiting for peers.
     ///
     /// # Errors
     /// `ShardsUnavailable`; `VersionGone`; `Reopened` if the read must begin again at a newer snapshot; storage errors.
@@ -43,7 +44,7 @@ impl LocalShards {
         (snapshot, at): (&Snapshot, Version),
         (shards, read): (ShardSet, Read),
         deadline: Option<Instant>,
-    ) -> Result<Vec<(u64, Found)>> {
+    ) -> Result<(Vec<(u64, Found)>, Duration)> {
         let (mut found, local) = (Vec::new(), shards & snapshot.holdings().held);
         let (failed, answered_at) = (BTreeSet::new(), now());
         let mut routing = Routing { local: self, at, deadline, answered_at, patience: PATIENCE, failed, gone: None };
@@ -59,10 +60,11 @@ impl LocalShards {
             local_read = rest;
         }
         left.retain(|(shards, _)| !shards.is_empty());
+        let began = now();
         while !left.is_empty() {
             left = routing.round(left, &mut found).await?;
         }
-        Ok(found)
+        Ok((found, now() - began))
     }
 }
 

@@ -6,13 +6,10 @@ use crate::shard_rpc::{Found, LocalShards, Read, Row, Values};
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard};
-use vivarium_storage::runtime::{BoxFuture, mutant, now};
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version};
 
-/// A batch that takes longer has waited for a replica that is down or behind.
-const BATCH_WORK_MAX: Duration = Duration::from_millis(20);
 /// Link tombstones have the database 0.
 const TOMBSTONES_END: [u8; 4] = [0, 0, 0, 1];
 
@@ -218,9 +215,9 @@ impl<'a> RoutedReader<'a> {
     }
 
     async fn read(self, read: Read) -> Result<Vec<Found>> {
-        let (began, deadline) = (now(), self.budget.and_then(ReadBudget::deadline));
-        let found = self.shards.read((self.snapshot, self.at), (read.shards(), read), deadline).await?;
-        self.budget.inspect(|budget| budget.add_stall((now() - began).saturating_sub(BATCH_WORK_MAX)));
+        let deadline = self.budget.and_then(ReadBudget::deadline);
+        let (found, waited) = self.shards.read((self.snapshot, self.at), (read.shards(), read), deadline).await?;
+        self.budget.inspect(|budget| budget.add_remote_wait(waited));
         Ok(found.into_iter().map(|(_, found)| found).collect())
     }
 }

@@ -82,9 +82,9 @@ impl Transaction {
         self.batches
     }
 
-    /// How long its reads have waited for replicas that were down or behind. That time cost no work.
-    pub fn stalled(&self) -> std::time::Duration {
-        self.budget.stalled()
+    /// How long its reads have waited for the shards of other nodes. That time cost this node no work.
+    pub fn remote_wait(&self) -> std::time::Duration {
+        self.budget.remote_wait()
     }
 
     /// The version that it reads.
@@ -158,6 +158,10 @@ impl Transaction {
 
     /// Limits the transaction's total reads. Reads beyond the limit fail.
     pub fn limit_reads(&mut self, limit: ReadLimit) {
+        // A planted bug: an interactive transaction forgets the reads of its earlier statements.
+        if mutant("sql-01") {
+            self.read_set = ReadSet::default();
+        }
         self.budget.limit(limit);
     }
 

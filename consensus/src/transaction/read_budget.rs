@@ -36,19 +36,19 @@ pub(crate) struct ReadBudget {
     shared_rows: OnceLock<Arc<AtomicU64>>,
     limit: Option<ReadLimit>,
     slice_start: Instant,
-    stalled_micros: AtomicU64,
+    remote_wait_micros: AtomicU64,
 }
 
 impl ReadBudget {
     pub fn new() -> ReadBudget {
-        let (slice_start, stalled_micros) = (runtime::now(), AtomicU64::new(0));
-        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start, stalled_micros }
+        let (slice_start, remote_wait_micros) = (runtime::now(), AtomicU64::new(0));
+        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start, remote_wait_micros }
     }
 
     /// The budget of a fork: the reads of both count against the limit.
     pub fn share(&self) -> ReadBudget {
         self.shared_rows.get_or_init(|| Arc::new(AtomicU64::new(self.rows)));
-        ReadBudget { shared_rows: self.shared_rows.clone(), stalled_micros: AtomicU64::new(0), ..*self }
+        ReadBudget { shared_rows: self.shared_rows.clone(), remote_wait_micros: AtomicU64::new(0), ..*self }
     }
 
     pub fn limit(&mut self, limit: ReadLimit) {
@@ -60,13 +60,13 @@ impl ReadBudget {
         self.limit.map(|limit| limit.deadline)
     }
 
-    /// How long the reads have waited for replicas that were down or behind.
-    pub fn stalled(&self) -> Duration {
-        Duration::from_micros(self.stalled_micros.load(Ordering::Relaxed))
+    /// How long the reads have waited for other nodes.
+    pub fn remote_wait(&self) -> Duration {
+        Duration::from_micros(self.remote_wait_micros.load(Ordering::Relaxed))
     }
 
-    pub fn add_stall(&self, time: Duration) {
-        self.stalled_micros.fetch_add(time.as_micros() as u64, Ordering::Relaxed);
+    pub fn add_remote_wait(&self, time: Duration) {
+        self.remote_wait_micros.fetch_add(time.as_micros() as u64, Ordering::Relaxed);
     }
 
     /// Charges rows against the limit, and yields if the time slice is used up.

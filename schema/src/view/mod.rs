@@ -96,6 +96,11 @@ impl<'a> View<'a> {
         self.transaction.batches()
     }
 
+    /// How long the reads so far have waited for other nodes.
+    pub(crate) fn remote_wait(&self) -> std::time::Duration {
+        self.transaction.remote_wait()
+    }
+
     pub(crate) fn has_writes(&self) -> bool {
         !self.transaction.is_read_only()
     }

@@ -114,7 +114,7 @@ impl Sweeper {
             self.cursors = queues.into_iter().map(cursor).collect();
         }
         for cursor in &mut self.cursors {
-            let began = runtime::now();
+            let (began, waited) = (runtime::now(), view.remote_wait());
             let is_rescan = began >= cursor.rescan_at;
             if is_rescan {
                 cursor.skipped.take_if(|(_, retry_at)| began >= *retry_at);
@@ -124,7 +124,8 @@ impl Sweeper {
             cursor.head =
                 cursor.queue.items(view, cursor.start.clone(), i64::MAX, 1).await?.pop().map(|item| item.expiry);
             if is_rescan {
-                cursor.rescan_at = began + (runtime::now() - began) * RESCAN_PAUSE_FACTOR;
+                let worked = (runtime::now() - began).saturating_sub(view.remote_wait() - waited);
+                cursor.rescan_at = began + worked * RESCAN_PAUSE_FACTOR;
             }
         }
         Ok(())

@@ -66,12 +66,13 @@ impl Batch {
             through = database.node().store()?.position().version;
         }
         let body = response::executed(request, data, &ready.extensions(request), through, false).body;
+        let took = (runtime::now() - began).saturating_sub(transaction.remote_wait());
         Ok(Batch {
             message: Message { body: body.into(), version: through },
             is_empty: changes == 0,
             reads: (through == transaction.version()).then(|| transaction.into_reads()),
             recheck_after: subscriber.recheck_after(&ready.caller),
-            took: runtime::now() - began,
+            took,
         })
     }
 }

@@ -223,8 +223,8 @@ impl Query {
         let data = operation::read(database, &ready, &mut transaction, database.default_deadline()).await?;
         let digest = hash([data.data.as_slice()].into_iter());
         let body = response::executed(&self.request, data, &ready.extensions(&self.request), version, false).body;
-        // An outage of a replica must not lengthen the pause before the next evaluation.
-        let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.stalled());
+        // The pause bounds work, so a slow network or an outage of a replica must not lengthen it.
+        let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.remote_wait());
         Ok((Answer { message: Message { body: body.into(), version }, digest, took }, transaction.into_reads()))
     }
 
