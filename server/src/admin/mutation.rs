@@ -33,7 +33,7 @@ impl CoreMutation {
     ) -> async_graphql::Result<ApplySchemaResult> {
         let database = database_of(context)?;
         let actor = context.data::<Caller>()?.principal.name.clone();
-        let options = ApplyOptions { dry_run, force, accept, expected_version, only_newer: false, actor };
+        let options = ApplyOptions { dry_run, force, accept, expected_version, actor, ..ApplyOptions::default() };
         match database.apply_schema(&sdl, options).await {
             Ok(applied) => Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied))),
             Err(database::Error::Schema(errors)) => Ok(ApplySchemaResult::Invalid(InvalidSchema::from(errors))),

@@ -46,7 +46,7 @@ pub struct Outcome {
 pub struct Step {
     /// The SDL to apply. Its breaking changes are meant, but none is to be forced.
     pub sdl: String,
-    /// What must hold before it is applied. Only the first step has any.
+    /// What must hold when it is applied.
     pub must_be_empty: Vec<Emptiness>,
 }
 
@@ -106,10 +106,9 @@ impl Draft {
     pub fn finish(&self) -> Result<Vec<Step>> {
         let mut texts = Vec::from_iter(self.schema.steps.iter().map(ToString::to_string).chain([self.sdl()]));
         texts.dedup();
-        let mut must_be_empty = self.schema.must_be_empty.clone();
         let step = |sdl: String| {
             sdl::declare(&sdl, None).map_err(|errors| invalid_schema(&errors))?;
-            Ok(Step { sdl, must_be_empty: std::mem::take(&mut must_be_empty) })
+            Ok(Step { sdl, must_be_empty: self.schema.must_be_empty.clone() })
         };
         texts.into_iter().map(step).collect()
     }

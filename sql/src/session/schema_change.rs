@@ -63,8 +63,10 @@ impl Session<'_> {
                 let changes = context.database.diff_schema(&step.sdl).await?;
                 let breaking = changes.into_iter().filter(|change| change.safety == Safety::Breaking);
                 let accept = breaking.map(|change| change.coordinate).collect();
-                let options =
-                    ApplyOptions { accept, expected_version: Some(version), actor, ..ApplyOptions::default() };
+                // Another session may add a row after `check_step`.
+                let must_be_empty = step.must_be_empty.iter().map(|table| table.collection).collect();
+                let expected_version = Some(version);
+                let options = ApplyOptions { accept, expected_version, must_be_empty, actor, ..Default::default() };
                 context.database.apply_schema(&step.sdl, options).await
             });
             version = applied.map_err(of_schema_change)?.version;
@@ -86,7 +88,8 @@ impl Session<'_> {
         if open.whole_catalog().version != version {
             return Err(of_abort(vivarium_consensus::Error::Conflict.into()));
         }
-        for table in &step.must_be_empty {
+        let catalog = open.whole_catalog().clone();
+        for table in step.must_be_empty.iter().filter(|table| catalog.collection(table.collection).is_some()) {
             let query = Query { collection: table.collection, criteria: Vec::new(), order: Vec::new(), limit: Some(1) };
             let mut scan = open.scan(&query).map_err(of_failure)?;
             if !context.wait(open.next(&mut scan))?.is_empty() {

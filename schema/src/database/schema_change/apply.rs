@@ -8,7 +8,7 @@ use super::catalog_store::{self, Build, PendingChange};
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, resume};
 use super::transition;
-use super::validate::Validator;
+use super::validate::{self, Validator};
 use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff};
 use crate::migrate::Migration;
 use crate::{Catalog, sdl};
@@ -93,6 +93,7 @@ async fn try_apply(
     let changes = diff::describe(node, database, &previous, &differences, None).await?;
     refuse_breaking(&changes, options)?;
     access::check_applicable((node, database), &mut transaction, &target).await?;
+    validate::check_empty(&mut transaction, database, &previous, &options.must_be_empty).await.map_err(refused)?;
     let to_migrate = transition::tightened(&previous, &target);
     let unready = target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready);
     let builds = !to_migrate.is_empty() || unready || !target.conversions.is_empty();
@@ -123,6 +124,7 @@ async fn try_apply(
         restores: false,
         dual_writes: legacy.is_none(),
         lossy: options.force,
+        must_be_empty: options.must_be_empty.clone(),
     });
     let pending = PendingChange { build, drop_collections, drop_indexes, runner: Some(node.status().node) };
     if builds {

@@ -56,6 +56,9 @@ pub(super) struct Build {
     /// Values that do not fit become null.
     #[serde(default)]
     pub(super) lossy: bool,
+    /// The change is rolled back if one of these collections has a record when the target is to be applied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) must_be_empty: Vec<CollectionId>,
 }
 
 impl Build {

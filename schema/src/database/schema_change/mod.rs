@@ -29,7 +29,7 @@ use crate::{Catalog, sdl};
 use serde::Serialize;
 use std::fmt;
 use vivarium_consensus::{Consistency, Node};
-use vivarium_storage::DatabaseId;
+use vivarium_storage::{CollectionId, DatabaseId};
 
 pub(super) use dual_write::dual_write;
 
@@ -81,6 +81,8 @@ pub struct ApplyOptions {
     pub expected_version: Option<u32>,
     /// Refuse an SDL text that was applied earlier and has been superseded, since it would undo later changes.
     pub only_newer: bool,
+    /// Refuse unless these collections have no record in the commit that applies the schema.
+    pub must_be_empty: Vec<CollectionId>,
     /// The caller's name, for the audit log.
     pub actor: String,
 }

@@ -7,7 +7,7 @@ use super::backfill::{Backfill, BackfillError, Task, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
-use super::{Error, compatibility, transition};
+use super::{Error, compatibility, transition, validate};
 use crate::catalog::{Catalog, Conversion};
 use crate::migrate::Migration;
 use vivarium_consensus::{CommitOptions, Consistency, Node, RetryTicket};
@@ -105,6 +105,10 @@ async fn run_backfill(
     backfill: &mut Backfill<'_>,
     build: &Build,
 ) -> Result<u64, BackfillError> {
+    if !build.must_be_empty.is_empty() {
+        let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+        validate::check_empty(&mut transaction, database, &build.previous, &build.must_be_empty).await?;
+    }
     let now_micros = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
     let mut numbers = 0..;
     for (collection, number) in build.target.collections.iter().zip(&mut numbers) {
@@ -164,6 +168,7 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
         restores: true,
         dual_writes: true,
         lossy: false,
+        must_be_empty: Vec::new(),
     };
     let pending = PendingChange { build: Some(build), drop_collections, drop_indexes, runner: pending.runner };
     CatalogSwitch { catalog: transition::transitional(migration), pending }
@@ -191,6 +196,12 @@ async fn switch_catalog(
             _ => return Ok(()),
         };
         if let Some(build) = build.filter(|_| history_version > 0) {
+            match validate::check_empty(&mut transaction, database, &build.previous, &build.must_be_empty).await {
+                Err(BackfillError::Consensus(error)) => return Err(error.into()),
+                // The next run of the backfill meets the record too, and rolls the change back.
+                Err(_) => return Ok(()),
+                Ok(()) => {}
+            }
             access::audit_changes((node, database), &mut transaction, (&build.previous, &build.target), &build.actor)?;
         }
         catalog_store::carry_sequences(&mut transaction, database, &switch.catalog).await?;

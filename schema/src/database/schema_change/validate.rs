@@ -4,7 +4,7 @@ use super::backfill::{BackfillError, deadline, occupied_range, records};
 use super::progress::{ProgressReport, Step};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
-use crate::catalog::Collection;
+use crate::catalog::{Catalog, Collection};
 use crate::database::size;
 use crate::migrate::{LostValues, Migration};
 use sha2::{Digest, Sha256};
@@ -133,4 +133,21 @@ async fn first_invalid(
         }
     }
     BackfillError::InvalidDocument(sentences.join(" "))
+}
+
+/// Fails if one of `collections` has a record. `transaction` then conflicts with any commit that adds one.
+pub(super) async fn check_empty(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    catalog: &Catalog,
+    collections: &[CollectionId],
+) -> Result<(), BackfillError> {
+    for collection in collections.iter().filter_map(|id| catalog.collection(*id)) {
+        let scan = Scan { range: key::documents(database, collection.id), reverse: false, limit: 1 };
+        if !transaction.scan_rows(Space::Document, &scan).await?.is_empty() {
+            let sentence = format!("{} has a record, and this change needs it empty.", collection.name);
+            return Err(BackfillError::InvalidDocument(sentence));
+        }
+    }
+    Ok(())
 }

@@ -76,6 +76,42 @@ fn a_plan_of_the_old_schema_is_not_used_under_the_new_one() {
 }
 
 #[test]
+fn a_change_that_needs_an_empty_collection_never_meets_a_record() {
+    const FEWER: &str = "type Note @collection { id: ID! number: Int! @unique }";
+    // The index makes it a change of several commits.
+    for target in [FEWER.to_owned(), FEWER.replace(" }", " rank: Int @index }")] {
+        run(async {
+            // The write begins ever later, until the change is over before it.
+            for head_start in (0..).map(|power| (1_u64 << power) - 1) {
+                let (_node, database) = open().await;
+                apply(&database, NOTES).await;
+                let must_be_empty = vec![vivarium_schema::sdl::declare(NOTES, None).unwrap().collections[0].id];
+                let options = ApplyOptions { force: true, must_be_empty, ..Default::default() };
+                let (changer, target) = (database.clone(), target.clone());
+                let change = tokio::spawn(async move { changer.apply_schema(&target, options).await });
+                for _ in 0..head_start {
+                    tokio::task::yield_now().await;
+                }
+                let create = "mutation { createNote(data: { number: 1, text: \"kept\" }) { __typename } }";
+                let is_written = answer(&database, create).await.get("errors").is_none();
+                match change.await.unwrap() {
+                    Ok(_) => assert!(!is_written, "the text of a note was dropped"),
+                    Err(Error::Refused(sentence)) => {
+                        assert!(is_written && sentence.contains("Note has a record"), "{sentence}");
+                        let found = answer(&database, "{ note(by: { number: 1 }) { text } }").await;
+                        assert_eq!(found["data"]["note"]["text"], "kept");
+                    }
+                    Err(error) => panic!("{error}"),
+                }
+                if !is_written {
+                    break;
+                }
+            }
+        });
+    }
+}
+
+#[test]
 fn a_compound_key_may_hold_a_reference() {
     run(async {
         let (_node, database) = open().await;
