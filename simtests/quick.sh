@@ -5,6 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 export RUSTFLAGS="--cfg madsim" CARGO_TARGET_DIR="${SIM_TARGET_DIR:-target-sim}"
 cargo build --quiet --locked --profile sim -p vivarium-simtests
+cargo test --quiet --locked --profile sim -p vivarium-consensus --lib --no-run
+[ "${1:-}" != --build-only ] || exit 0
 cargo test --quiet --locked --profile sim -p vivarium-consensus --lib transport
 sim="$CARGO_TARGET_DIR/sim/vivarium-sim"
 commit=$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)
@@ -29,7 +31,7 @@ for workload in append bank register set index pagination unique relation counte
   "$sim" run --reports --profile mix --seeds 8 --time 10s --workload "$workload" --images 20 --budget-s 12
 done
 "$sim" marks --reports --workload access --seeds 12 --time 10s --images 10 --budget-s 30
-for workload in live stream past expiry kv; do
+for workload in live stream past expiry kv interactive; do
   "$sim" marks --reports --workload "$workload" --seeds 6 --time 10s --images 10
 done
 "$sim" determinism --workload live --seeds 2 --time 10s --images 0

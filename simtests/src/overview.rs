@@ -42,7 +42,7 @@ impl Workload {
             Workload::Counter => return read_tables(&[Table::Counter, Table::Tick]),
             Workload::Import => return tenants(past),
             Workload::Access => return grants(past),
-            Workload::Append => transactions(past),
+            Workload::Append | Workload::Interactive => transactions(past),
             Workload::Bank => vec![Task::ReadAccounts, Task::ReadAccountsByBalance],
             Workload::Register => registers(past),
             Workload::Set => Vec::new(),

@@ -1,12 +1,16 @@
 #!/usr/bin/env bash
 # The published GraphQL-over-HTTP audits against the real server: all must pass. Then graphql-js has to accept the schemas
 # that are generated and the one that the server answers introspection with. Needs Node 20 and npm.
+# The optional argument is the server binary; by default it is built.
 set -euo pipefail
+binary="${1:+$(realpath "$1")}"
 cd "$(dirname "$0")"
 
 npm ci --silent --no-audit --no-fund
-cargo build --quiet --locked --package vivarium-server
-binary="${CARGO_TARGET_DIR:-../../../target}/debug/vivarium"
+if [ -z "$binary" ]; then
+    cargo build --quiet --locked --package vivarium-server
+    binary="${CARGO_TARGET_DIR:-../../../target}/debug/vivarium"
+fi
 
 folder="$(mktemp -d)"
 mkfifo "$folder/said"

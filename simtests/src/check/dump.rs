@@ -51,7 +51,7 @@ pub fn document(workload: Workload) -> Cow<'static, str> {
 pub fn document_under(workload: Workload, sdl: &str) -> Cow<'static, str> {
     match workload {
         Workload::Mixed => Cow::Borrowed(DOCUMENT),
-        Workload::Append | Workload::Bank | Workload::Register | Workload::Set => Cow::Owned(task_model::document()),
+        _ if workload.has_tasks() => Cow::Owned(task_model::document()),
         Workload::Schema => Cow::Owned(Revision::parse(sdl).unwrap_or_default().document()),
         _ if workload.has_notes() => Cow::Owned(note_model::dump_document()),
         _ => Cow::Owned(rows::document()),

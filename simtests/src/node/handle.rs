@@ -5,6 +5,7 @@ use super::{ANSWER_TIME_MAX, Pull, RETRY};
 use crate::check::replica::Dump;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
+use crate::workload::task::{Part, Task};
 use crate::workload::{Action, ReadOptions, Reply, Workload, access, notes};
 use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,6 +21,7 @@ pub(super) enum NodeRequest {
     Execute(Box<Request>, oneshot::Sender<Response>),
     Import(BulkBatch, oneshot::Sender<Reply>),
     Access(access::Task, Box<Request>, oneshot::Sender<Reply>),
+    Block(Vec<Part>, Option<String>, oneshot::Sender<Reply>),
     Notes(notes::Task, Box<Request>, oneshot::Sender<Reply>),
     Subscribe(notes::Viewer, Box<Request>, mpsc::Receiver<Pull>),
     Verify(oneshot::Sender<Result<VerifyReport, String>>),
@@ -109,6 +111,9 @@ impl NodeHandle {
                 Err(error) => return Some(Err(format!("{action:?} is no batch: {error}"))),
             };
             return self.ask(|answer| NodeRequest::Import(batch, answer)).await.map(Ok);
+        }
+        if let (Action::Task(Task::Transact { parts }), Workload::Interactive) = (action, self.workload) {
+            return self.ask(|answer| NodeRequest::Block(parts.clone(), key.map(str::to_owned), answer)).await.map(Ok);
         }
         let request = request(action, key, asked);
         if let Action::Access(task) = action {

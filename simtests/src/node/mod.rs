@@ -4,6 +4,7 @@
 
 mod access;
 mod handle;
+mod interactive;
 mod notes;
 mod shards;
 
@@ -234,6 +235,9 @@ async fn respond(database: Database, number: u64, workload: Workload, ask: NodeR
         }
         NodeRequest::Access(task, request, answer) => {
             let _ = answer.send(Box::pin(access::run(&database, &task, *request)).await);
+        }
+        NodeRequest::Block(parts, key, answer) => {
+            let _ = answer.send(Box::pin(interactive::run(&database, &parts, key.as_deref())).await);
         }
         NodeRequest::Notes(task, request, answer) => {
             let _ = answer.send(Box::pin(notes::run(&database, &task, *request)).await);

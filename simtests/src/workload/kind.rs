@@ -79,6 +79,8 @@ pub enum Workload {
     Expiry,
     /// Key-value pairs as registers and counters, in transactions with documents.
     Kv,
+    /// The transactions of `append` as blocks of several calls, with pauses and savepoints.
+    Interactive,
 }
 
 impl Workload {
@@ -87,8 +89,13 @@ impl Workload {
         <Workload as clap::ValueEnum>::value_variants()
             .iter()
             .copied()
-            .filter(|workload| *workload != Workload::Access && !workload.has_notes())
+            .filter(|workload| !matches!(workload, Workload::Access | Workload::Interactive) && !workload.has_notes())
             .collect()
+    }
+
+    /// Whether it is one of the workloads in [`super::task`].
+    pub fn has_tasks(self) -> bool {
+        matches!(self, Workload::Append | Workload::Bank | Workload::Register | Workload::Set | Workload::Interactive)
     }
 
     /// Whether it is one of the workloads in [`notes`].
@@ -122,7 +129,8 @@ impl Workload {
             Workload::Access => access::SCHEMA,
             Workload::Past => &WITH_HISTORY,
             _ if self.has_notes() => notes::SCHEMA,
-            Workload::Append | Workload::Bank | Workload::Register | Workload::Set => include_str!("tasks.graphql"),
+            Workload::Interactive => concat!(include_str!("tasks.graphql"), include_str!("receipts.graphql")),
+            _ if self.has_tasks() => include_str!("tasks.graphql"),
             _ => rows::SCHEMA,
         }
     }
@@ -137,7 +145,7 @@ impl Workload {
         let mut all: Vec<(u64, Action)> = set_up.collect();
         for number in 1..=count {
             let action = match self {
-                Workload::Append => Action::Task(transact(client, number, rng)),
+                Workload::Append | Workload::Interactive => Action::Task(transact(client, number, rng)),
                 Workload::Bank => Action::Task(bank(format!("c{client}-{number}-then"), rng)),
                 Workload::Register => Action::Task(register((client, number), rng)),
                 Workload::Mixed | Workload::Set => Action::Task(set(client, number, rng)),
@@ -181,9 +189,7 @@ impl Workload {
                 let shelf = i64::try_from(number).expect("probes are few") + PROBE_SHELF;
                 Action::CreateBox { tag: format!("probe{number}"), room: "RED".into(), shelf }
             }
-            Workload::Append | Workload::Bank | Workload::Register | Workload::Set => {
-                Action::Task(Task::AddMember { value: number + PROBE_VALUE })
-            }
+            _ if self.has_tasks() => Action::Task(Task::AddMember { value: number + PROBE_VALUE }),
             Workload::Schema => {
                 let said = schema_change::ThingInput { size: Some(0), ..schema_change::ThingInput::default() };
                 Action::Schema(schema_change::Task::Create { name: format!("probe{number}"), said })
@@ -202,7 +208,7 @@ impl Workload {
     pub fn read_probe(self) -> Action {
         match self {
             Workload::Mixed => Action::CountItems,
-            Workload::Append | Workload::Bank | Workload::Register | Workload::Set => Action::Task(Task::ReadMembers),
+            _ if self.has_tasks() => Action::Task(Task::ReadMembers),
             Workload::Schema => {
                 let least = i64::from(i32::MAX);
                 let (renamed, several, extra, worth, rate) = (None, None, false, false, false);
@@ -225,7 +231,7 @@ impl Workload {
         let accounts = || (0..ACCOUNTS).map(|number| Task::OpenAccount { name: account(number), balance: BALANCE });
         let registers = || (0..REGISTERS).map(|number| Task::OpenRegister { name: format!("r{number}") });
         let tasks = match self {
-            Workload::Append => vec![Task::OpenGate],
+            Workload::Append | Workload::Interactive => vec![Task::OpenGate],
             Workload::Bank => accounts().collect(),
             Workload::Register => registers().collect(),
             _ => Vec::new(),

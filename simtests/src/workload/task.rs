@@ -197,7 +197,7 @@ impl Part {
 }
 
 /// True when a transaction writes, but reads before that.
-fn reads_first(parts: &[Part]) -> bool {
+pub fn reads_first(parts: &[Part]) -> bool {
     !parts[0].writes() && parts.iter().any(Part::writes)
 }
 

@@ -10,6 +10,7 @@ use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::{Catalog, GlobalId, Input};
 use vivarium_sql_engine::{Comparison, Filter, Order, Scan, Value};
 use vivarium_storage::key::Direction;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value as Stored};
 
 /// The keys that one query looks up. With more, the planner would read the whole collection.
@@ -65,7 +66,7 @@ fn sort_key(table: &Table, order: &Order) -> Option<SortKey> {
     let column = Some(&table.columns[order.column]).filter(|column| column.is_ordered && column.steps.is_empty())?;
     let Start::Field(path) = &column.start else { return None };
     let direction = if order.descending { Direction::Descending } else { Direction::Ascending };
-    Some(SortKey { path: path.clone(), direction, nulls_first: order.nulls_first })
+    Some(SortKey { path: path.clone(), direction, nulls_first: order.nulls_first || mutant("sql-04") })
 }
 
 impl Translator<'_> {
@@ -84,7 +85,7 @@ impl Translator<'_> {
             | Filter::IsNotNull(at)
             | Filter::Prefix(at, _) => self.of_column(&self.table.columns[*at], filter),
         };
-        self.is_exact &= criterion.is_some();
+        self.is_exact &= criterion.is_some() || mutant("sql-05");
         criterion
     }
 

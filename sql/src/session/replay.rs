@@ -8,7 +8,7 @@ use super::statement::Statements;
 use super::{Session, Step};
 use vivarium_schema::database::interactive::Attempts;
 use vivarium_sql_engine::Error;
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// The steps of a transaction, and the state before them.
 pub(super) struct Replay {
@@ -57,7 +57,9 @@ impl Session<'_> {
         let is_possible = |replay: &Replay| error.code == CONFLICT && runtime::now() < replay.deadline;
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };
         self.roll_back();
-        self.wire.output.truncate(replay.output_bytes);
+        if !mutant("sql-06") {
+            self.wire.output.truncate(replay.output_bytes);
+        }
         self.statements = replay.statements.clone();
         *self.context.settings() = replay.settings.clone();
         replay.bytes = 0;

@@ -14,6 +14,7 @@ use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, RetryTicket};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 use vivarium_storage::{DocumentId, key};
 
@@ -77,7 +78,7 @@ impl<'a> Replay<'a> {
         if let Some(Position { key, expected, .. }) = &batch.position {
             let entry = kv::get(&mut self.writer.view, POSITIONS, key).await?;
             let position = entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
-            if position != *expected {
+            if position != *expected && !mutant("imp-01") {
                 return Ok(ChangesWritten { applied: false, position, after: None });
             }
         }

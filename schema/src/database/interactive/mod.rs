@@ -19,7 +19,7 @@ use crate::view::View;
 use crate::{Abort, Catalog, Code, Failure, Session};
 use std::sync::Arc;
 use vivarium_consensus::{CommitOptions, Consistency, Error, ReadLimit, RetryTicket, Savepoint, Transaction};
-use vivarium_storage::runtime::Instant;
+use vivarium_storage::runtime::{Instant, mutant};
 use vivarium_storage::{CollectionId, Version};
 
 /// What a transaction may do.
@@ -150,7 +150,9 @@ impl Interactive {
     pub fn roll_back_to(&mut self, depth: usize) {
         self.savepoints.truncate(depth + 1);
         self.checked = self.savepoints[depth];
-        self.transaction.roll_back_to(self.checked);
+        if !mutant("sql-02") {
+            self.transaction.roll_back_to(self.checked);
+        }
     }
 
     /// Releases the savepoint of this depth and the later ones. Their writes stay.
@@ -184,7 +186,8 @@ impl Interactive {
     }
 
     fn view(&mut self) -> View<'_> {
-        self.caller.view(&self.database, &mut self.transaction)
+        let view = self.caller.view(&self.database, &mut self.transaction);
+        if mutant("sql-03") { view.restricted(None) } else { view }
     }
 
     /// A collection of the caller's API, if that has the operation.

@@ -14,6 +14,7 @@ use crate::view::{EntryCount, IndexRef, Record, Statistics};
 use crate::{Abort, Code, Failure};
 use std::collections::VecDeque;
 use vivarium_storage::key::Direction;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// The largest limit that a top-k sort serves. Beyond it the caller sorts.
@@ -67,7 +68,8 @@ impl Interactive {
     pub fn scan(&self, query: &Query) -> Result<Scan, Failure> {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
-        let binder = binder(&self.database, &self.caller, &variables, &statistics);
+        let mut binder = binder(&self.database, &self.caller, &variables, &statistics);
+        binder.planner.policy.take_if(|_| mutant("sql-03"));
         let planner = ScanPlanner { binder, collection, limit: query.limit.filter(|limit| *limit <= TOP_MAX) };
         let scan = match planner.ordered(&query.criteria, &query.order)? {
             Some(parts) => {

@@ -1,0 +1,162 @@
+//! Runs the list transactions of the workload `interactive` as an SQL client's block would: one call after the other, with
+//! pauses and savepoints between them. The reply has the form of the same task's GraphQL response.
+//!
+//! An interactive commit has no idempotency key, so a block stores its reply in a `Receipt`, as an application would.
+
+use crate::workload::Reply;
+use crate::workload::task::{Part, reads_first};
+use madsim::time::sleep;
+use serde_json::{Value as Json, json};
+use std::time::Duration;
+use vivarium_consensus::Error;
+use vivarium_schema::database::interactive::{Attempts, Interactive, Mode, Query};
+use vivarium_schema::filter::{Criterion, Operator};
+use vivarium_schema::view::Record;
+use vivarium_schema::{Abort, Code, Database, Failure, Input, Session};
+use vivarium_storage::runtime::{Instant, now, sometimes};
+use vivarium_storage::{CollectionId, FieldId, Value, ValueRef, Version};
+
+/// For all attempts of a block together.
+const BLOCK_TIME_MAX: Duration = Duration::from_secs(30);
+const PAUSE_MICROS_MAX: u64 = 2_000;
+/// The value of appends that are rolled back. No step has it.
+const UNDONE: u64 = 0;
+
+struct Block<'a> {
+    database: &'a Database,
+    open: Interactive,
+    deadline: Instant,
+}
+
+pub(super) async fn run(database: &Database, parts: &[Part], key: Option<&str>) -> Reply {
+    let (deadline, mut attempts) = (now() + BLOCK_TIME_MAX, Attempts::default());
+    let failure = loop {
+        match attempt(database, (parts, key), &mut attempts, deadline).await {
+            Ok((data, version)) => return Reply { data, errors: Vec::new(), version: Some(version.0) },
+            Err(Abort::Consensus(Error::Conflict)) if now() < deadline => {
+                sometimes("a block conflicts, and runs again");
+                attempts.back_off(database).await;
+            }
+            Err(abort) => break abort.into_failure(),
+        }
+    };
+    let code = json!(failure.code).as_str().unwrap_or_default().to_owned();
+    Reply { data: Json::Null, errors: vec![(code, failure.message)], version: None }
+}
+
+async fn attempt(
+    database: &Database,
+    (parts, key): (&[Part], Option<&str>),
+    attempts: &mut Attempts,
+    deadline: Instant,
+) -> Result<(Json, Version), Abort> {
+    let mode = if parts.iter().any(Part::writes) { Mode::ReadWrite } else { Mode::ReadOnly };
+    let mut block = Block { database, open: database.begin(&Session::admin(), mode, deadline).await?, deadline };
+    if let Some(key) = key
+        && let Some(receipt) = block.find(("Receipt", "key"), Value::String(key.to_owned())).await?.pop()
+    {
+        sometimes("a block finds the receipt of its earlier commit");
+        let ValueRef::String(data) = receipt.document().field(block.field("Receipt", "data").1) else {
+            unreachable!("the field is a required text")
+        };
+        return Ok((serde_json::from_str(data).expect("a block wrote it"), receipt.version()));
+    }
+    let data = block.perform(parts, mode).await?;
+    if let Some(key) = key {
+        let fields = [("key", key.to_owned()), ("data", data.to_string())];
+        block.create("Receipt", fields.map(|(name, text)| (name, Input::String(text)))).await?;
+    }
+    Ok((data, block.open.commit(Some(attempts), deadline).await?))
+}
+
+impl Block<'_> {
+    async fn perform(&mut self, parts: &[Part], mode: Mode) -> Result<Json, Abort> {
+        let missing = || Abort::from(Failure::new(Code::NotFound, "There is no such gate."));
+        let (mut data, mut payload) = (json!({}), reads_first(parts).then(|| "gate".to_owned()));
+        if payload.is_some() && self.find(("Gate", "name"), Value::String("gate".into())).await?.is_empty() {
+            return Err(missing());
+        }
+        for (place, part) in parts.iter().enumerate() {
+            sleep(Duration::from_micros(self.draw(PAUSE_MICROS_MAX))).await;
+            self.open.resume(self.deadline).await?;
+            let (Part::Append { list, .. } | Part::Read { list }) = *part else { return Err(missing()) };
+            if mode == Mode::ReadWrite && self.draw(3) == 0 {
+                self.append_and_undo(list).await?;
+            }
+            if let Part::Append { value, .. } = *part {
+                self.append(list, value, place).await?;
+                payload = Some(format!("a{place}"));
+            } else {
+                let holder = if let Some(payload) = &payload { &mut data[payload]["query"] } else { &mut data };
+                holder[format!("r{place}")] = self.read(list).await?;
+            }
+        }
+        Ok(data)
+    }
+
+    /// Leaves no write behind. The savepoint may stay, so that later writes are made beneath it.
+    async fn append_and_undo(&mut self, list: u64) -> Result<(), Abort> {
+        let outer = self.open.savepoint()?;
+        self.append(list, UNDONE, 0).await?;
+        if self.draw(2) == 0 {
+            let inner = self.open.savepoint()?;
+            self.append(list, UNDONE, 1).await?;
+            self.open.release(inner);
+        }
+        sometimes("a block rolls back to a savepoint");
+        self.open.roll_back_to(outer);
+        if self.draw(2) == 0 {
+            self.open.release(outer);
+        }
+        Ok(())
+    }
+
+    async fn append(&mut self, list: u64, value: u64, place: usize) -> Result<(), Abort> {
+        let fields = [("list", list), ("value", value), ("place", place as u64)];
+        self.create("Entry", fields.map(|(name, number)| (name, Input::Int(number.cast_signed())))).await
+    }
+
+    async fn read(&mut self, list: u64) -> Result<Json, Abort> {
+        let entries = self.find(("Entry", "list"), Value::Int(list.cast_signed())).await?;
+        let node = |entry: &Record| {
+            let mut node = json!({ "_meta": { "version": entry.version().0.to_string() } });
+            for name in ["list", "value", "place"] {
+                if let ValueRef::Int(number) = entry.document().field(self.field("Entry", name).1) {
+                    node[name] = json!(number);
+                }
+            }
+            node
+        };
+        Ok(json!({ "nodes": Vec::from_iter(entries.iter().map(node)), "pageInfo": { "hasNextPage": false } }))
+    }
+
+    async fn create<const N: usize>(&mut self, collection: &str, fields: [(&str, Input); N]) -> Result<(), Abort> {
+        let collection = self.field(collection, fields[0].0).0;
+        let data = Input::Object(fields.map(|(name, value)| (name.to_owned(), value)).into());
+        self.open.create(collection, &[data]).await.map(drop)
+    }
+
+    /// The records of a collection that have this value in a field.
+    async fn find(&mut self, (collection, field): (&str, &str), value: Value) -> Result<Vec<Record>, Abort> {
+        let (collection, field) = self.field(collection, field);
+        let criteria = vec![Criterion::Value(vec![field], Operator::Equal(value))];
+        let mut scan = self.open.scan(&Query { collection, criteria, order: Vec::new(), limit: None })?;
+        let mut found = Vec::new();
+        loop {
+            match self.open.next(&mut scan).await? {
+                batch if batch.is_empty() => return Ok(found),
+                batch => found.extend(batch),
+            }
+        }
+    }
+
+    fn field(&self, collection: &str, field: &str) -> (CollectionId, FieldId) {
+        let mut collections = self.open.catalog().collections.iter();
+        let collection = collections.find(|each| each.name == collection).expect("the schema has the collection");
+        (collection.id, collection.fields.iter().find(|each| each.name == field).expect("and the field").id)
+    }
+
+    fn draw(&self, bound: u64) -> u64 {
+        self.database.node().runtime().random() % bound
+    }
+}
