@@ -1,6 +1,9 @@
 # Every command that a contributor needs. `make help` lists them.
 .DEFAULT_GOAL := help
-.PHONY: help check format lint test test-privileged sim reality upgrade worlds fuzz bench serve deny playground packages
+.PHONY: help check format lint test test-privileged test-postgres sim reality upgrade worlds fuzz bench serve deny playground packages
+
+# One set of features for all tests, so that they share one build.
+ALL = --workspace --locked --features vivarium-server/sql
 
 help: ## List the commands
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -13,27 +16,33 @@ format: ## Format the code
 
 lint: ## Formatting and clippy, warnings denied, also of what only simulations compile
 	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --locked -- -D warnings
+	cargo clippy $(ALL) --all-targets -- -D warnings
+	cargo clippy --workspace --locked -- -D warnings
 	RUSTFLAGS="--cfg madsim" CARGO_TARGET_DIR=$${SIM_TARGET_DIR:-target-sim} cargo clippy --locked --all-targets \
 		-p vivarium-simtests -p vivarium-schema -p vivarium-consensus -p vivarium-storage -- -D warnings
 
 test: ## The Rust tests that any user can run
-	cargo test --workspace --locked
+	cargo test $(ALL)
 
 test-privileged: ## As root: the tests that fill real disks and cut real networks
-	cargo test --workspace --locked --test backup --test crash --test reality -- --ignored privileged_
+	cargo test $(ALL) --test backup --test crash --test reality -- --ignored privileged_
+
+test-postgres: ## With PostgreSQL 15 installed: SQL clients, answers compared with PostgreSQL's, and imports from it
+	cargo test $(ALL) --test postgres -- --ignored
+	sql/engine/tests/postgres.sh compare $(ALL)
+	sql/tests/clients/run.sh $${CARGO_TARGET_DIR:-target}/debug/vivarium
 
 sim: ## The simulation quick set: determinism, crash points, planted bugs
 	./simtests/quick.sh
 
 REALITY_SECONDS ?= 600
 reality: ## As root, for REALITY_SECONDS=600: real processes under kills, partitions, and slow, full, wiped and unmounted disks
-	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test --locked --workspace --test reality -- --ignored --nocapture rounds_
+	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test $(ALL) --test reality -- --ignored --nocapture rounds_
 
 LAST_RELEASE ?= d8eba8a
 LAST_BINARY = target/releases/$(LAST_RELEASE)/bin/vivarium
 upgrade: $(LAST_BINARY) ## The last release, built from history, beside this one in a cluster under load: up and back
-	VIVARIUM_LAST_RELEASE="$(CURDIR)/$<" cargo test --locked --workspace --test reality -- --ignored --nocapture --test-threads 1 upgrade::
+	VIVARIUM_LAST_RELEASE="$(CURDIR)/$<" cargo test $(ALL) --test reality -- --ignored --nocapture --test-threads 1 upgrade::
 
 $(LAST_BINARY):
 	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target" cargo install --quiet --locked --git "file://$(CURDIR)" --rev $(LAST_RELEASE) \
@@ -63,7 +72,7 @@ playground: ## Builds the page into playground/dist, which is committed; needs N
 	cd playground && npm ci --silent --no-audit --no-fund --ignore-scripts && npm run --silent build
 
 packages: ## The .deb and the archive, in target/packages
-	cargo build --locked --profile dist
+	cargo build --locked --profile dist --features sql
 	deploy/package.sh target/dist/vivarium target/packages
 
 deny: ## Licences, bans and sources of all dependencies

@@ -5,7 +5,7 @@ WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
-    cargo build --locked --profile dist --package vivarium-server \
+    cargo build --locked --profile dist --package vivarium-server --features sql \
     && install -D target/dist/vivarium /out/vivarium \
     && mkdir /out/data
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks everything in deploy/ without a container engine, and installs the missing tools. Needs root, for namespaces.
-# The optional argument is the server binary; by default it is the one that `cargo test --workspace` has built.
+# The optional argument is the server binary; by default it is the one that `make test` has built.
 set -euo pipefail
 binary="${1:+$(realpath "$1")}"
 cd "$(dirname "$0")/.."
@@ -10,7 +10,7 @@ tools="$target/tools/deploy"
 export PATH="$tools/python/bin:$PATH:$tools/conda/bin"
 
 fail() { echo "deploy/check.sh: $1" >&2; exit 1; }
-[ -x "$binary" ] || fail "$binary is missing: run cargo test --workspace"
+[ -x "$binary" ] || fail "$binary is missing: run make test"
 unshare --mount --net true 2> /dev/null || fail "it needs root, to create namespaces"
 
 missing() { # missing COMMAND:PACKAGE...: prints the packages whose commands are not there

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The playground: types, lints, unit tests; that dist/ is what the sources build; and every flow in a real browser against
 # the real server. Needs Node 20, npm and Chromium (on PATH, or named by CHROMIUM).
+# Builds the server unless VIVARIUM_BINARY names one by its absolute path.
 # While you work, `PLAYGROUND_DIST=dist npm run e2e` tries the page as it was built, without building the server.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -11,7 +12,10 @@ npm run --silent unit
 npm run --silent build
 git diff --exit-code --stat -- dist || { echo "dist/ is not what the sources build: run make playground" >&2; exit 1; }
 test -z "$(git status --porcelain -- dist)" || { echo "dist/ has files that are not committed: run make playground" >&2; exit 1; }
-cargo build --quiet --locked --package vivarium-server
+if [ -z "${VIVARIUM_BINARY:-}" ]; then
+    cargo build --quiet --locked --package vivarium-server
+    VIVARIUM_BINARY="${CARGO_TARGET_DIR:-$PWD/../target}/debug/vivarium"
+fi
 CHROMIUM=$(command -v "${CHROMIUM:-chromium}") || { echo "Chromium is missing: install it, or name it in CHROMIUM" >&2; exit 1; }
-export CHROMIUM
-VIVARIUM_BINARY="${CARGO_TARGET_DIR:-$PWD/../target}/debug/vivarium" npm run --silent e2e
+export CHROMIUM VIVARIUM_BINARY
+npm run --silent e2e

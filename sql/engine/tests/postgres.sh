@@ -2,7 +2,7 @@
 # Starts a PostgreSQL 15 of its own and runs the tests that need one.
 #   postgres.sh compare   checks the recorded answers, and compares drawn queries (SEED and QUERIES choose them)
 #   postgres.sh record    writes PostgreSQL's answers into corpus/, below each line that begins with "> "
-# Further arguments go to cargo. POSTGRES_BIN is the folder of initdb and pg_ctl.
+# Further arguments select the packages for cargo. POSTGRES_BIN is the folder of initdb and pg_ctl.
 set -eu
 case "${1:-}" in
     compare | record) tests="postgres::$1" ;;
@@ -16,4 +16,4 @@ run() { (cd "$folder" && if [ "$(id -u)" = 0 ]; then runuser -u nobody -- "$@"; 
 trap 'run "$bin/pg_ctl" -D data -m immediate stop > /dev/null; rm -rf "$folder"' EXIT
 run "$bin/initdb" -D data -U oracle -A trust -E UTF8 --lc-collate=C --lc-ctype=C.UTF-8 --no-sync > /dev/null
 run "$bin/pg_ctl" -D data -l log -w -o "-c listen_addresses= -k $folder -p 5432 -c fsync=off -c jit=off" start > /dev/null
-POSTGRES_SOCKET="$folder/.s.PGSQL.5432" cargo test -p vivarium-sql-engine --test engine "$@" -- --ignored "$tests"
+POSTGRES_SOCKET="$folder/.s.PGSQL.5432" cargo test --test engine "${@:---package=vivarium-sql-engine}" -- --ignored "$tests"

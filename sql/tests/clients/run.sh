@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # psql, psycopg, SQLAlchemy, pandas, JDBC, postgres_fdw and Grafana's statements against a real server, and against PostgreSQL
-# for comparison. Needs Python 3.11 with venv, PostgreSQL 15, a JDK and Debian's JDBC driver; as root it installs those.
+# for comparison. Needs Python 3.11 with venv, PostgreSQL 15, a JDK and Debian's JDBC driver.
 # The optional argument is a server binary with the feature `sql`; by default it is built. Further ones go to pytest.
 set -euo pipefail
 binary="${1:+$(realpath "$1")}"
@@ -8,15 +8,9 @@ cd "$(dirname "$0")"
 
 export POSTGRES_BIN="${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}"
 export JDBC_JAR="${JDBC_JAR:-/usr/share/java/postgresql.jar}"
-missing=()
-[ -x "$POSTGRES_BIN/initdb" ] || missing+=(postgresql-15)
-[ -e "$JDBC_JAR" ] || missing+=(libpostgresql-jdbc-java)
-command -v javac > /dev/null || missing+=(default-jdk-headless)
-if [ "${#missing[@]}" != 0 ]; then
-    [ "$(id -u)" = 0 ] || { echo "install these first: ${missing[*]}" >&2; exit 1; }
-    apt-get update -qq
-    apt-get install -y -qq --no-install-recommends "${missing[@]}" > /dev/null
-fi
+for needed in "$POSTGRES_BIN/initdb" "$JDBC_JAR" "$(command -v javac || echo javac)"; do
+    [ -e "$needed" ] || { echo "$needed is missing: see CONTRIBUTING.md" >&2; exit 1; }
+done
 
 [ -x .venv/bin/python ] || python3 -m venv .venv
 PATH="$PWD/.venv/bin:$PATH"
