@@ -32,7 +32,13 @@ pub(super) async fn run(database: &Database, parts: &[Part], key: Option<&str>) 
     let (deadline, mut attempts) = (now() + BLOCK_TIME_MAX, Attempts::default());
     let failure = loop {
         match attempt(database, (parts, key), &mut attempts, deadline).await {
-            Ok((data, version)) => return Reply { data, errors: Vec::new(), version: Some(version.0) },
+            Ok((mut data, version)) => {
+                let fields = data.as_object_mut().into_iter().flat_map(|fields| fields.values_mut());
+                for payload in fields.filter(|field| field.get("query").is_some()) {
+                    payload["commit"] = json!({ "version": version.0.to_string() });
+                }
+                return Reply { data, errors: Vec::new(), version: Some(version.0) };
+            }
             Err(Abort::Consensus(Error::Conflict)) if now() < deadline => {
                 sometimes("a block conflicts, and runs again");
                 attempts.back_off(database).await;
