@@ -116,6 +116,15 @@ fn a_role_writes_what_its_rules_allow() {
 }
 
 #[test]
+fn a_row_that_is_written_back_keeps_the_reference_that_its_role_cannot_see() {
+    let (server, admin) = office();
+    let mut owner = as_role(&server, &admin, "admin");
+    owner.run("UPDATE people SET team_id = 'shut' WHERE name = 'ann'");
+    as_role(&server, &admin, "clerk").run("UPDATE people SET team_id = team_id, name = 'anna' WHERE name = 'ann'");
+    assert_eq!(owner.rows("SELECT team_id FROM people WHERE name = 'anna'"), "shut");
+}
+
+#[test]
 fn a_session_loses_its_rights_with_its_key_or_its_rules() {
     let server = SqlServer::with(SCHEMA, "");
     let mut keyless = server.session(PEOPLE);

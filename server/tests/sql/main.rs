@@ -11,6 +11,7 @@ mod client;
 mod fixture;
 #[path = "../harness/mod.rs"]
 mod harness;
+mod migrations;
 mod protocol;
 mod reads;
 mod sign_in;

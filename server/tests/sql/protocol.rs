@@ -83,6 +83,23 @@ fn settings_are_honoured_reported_and_reset() {
 }
 
 #[test]
+fn a_time_zone_that_is_a_number_or_an_interval_counts_eastwards() {
+    let server = SqlServer::start();
+    let mut session = server.session("");
+    for (zone, noon) in [
+        ("-5", "07:00:00-05"),
+        ("'-5'", "07:00:00-05"),
+        ("5.5", "17:30:00+05:30"),
+        ("INTERVAL '+00:00' HOUR TO MINUTE", "12:00:00+00"),
+        ("INTERVAL '-03:30' HOUR TO MINUTE", "08:30:00-03:30"),
+        ("'+02:00'", "10:00:00-02"),
+    ] {
+        session.run(&format!("SET TIME ZONE {zone}"));
+        assert_eq!(session.rows("SELECT timestamptz '2024-01-01 12:00+00'"), format!("2024-01-01 {noon}"), "{zone}");
+    }
+}
+
+#[test]
 fn a_cancel_request_ends_the_statement_and_needs_the_secret() {
     let server = SqlServer::start();
     let mut session = server.session(ACCOUNTS);

@@ -13,6 +13,8 @@ use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type};
 const LENGTH_MAX: i32 = 1_000;
 /// Those of a Decimal.
 const DIGITS_MAX: i32 = 28;
+/// Those of the seconds of every time.
+const SECOND_PLACES: i32 = 6;
 
 /// A type in both languages.
 #[derive(Clone, Debug)]
@@ -80,6 +82,10 @@ impl Schema {
                 FieldType::of(ty, NO_MODIFIER)
             }
             Type::Numeric => FieldType::of(ty, modifier),
+            Type::Time | Type::Timestamp | Type::TimestampTz if (0..SECOND_PLACES).contains(&modifier) => {
+                self.notices.push(format!("column \"{column}\" keeps microseconds: its times are not rounded"));
+                FieldType::of(ty, NO_MODIFIER)
+            }
             _ => FieldType::of(ty, NO_MODIFIER),
         }
     }

@@ -4,10 +4,11 @@ use super::check::unnested;
 use super::default::{DEPTH_MAX, call};
 use super::schema::Schema;
 use crate::tables::names::literal;
+use crate::tables::value::MODIFIER_OFFSET;
 use sqlparser::ast::{self, BinaryOperator as Operator, Expr, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
-use vivarium_sql_engine::{Error, Result, Type, identifier};
+use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type, identifier};
 
 const FUNCTIONS: [&str; 6] = ["lower", "upper", "length", "abs", "coalesce", "round"];
 
@@ -15,7 +16,12 @@ impl Schema {
     pub(super) fn compute(&mut self, table: &str, column: &str, expr: &Expr) -> Result<()> {
         let field = self.own_field(table, column)?;
         let mut fields = vec![field.clone()];
-        let text = self.expression(table, expr, &mut fields, DEPTH_MAX)?;
+        let mut text = self.expression(table, expr, &mut fields, DEPTH_MAX)?;
+        // SQL rounds a value to its column's scale, where `@precision` would refuse it.
+        let sql = &self.column(table, column)?.sql;
+        if sql.ty == Type::Numeric && sql.modifier != NO_MODIFIER {
+            text = format!("round({text}, {})", (sql.modifier - MODIFIER_OFFSET) & 0xffff);
+        }
         let computed = Directive::new("computed").with("expr", Input::String(text)).with("stored", Input::Bool(true));
         let probed = self.probe(table, &fields, |item| {
             let member = item.members.iter_mut().find(|member| member.name == field);

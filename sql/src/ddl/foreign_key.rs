@@ -27,6 +27,12 @@ impl Schema {
         if given.is_some_and(|given| given != key.name) {
             self.notices.push(format!("the foreign key is called \"{}\": its name follows from its columns", key.name));
         }
+        if matches!(constraint.on_update, Some(ReferentialAction::Restrict | ReferentialAction::NoAction)) {
+            self.notices.push(format!("\"{}\" is ON UPDATE CASCADE, as every foreign key is", key.name));
+        }
+        if constraint.characteristics.as_ref().is_some_and(|given| given.deferrable == Some(true)) {
+            self.notices.push(format!("\"{}\" is not deferrable: each statement checks it", key.name));
+        }
         let fields = self.replaced_fields(table, &key)?;
         let [type_name, target_type] = [table, &key.target].map(|table| self.tables[table].type_name.clone());
         let on_delete = on_delete(constraint)?;

@@ -36,6 +36,9 @@ impl Schema {
             self.notices.push(format!("\"{table}\" is a many-to-many relation, and indexed from both ends already"));
             return Ok(());
         }
+        if create.unique {
+            self.note_refusable(&table);
+        }
         let kind = if create.unique { IndexKind::Unique } else { IndexKind::Plain };
         self.add_index(&table, &column_names(&create.columns)?, kind, name)
     }

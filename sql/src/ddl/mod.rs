@@ -14,7 +14,9 @@ mod index;
 mod links;
 mod naming;
 mod print;
+mod retype;
 mod schema;
+mod steps;
 mod table;
 
 pub use print::print;
@@ -23,7 +25,7 @@ use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
 use vivarium_schema::sdl::{self, SchemaError};
-use vivarium_sql_engine::{Error, Result};
+use vivarium_sql_engine::{Error, Result, TimeZone};
 use vivarium_storage::CollectionId;
 
 /// A schema while statements change it.
@@ -81,6 +83,11 @@ impl Draft {
         self
     }
 
+    /// Sets the time zone of the statements that follow.
+    pub fn set_zone(&mut self, zone: &TimeZone) {
+        self.schema.is_zone_utc = zone.to_fixed_offset().is_ok_and(|offset| offset.is_zero());
+    }
+
     /// Applies a statement.
     ///
     /// # Errors
@@ -104,7 +111,8 @@ impl Draft {
     /// # Errors
     /// 42P16 if the rest of the SDL does not fit the edits, such as a rule that names a dropped column.
     pub fn finish(&self) -> Result<Vec<Step>> {
-        let mut texts = Vec::from_iter(self.schema.steps.iter().map(ToString::to_string).chain([self.sdl()]));
+        let last = [self.schema.filling_text(), self.sdl()];
+        let mut texts = Vec::from_iter(self.schema.steps.iter().map(ToString::to_string).chain(last));
         texts.dedup();
         let step = |sdl: String| {
             sdl::declare(&sdl, None).map_err(|errors| invalid_schema(&errors))?;

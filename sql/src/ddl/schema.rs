@@ -2,6 +2,7 @@
 //!
 //! Invariant: the names begin as those of [`Tables`], and every edit keeps them in step with the text.
 
+use super::steps::Fill;
 use super::{Emptiness, ONE_SCHEMA, invalid_schema};
 use crate::tables::{self, IndexKind, SCHEMA, Start, Table, Tables};
 use sqlparser::ast::ObjectName;
@@ -11,9 +12,6 @@ use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::{Catalog, Input, sdl};
 use vivarium_sql_engine::{self as engine, Error, Result, object_name};
 use vivarium_storage::CollectionId;
-
-/// Each is a schema change of its own, and a copy of the text.
-const STEPS_MAX: usize = 200;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Schema {
@@ -25,6 +23,12 @@ pub(super) struct Schema {
     pub(super) steps: Vec<Arc<str>>,
     /// The types and fields, as `Type` and `Type.field`, that the last step still has.
     pub(super) dropped: BTreeSet<String>,
+    /// Whether one of `steps` drops something.
+    pub(super) has_dropped: bool,
+    /// By type and field.
+    pub(super) fills: BTreeMap<(String, String), Fill>,
+    /// Whether the session's time zone is UTC, in which the SDL converts times.
+    pub(super) is_zone_utc: bool,
     pub(super) must_be_empty: Vec<Emptiness>,
     /// Those of the current statement.
     pub(super) notices: Vec<String>,
@@ -95,6 +99,7 @@ impl Schema {
         Ok(Schema {
             outline,
             tables: tables.iter().map(|table| (table.name.clone(), Entry::of(catalog, table))).collect(),
+            is_zone_utc: true,
             enums: enums.iter().filter_map(enum_name).collect(),
             ..Schema::default()
         })
@@ -172,21 +177,6 @@ impl Schema {
         let at = item.members.iter().position(|member| member.name == field);
         item.remove(at.expect("names follow the text"));
         self.dropped.insert(format!("{type_name}.{field}"));
-    }
-
-    /// Ends the step if it has dropped what a new type or field is called. The text must be valid at this point.
-    pub(super) fn free_name(&mut self, coordinate: &str) -> Result<()> {
-        if self.dropped.contains(coordinate) { self.end_step() } else { Ok(()) }
-    }
-
-    pub(super) fn end_step(&mut self) -> Result<()> {
-        if self.steps.len() == STEPS_MAX {
-            let message = format!("the transaction needs more than {STEPS_MAX} schema changes");
-            return Err(Error::new("54000", message).with_hint("Commit in between."));
-        }
-        self.steps.push(self.outline.to_string().into());
-        self.dropped.clear();
-        Ok(())
     }
 
     /// Refuses `what` if the table turns out to have rows.

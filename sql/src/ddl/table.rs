@@ -156,6 +156,14 @@ impl Schema {
                 }
                 self.add_column(table, column_def, Numbering::default())?;
                 self.add_constraints(table, std::slice::from_ref(column_def), &[])?;
+                let is_harmless = |option: &ColumnOption| match option {
+                    ColumnOption::NotNull => self.column(table, &name).is_ok_and(|slot| !slot.is_empty),
+                    ColumnOption::Null | ColumnOption::Default(_) | ColumnOption::ForeignKey(_) => true,
+                    _ => false,
+                };
+                if !column_def.options.iter().all(|option| is_harmless(&option.option)) {
+                    self.note_refusable(table);
+                }
                 self.fill_rows(table, &name)
             }
             Operation::DropColumn { column_names, if_exists, drop_behavior, .. } => column_names
@@ -165,7 +173,10 @@ impl Schema {
                 self.rename_column(table, &identifier(old_column_name), &identifier(new_column_name))
             }
             Operation::AlterColumn { column_name, op } => self.alter_column(table, &identifier(column_name), op),
-            Operation::AddConstraint { constraint, .. } => self.add_constraint(table, constraint),
+            Operation::AddConstraint { constraint, .. } => {
+                self.note_refusable(table);
+                self.add_constraint(table, constraint)
+            }
             Operation::DropConstraint { if_exists, name, drop_behavior } => {
                 self.drop_constraint(table, &identifier(name), dropping(if_exists, drop_behavior))
             }

@@ -36,7 +36,9 @@ impl Session<'_> {
             None => SchemaChange { draft: Rc::new(Draft::new(&catalog)?), version: catalog.version },
         };
         let before = change.draft.sdl();
-        let outcome = Rc::make_mut(&mut change.draft).apply(statement)?;
+        let draft = Rc::make_mut(&mut change.draft);
+        draft.set_zone(&self.context.settings().zone());
+        let outcome = draft.apply(statement)?;
         if change.draft.sdl() != before {
             if self.transaction.has_writes() {
                 let error =

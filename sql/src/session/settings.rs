@@ -242,8 +242,24 @@ impl Kind {
                 default.to_owned()
             }
             (Kind::DateStyle, _) => return Err(only()),
-            (Kind::TimeZone, _) => time_zone(value)?.iana_name().unwrap_or(value).to_owned(),
+            (Kind::TimeZone, lower) => {
+                let name = match lower.parse::<f64>() {
+                    Ok(hours) if hours.abs() < 16.0 => zone_east((hours * 60.0).round() as i64),
+                    Ok(_) => return Err(invalid()),
+                    Err(_) => value.to_owned(),
+                };
+                time_zone(&name)?.iana_name().unwrap_or(&name).to_owned()
+            }
         })
+    }
+}
+
+/// The POSIX name of a fixed offset. A number or an interval counts eastwards, and such a name westwards.
+fn zone_east(minutes: i64) -> String {
+    let (east, west) = if minutes < 0 { ('-', '+') } else { ('+', '-') };
+    match (minutes.abs() / 60, minutes.abs() % 60) {
+        (hours, 0) => format!("<{east}{hours:02}>{west}{hours:02}"),
+        (hours, minutes) => format!("<{east}{hours:02}{minutes:02}>{west}{hours:02}:{minutes:02}"),
     }
 }
 

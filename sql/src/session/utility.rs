@@ -9,7 +9,7 @@ use crate::port::message::Severity;
 use sqlparser::ast::{self, Expr, FetchDirection, Ident, Set, Statement as Syntax};
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
-use vivarium_sql_engine::{Binder, Column, Error, Result, Row, Type, Value, identifier, is_default, object_name};
+use vivarium_sql_engine::{Binder, Column, Error, Result, Row, Type, Utc, Value, identifier, is_default, object_name};
 
 impl Session<'_> {
     pub(super) fn utility(&mut self, statement: &Statement, syntax: &Syntax) -> Result<Outcome> {
@@ -135,6 +135,17 @@ impl Session<'_> {
                 };
                 let is_local = *modifier == Some(ast::ContextModifier::Local);
                 settings.set(&object_name(variable)?.join("."), value.as_deref(), scope(is_local))
+            }
+            Set::SetTimeZone { local, value: Expr::Interval(interval) } => {
+                let Value::Interval(offset) = Value::from_text(&text(&interval.value)?, Type::Interval, &Utc)? else {
+                    unreachable!("a text is read as a value of its type")
+                };
+                if (offset.months, offset.days) != (0, 0)
+                    || interval.leading_field.is_some() && interval.last_field.is_none()
+                {
+                    return Err(Error::new("22023", "the offset of a time zone is an interval such as '-05:00'"));
+                }
+                settings.set("TimeZone", Some(&(offset.micros as f64 / 3.6e9).to_string()), scope(*local))
             }
             Set::SetTimeZone { local, value } => {
                 let zone = Some(text(value)?).filter(|zone| !["default", "local"].contains(&zone.as_str()));

@@ -1,12 +1,12 @@
 //! The table that a statement writes: its rows as records of the transaction, and its violations in SQL's names.
 
 use super::Cells;
-use crate::scan::{TableSource, document_id};
+use crate::scan::{TableScan, TableSource, document_id};
 use crate::session::sqlstate::{of_abort, of_failure};
 use crate::tables::{Filled, Start, Table};
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_schema::{Abort, Code, Failure};
-use vivarium_sql_engine::{Error, Result, Row, Value};
+use vivarium_sql_engine::{Comparison, Error, Filter, Result, Row, Scan, Value};
 use vivarium_storage::DocumentId;
 
 /// Records that are read back at once.
@@ -43,6 +43,10 @@ impl Target<'_> {
     pub fn update(&self, rows: &[Row], changes: &[Cells]) -> Result<Vec<DocumentId>> {
         let mut changes = changes.to_vec();
         for (row, cells) in rows.iter().zip(&mut changes) {
+            // A value that rules hide reads as null. Writing the row back must not erase it.
+            for (cell, before) in cells.iter_mut().zip(row) {
+                cell.take_if(|cell| cell.is_null() && before.is_null());
+            }
             // A reference is one field, however many columns show it.
             for key in &self.table.foreign_keys {
                 if key.columns.iter().any(|at| cells[*at].is_some()) {
@@ -52,6 +56,7 @@ impl Target<'_> {
                 }
             }
             self.check_nulls(cells, |_| false)?;
+            self.check_referrers(row, cells)?;
         }
         let referenced = self.referenced(&changes)?;
         let edit = |(row, cells): (&Row, &Cells)| Ok((self.id(row), self.edit(row, cells, &referenced)?));
@@ -83,6 +88,36 @@ impl Target<'_> {
                 let message =
                     format!("null value in column \"{column}\" of relation \"{table}\" violates not-null constraint");
                 return Err(Error::new("23502", message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses to make a key null while a foreign key shows it, which would become null too.
+    fn check_referrers(&self, row: &[Value], cells: &Cells) -> Result<()> {
+        if !cells.iter().flatten().any(Value::is_null) {
+            return Ok(());
+        }
+        for from in &self.source.schema.tables.tables {
+            for key in from.foreign_keys.iter().filter(|key| key.target_table == self.table.name) {
+                let shown = Vec::from_iter(key.target_columns.iter().filter_map(|name| self.table.position(name)));
+                let is_nulled = shown.iter().any(|at| cells[*at].as_ref().is_some_and(Value::is_null));
+                if !is_nulled || shown.iter().any(|at| row[*at].is_null()) {
+                    continue;
+                }
+                let equal =
+                    |(at, shown): (&usize, &usize)| Filter::Compare(*at, Comparison::Equal, row[*shown].clone());
+                let filter = Some(Filter::And(key.columns.iter().zip(&shown).map(equal).collect()));
+                let scan = Scan { columns: key.columns.clone(), filter, ..Scan::default() };
+                for rows in TableScan::new(self.source, from, &scan)? {
+                    if rows?.iter().any(|found| found.iter().eq(shown.iter().map(|at| &row[*at]))) {
+                        let (table, name, from) = (&self.table.name, &key.name, &from.name);
+                        let message = format!(
+                            "update on table \"{table}\" violates foreign key constraint \"{name}\" on table \"{from}\""
+                        );
+                        return Err(Error::new("23503", message));
+                    }
+                }
             }
         }
         Ok(())

@@ -1,8 +1,9 @@
 //! Replaces what the parser reads wrongly, or not at all, with tokens that mean the same.
 
 use sqlparser::{
+    dialect::PostgreSqlDialect,
     keywords::Keyword,
-    tokenizer::{Token, TokenWithSpan},
+    tokenizer::{Token, TokenWithSpan, Tokenizer},
 };
 
 /// Keywords of other dialects, which are plain names in PostgreSQL.
@@ -50,6 +51,8 @@ pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         let follows = |tokens: &[Token]| previous.is_some_and(|previous| tokens.contains(&previous.token));
         let replacement = if let Some(replacement) = option(out.get(statement..).unwrap_or_default(), &token, next) {
             replacement
+        } else if let Some(operators) = without_signs(&token.token) {
+            operators
         } else if is(this, "table") && (previous.is_none() || follows(&[Token::SemiColon, Token::LParen])) {
             vec![word("SELECT"), Token::Mul, word("FROM")]
         } else if is(this, "isnull") && !is(previous, "as") && !follows(&[Token::Period]) {
@@ -98,6 +101,18 @@ fn option(before: &[TokenWithSpan], token: &TokenWithSpan, next: Option<&TokenWi
         "off" | "0" | "false" => Some(vec![Token::make_keyword("FALSE")]),
         _ => None,
     }
+}
+
+/// Splits the signs off an operator, as in `a>-1`. Only one with a character that SQL lacks may end in a sign.
+fn without_signs(token: &Token) -> Option<Vec<Token>> {
+    let Token::CustomBinaryOperator(text) = token else { return None };
+    let operator = text.trim_end_matches(['+', '-']);
+    if operator.len() == text.len() || text.contains(['~', '!', '@', '#', '%', '^', '&', '|', '`', '?']) {
+        return None;
+    }
+    let mut tokens = Tokenizer::new(&PostgreSqlDialect {}, operator).tokenize().ok()?;
+    tokens.extend(text[operator.len()..].chars().map(|sign| if sign == '-' { Token::Minus } else { Token::Plus }));
+    Some(tokens)
 }
 
 /// Returns a clause of PostgreSQL's that would explain a syntax error.

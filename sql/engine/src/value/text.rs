@@ -199,13 +199,14 @@ fn array_text(array: &Array, ty: Type, session: &dyn Session) -> Result<String> 
 
 fn parse_array(text: &str, element: Type, session: &dyn Session) -> Result<Value> {
     let malformed = || Error::new("22P02", format!("malformed array literal: \"{}\"", excerpt(text)));
-    let (lower, body) = match text.trim().strip_prefix('[').and_then(|rest| rest.split_once("]=")) {
+    let (lower, body) = match text.trim_ascii().strip_prefix('[').and_then(|rest| rest.split_once("]=")) {
         Some((bounds, body)) => {
             (bounds.split_once(':').and_then(|bounds| bounds.0.parse().ok()).ok_or_else(malformed)?, body)
         }
-        None => (1, text.trim()),
+        None => (1, text.trim_ascii()),
     };
-    let mut rest = body.strip_prefix('{').and_then(|body| body.strip_suffix('}')).ok_or_else(malformed)?.trim_start();
+    let mut rest =
+        body.strip_prefix('{').and_then(|body| body.strip_suffix('}')).ok_or_else(malformed)?.trim_ascii_start();
     if rest.starts_with('{') {
         return Err(Error::unsupported("an array of several dimensions"));
     }
@@ -217,7 +218,7 @@ fn parse_array(text: &str, element: Type, session: &dyn Session) -> Result<Value
         bytes += items.last().map_or(0, Value::size);
         check_size(bytes)?;
         more = !after.is_empty();
-        rest = if more { after.strip_prefix(',').ok_or_else(malformed)?.trim_start() } else { after };
+        rest = if more { after.strip_prefix(',').ok_or_else(malformed)?.trim_ascii_start() } else { after };
     }
     Ok(Value::Array(Arc::new(Array { items, lower })))
 }
@@ -234,7 +235,7 @@ fn split_item(text: &str) -> Option<(Option<String>, &str)> {
                 item.push(characters.next()?);
                 escaped_length = item.len();
             }
-            Some('"') if quoted => return Some((Some(item), characters.as_str().trim_start())),
+            Some('"') if quoted => return Some((Some(item), characters.as_str().trim_ascii_start())),
             None | Some(',') if !quoted => break before,
             Some('"' | '{' | '}') if !quoted => return None,
             character => item.push(character?),

@@ -1,0 +1,96 @@
+//! Cuts the edits of a draft into schema changes.
+//!
+//! Invariant: rows can refuse no change that comes after one which has dropped something.
+//!
+//! A schema change fills a required field with its default, and no optional one. SQL fills a new column with its default, and
+//! no old one. So a first change says the defaults as SQL needs them, and a second, which no row can refuse, as they stay.
+
+use super::schema::{Schema, is_required, named_type};
+use vivarium_schema::sdl::outline::Directive;
+use vivarium_sql_engine::{Error, Result};
+
+/// Each is a schema change of its own, and a copy of the text.
+const STEPS_MAX: usize = 200;
+
+/// What the rows of a table get where they have no value in a field.
+#[derive(Clone, Debug)]
+pub(super) struct Fill {
+    field_type: String,
+    /// `None` leaves them null.
+    default: Option<Directive>,
+}
+
+impl Schema {
+    /// Gives the rows that a table has the default of a new column.
+    pub(super) fn fill_rows(&mut self, table: &str, column: &str) -> Result<()> {
+        let field = self.own_field(table, column)?;
+        let default = self.member(table, &field).directive("default").cloned();
+        self.note_fill(table, &field, default);
+        Ok(())
+    }
+
+    /// Notes what the rows get in a field, unless an earlier edit of this step has decided that.
+    pub(super) fn note_fill(&mut self, table: &str, field: &str, default: Option<Directive>) {
+        if self.tables[table].stored.is_some() {
+            let field_type = named_type(self.member(table, field)).to_owned();
+            let place = (self.tables[table].type_name.clone(), field.to_owned());
+            self.fills.entry(place).or_insert(Fill { field_type, default });
+        }
+    }
+
+    /// Ends the step if it is to fill this field with a default, which would not fit another type.
+    pub(super) fn fill_now(&mut self, table: &str, field: &str) -> Result<()> {
+        let place = (self.tables[table].type_name.clone(), field.to_owned());
+        if self.fills.get(&place).is_some_and(|fill| fill.default.is_some()) {
+            return self.end_step();
+        }
+        self.fills.remove(&place);
+        Ok(())
+    }
+
+    /// The text with the defaults that the rows are to get.
+    pub(super) fn filling_text(&self) -> String {
+        let mut outline = self.outline.clone();
+        for ((type_name, field), fill) in &self.fills {
+            let item = outline.definitions.iter_mut().find(|item| item.name == *type_name);
+            let member = item.and_then(|item| item.members.iter_mut().find(|member| member.name == *field));
+            let Some(member) = member.filter(|member| named_type(member) == fill.field_type) else { continue };
+            if member.directive("autoIncrement").is_some() || fill.default.is_none() && !is_required(member) {
+                continue;
+            }
+            if member.directive("default").map(ToString::to_string) != fill.default.as_ref().map(ToString::to_string) {
+                member.remove_directive("default");
+                member.directives.extend(fill.default.clone());
+            }
+            if !is_required(member) {
+                member.field_type.push('!');
+            }
+        }
+        outline.to_string()
+    }
+
+    /// Ends the step if it has dropped what a new type or field is called. The text must be valid at this point.
+    pub(super) fn free_name(&mut self, coordinate: &str) -> Result<()> {
+        if self.dropped.contains(coordinate) { self.end_step() } else { Ok(()) }
+    }
+
+    /// Notes an edit that rows could refuse. After a step that drops something, the refusal would come too late.
+    pub(super) fn note_refusable(&mut self, table: &str) {
+        if self.has_dropped {
+            let hint = "Make this change in a transaction of its own.";
+            self.require_empty(table, "a constraint or a new type after a dropped name was used again,", hint);
+        }
+    }
+
+    fn end_step(&mut self) -> Result<()> {
+        if self.steps.len() >= STEPS_MAX {
+            let message = format!("the transaction needs more than {STEPS_MAX} schema changes");
+            return Err(Error::new("54000", message).with_hint("Commit in between."));
+        }
+        self.steps.push(self.filling_text().into());
+        self.has_dropped |= !self.dropped.is_empty();
+        self.dropped.clear();
+        self.fills.clear();
+        Ok(())
+    }
+}
