@@ -183,6 +183,26 @@ fn a_transaction_of_several_commits_is_resumed_in_its_middle() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn a_delete_rule_that_the_source_has_not_run_does_not_run_here() {
+    for referrer in [
+        "id int PRIMARY KEY, a int REFERENCES parents ON DELETE CASCADE",
+        "id int PRIMARY KEY, a int REFERENCES parents ON DELETE SET NULL",
+        "b int REFERENCES others, a int REFERENCES parents ON DELETE CASCADE, PRIMARY KEY (b, a)",
+    ] {
+        let (postgres, target) = (Postgres::start("logical"), Target::start());
+        postgres.run(&format!(
+            "CREATE TABLE parents (id int PRIMARY KEY); CREATE TABLE others (id int PRIMARY KEY); CREATE TABLE children ({referrer});
+             INSERT INTO parents VALUES (1); INSERT INTO others VALUES (1); INSERT INTO children VALUES (1, 1);"
+        ));
+        let follower = Follower::following(&postgres, &target, &[]);
+        postgres.run("SET session_replication_role = replica; DELETE FROM parents;");
+        follower.end(4, "that refers to it");
+        assert_eq!(target.sql("SELECT * FROM children;"), "1|1\n");
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn what_cannot_be_followed_is_refused_in_words() {
     let (postgres, target) = (Postgres::start("logical"), Target::start());
     let refused = |arguments: &[&str], code, words| Follower::start(&postgres, &target, arguments).end(code, words);

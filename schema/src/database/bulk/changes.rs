@@ -4,7 +4,7 @@
 
 use super::change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangesWritten, POSITIONS, Position, Step, duplicate};
 use super::{read, row};
-use crate::catalog::{Collection, Field, FieldKind};
+use crate::catalog::{Collection, Field, FieldKind, foreign_keys};
 use crate::database::{Database, response, schema_change};
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, ScanSource, View};
@@ -14,8 +14,7 @@ use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, RetryTicket};
-use vivarium_storage::runtime::mutant;
-use vivarium_storage::runtime::{self, BoxFuture, Instant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 use vivarium_storage::{DocumentId, key};
 
 type Fields = Map<String, Value>;
@@ -141,6 +140,7 @@ impl<'a> Replay<'a> {
                     _ => None,
                 });
                 let ids = self.existing(collection, &ids.collect::<Result<Vec<_>, _>>()?).await?;
+                self.check_unreferenced(collection, &ids).await?;
                 self.writer.delete(collection, &Vec::from_iter(ids), &[]).await
             }
             Action::Link { id, field, .. } | Action::Unlink { id, field, .. } => {
@@ -176,6 +176,28 @@ impl<'a> Replay<'a> {
                 self.clear(collection, field, after, (*first).clamp(1, CLEAR_MAX)).await
             }
         }
+    }
+
+    /// The source sends the effects of its own delete rules as earlier steps. A rule here would change rows that it has kept.
+    async fn check_unreferenced(&mut self, collection: &Collection, ids: &BTreeSet<DocumentId>) -> Result<(), Abort> {
+        let (view, targets) = (&mut self.writer.view, Vec::from_iter(ids.iter().copied()));
+        let keys = foreign_keys(view.catalog()).into_iter().filter(|key| key.target == collection.id);
+        let links = collection.fields.iter().filter_map(|field| match field.kind {
+            FieldKind::ManyToMany { target, links, .. } => Some((links, target)),
+            _ => None,
+        });
+        for (index, holder) in Vec::from_iter(keys.map(|key| (key.index.id, key.collection.id)).chain(links)) {
+            let going = if holder == collection.id { ids.len() } else { 0 };
+            let found = view.relatives(IndexRef::new(index, holder), &targets, going + 1).await?;
+            if found.iter().flatten().any(|id| going == 0 || !ids.contains(id)) {
+                let message = format!(
+                    "The source has deleted it, and kept a {} that refers to it.",
+                    view.collection(holder).name
+                );
+                return Err(Failure::new(Code::ReferenceViolation, message).into());
+            }
+        }
+        Ok(())
     }
 
     /// Creates or updates records in their order. Neighbours that are new are created together, which is fastest.

@@ -75,9 +75,8 @@ fn collection(survey: &Survey, suffix: &str) -> String {
         let is_found = field == *title
             || (normalize_name(&field) == titles[at] && !survey.columns.iter().enumerate().any(is_near));
         let mut ty = field_type(values, survey.rows, &format!("{name}{}{suffix}", capitalize(&field)), &mut embedded);
-        if is_id(title)
-            && is_sole_id
-            && survey.has_key()
+        if (is_sole_id || title == "_id")
+            && survey.is_key(title)
             && ["Int!", "BigInt!", "String!", "UUID!"].contains(&ty.as_str())
         {
             table.push(format!("key: \"{field}\""));

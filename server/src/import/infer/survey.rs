@@ -7,7 +7,7 @@ use crate::import::read::{InputError, ReadOptions, RowError, Rows, tagged};
 use crate::terminal::{Exit, Failure};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use vivarium_schema::Catalog;
 
@@ -29,9 +29,8 @@ pub struct Survey {
     pub rows: u64,
     /// By their titles.
     pub columns: Vec<(String, Values)>,
-    /// Hashes of the values in a column `id`, until one repeats.
-    ids: BTreeSet<u64>,
-    has_equal_ids: bool,
+    /// Hashes of the values in each column that is called like `id`; `None` once one repeats.
+    ids: BTreeMap<String, Option<BTreeSet<u64>>>,
 }
 
 impl Survey {
@@ -50,9 +49,9 @@ impl Survey {
             Ok(Rows::Objects(mut objects)) => {
                 while let Some(next) = objects.next_members() {
                     let mut members = next.map_err(|error| failure(file, error))?;
-                    let id = tagged::document_id(&members).map(|id| ("id".to_owned(), id));
+                    let id = tagged::document_id(&members);
                     members = tagged::record(members);
-                    let id = id.filter(|_| !members.contains_key("id"));
+                    let id = id.map(|id| (tagged::id_column(&members).to_owned(), id));
                     self.add_row(id.into_iter().chain(members), options, |values, value| {
                         values.add_json(value, options, 0)
                     })?;
@@ -80,9 +79,9 @@ impl Survey {
         Ok(())
     }
 
-    /// Whether the column `id` tells all rows apart.
-    pub fn has_key(&self) -> bool {
-        !self.has_equal_ids && self.ids.len() as u64 == self.rows
+    /// Whether this column is called like `id`, and tells all rows apart.
+    pub fn is_key(&self, title: &str) -> bool {
+        matches!(self.ids.get(title), Some(Some(ids)) if ids.len() as u64 == self.rows)
     }
 
     fn add_row(
@@ -94,11 +93,12 @@ impl Survey {
         self.rows += 1;
         for (title, value) in cells {
             let Some(title) = explicit(title.trim(), options) else { continue };
-            if is_id(&title) && !self.has_equal_ids {
+            if is_id(&title) {
                 let text = tagged::untagged(value.clone()).to_string().replace('"', "");
                 let hash =
                     u64::from_le_bytes(Sha256::digest(&text)[..8].try_into().expect("eight bytes of thirty-two"));
-                self.has_equal_ids = text.len() > KEY_BYTES_MAX || !self.ids.insert(hash);
+                let ids = self.ids.entry(title.clone()).or_insert_with(|| Some(BTreeSet::new()));
+                ids.take_if(|ids| text.len() > KEY_BYTES_MAX || !ids.insert(hash));
             }
             add(member(&mut self.columns, &title), value);
             if self.columns.len() > COLUMNS_MAX {
@@ -123,14 +123,21 @@ fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOption
             Err(error) if error.header.is_empty() => return Err(refusal(file, &error)),
             Err(error) => error.header.into_iter().map(|(title, _)| title).collect(),
         };
-        Ok((Vec::from_iter(titles.into_iter().filter(|title| !title.is_empty())), options))
+        Ok((titles, options))
     };
     let first = titles(options.skip)?;
-    if first.0.len() > 1 || options.skip.is_some() {
+    let named = |titles: &[String]| titles.iter().filter(|title| !title.is_empty()).count();
+    // pandas and R leave the first title empty.
+    if named(&first.0) > 1 || first.0.get(1).is_some_and(|second| !second.is_empty()) || options.skip.is_some() {
         return Ok(first);
     }
-    // One cell is a title above the header, or the header of one column.
-    Ok((1..=TITLES_MAX).map_while(|skip| titles(Some(skip)).ok()).find(|(titles, _)| titles.len() > 1).unwrap_or(first))
+    let mut below = (1..=TITLES_MAX).map_while(|skip| Some((skip, titles(Some(skip)).ok()?.0)));
+    let Some((skip, _)) = below.find(|(_, titles)| named(titles) > 1) else { return Ok(first) };
+    let message = format!(
+        "{}: Line 1 has one name. If it is a title above the header, say --skip {skip}; if it is the header, --skip 0.",
+        file.display()
+    );
+    Err(Failure::new(Exit::Refused, message))
 }
 
 /// The titles as `--columns` leaves them.
@@ -141,7 +148,7 @@ fn renamed(titles: Vec<String>, options: &ReadOptions) -> Vec<String> {
             .and_then(|name| if name == numbered { explicit(title, options) } else { Some(name) })
     };
     let mut seen = BTreeSet::new();
-    titles.iter().enumerate().filter_map(name).filter(|name| seen.insert(name.clone())).collect()
+    titles.iter().enumerate().filter_map(name).filter(|name| !name.is_empty() && seen.insert(name.clone())).collect()
 }
 
 /// The name that `--columns` gives to a title; `None` if it is left out.
@@ -163,7 +170,17 @@ pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Res
 /// The failure for a file that cannot be read as it is.
 pub fn refusal(file: &Path, error: &InputError) -> Failure {
     let exit = if error.option == Some("format") { Exit::Usage } else { Exit::Refused };
-    Failure::new(exit, format!("{}: {}", file.display(), error.reason))
+    // The reader's own words would name the fields that a survey makes up.
+    let reason = match error.reason.strip_prefix("Two columns are surveyed").and_then(|rest| rest.split_once(". ")) {
+        Some((_, advice)) => format!("Two columns have one name. {advice}"),
+        None if error.column.as_deref() == Some("") => {
+            "A column has no name. Give it one with --columns \"=name\", here and for the import, or leave it out with \
+             --columns \"=\"."
+                .to_owned()
+        }
+        None => error.reason.clone(),
+    };
+    Failure::new(exit, format!("{}: {reason}", file.display()))
 }
 
 /// The failure for a row.

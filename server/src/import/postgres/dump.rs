@@ -85,7 +85,9 @@ impl Dump {
         options: &ReadOptions,
         unreadable: impl Fn(io::Error) -> Failure,
     ) -> Result<(), Failure> {
-        let text = read::text(bytes, options).map_err(unreadable)?;
+        let (sample, bytes) = read::peek(bytes).map_err(&unreadable)?;
+        let encoding = options.encoding.clone().or_else(|| declared_encoding(&sample));
+        let text = read::text(bytes, &ReadOptions { encoding, ..options.clone() }).map_err(unreadable)?;
         self.add_text(
             name,
             text.map_err(|error| Failure::new(Exit::Refused, format!("{name}: {}", error.reason)))?.reader,
@@ -111,4 +113,28 @@ impl Dump {
 fn archive_format(sample: &[u8]) -> Option<&'static str> {
     let formats = [(&b"PGDMP"[..], "--format=custom"), (b"toc.dat\0", "--format=tar")];
     formats.into_iter().find(|(mark, _)| sample.starts_with(mark)).map(|(_, format)| format)
+}
+
+/// The encoding that a dump names, unless its beginning shows that it has been converted to UTF-8 since.
+fn declared_encoding(sample: &[u8]) -> Option<String> {
+    let is_utf8 = sample.utf8_chunks().next().is_some_and(|chunk| !chunk.valid().is_ascii());
+    let text = String::from_utf8_lossy(sample);
+    let name = text.lines().find_map(|line| line.strip_prefix("SET client_encoding = '")?.strip_suffix("';"))?;
+    let label = name.replace("WIN", "windows-").replace("LATIN9", "l9").replace("KOI8", "koi8-").replace('_', "-");
+    (!is_utf8 && name != "UTF8" && encoding_rs::Encoding::for_label(label.as_bytes()).is_some()).then_some(label)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dump_is_read_in_its_own_encoding_unless_it_was_converted() {
+        let of = |name: &str, row: &[u8]| {
+            declared_encoding(&[format!("--\nSET client_encoding = '{name}';\r\n").as_bytes(), row].concat())
+        };
+        assert_eq!(of("LATIN1", b"M\xfcller").as_deref(), Some("LATIN1"));
+        assert_eq!(of("WIN1251", b"plain").as_deref(), Some("windows-1251"));
+        assert_eq!([of("LATIN1", "Müller".as_bytes()), of("UTF8", b"x"), of("SQL_ASCII", b"x")], [None, None, None]);
+    }
 }

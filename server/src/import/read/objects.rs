@@ -191,8 +191,11 @@ impl Objects {
             content.add(name, &members[name].to_string());
         }
         let content = content.end();
-        if let Some(id) = id.filter(|_| self.targets.has_column("id")) {
-            members.entry("id").or_insert(id);
+        let column = tagged::id_column(&members);
+        let has_field =
+            || if column == "id" { self.targets.has_column(column) } else { self.targets.find(column).is_ok() };
+        if let Some(id) = id.filter(|_| has_field()) {
+            members.entry(column).or_insert(id);
         }
         let mut filled: Vec<Vec<String>> = Vec::with_capacity(members.len());
         let mut record = Map::with_capacity(members.len());

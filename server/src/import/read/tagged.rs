@@ -47,6 +47,11 @@ pub fn document_id(members: &Map<String, Value>) -> Option<Value> {
     members.get("ref")?.get("@ref")?.get("id").filter(|_| is_old).cloned()
 }
 
+/// The column for [`document_id`], beside the members that [`record`] leaves.
+pub fn id_column(members: &Map<String, Value>) -> &'static str {
+    if members.contains_key("id") { "@ref" } else { "id" }
+}
+
 /// The scalar that a tag asks for, where the value inside does not show it.
 pub fn scalar(value: &Value) -> Option<Scalar> {
     value.as_object()?.keys().find_map(|name| match name.as_str() {
