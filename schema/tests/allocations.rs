@@ -45,17 +45,18 @@ const SCHEMA: &str = "type Track @collection { id: ID! trackId: Int! @unique nam
 /// Parameters, the plan bound to them, a transaction, two reads, the answer: each some buffers.
 const ALLOCATIONS_MAX: u64 = 32;
 
+/// The median: the first query plans, and one that a busy machine holds up ends on another thread, uncounted.
 async fn allocations(server: &Server, query: &str) -> u64 {
-    let mut least = u64::MAX;
-    for _ in 0..5 {
+    let mut counts = [0; 51];
+    for count in &mut counts {
         let request = request(query, json!({ "id": 7 }));
         let before = ALLOCATIONS.with(Cell::get);
         let response = server.send(request).await;
-        let made = ALLOCATIONS.with(Cell::get) - before;
+        *count = ALLOCATIONS.with(Cell::get) - before;
         assert!(response.errors.is_empty(), "{}", String::from_utf8_lossy(&response.body));
-        least = least.min(made);
     }
-    least
+    counts.sort_unstable();
+    counts[counts.len() / 2]
 }
 
 #[test]

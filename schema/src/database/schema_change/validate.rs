@@ -144,7 +144,7 @@ pub(super) async fn check_empty(
 ) -> Result<(), BackfillError> {
     for collection in collections.iter().filter_map(|id| catalog.collection(*id)) {
         let scan = Scan { range: key::documents(database, collection.id), reverse: false, limit: 1 };
-        if !transaction.scan_rows(Space::Document, &scan).await?.is_empty() {
+        if !transaction.scan_many(Space::Document, &[scan]).await?.concat().is_empty() {
             let sentence = format!("{} has a record, and this change needs it empty.", collection.name);
             return Err(BackfillError::InvalidDocument(sentence));
         }
