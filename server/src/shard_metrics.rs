@@ -1,7 +1,9 @@
 //! The Prometheus metrics of this node's shards. A scrape reads the local store only, and asks no other node.
 
+use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use std::sync::atomic::Ordering;
 use vivarium_consensus::Node;
 use vivarium_consensus::shards::ShardMap;
 
@@ -15,12 +17,14 @@ pub struct ShardGauges {
     deleting: Gauge,
     replicas: Gauge,
     paused: Gauge,
+    calls: Counter,
 }
 
 impl ShardGauges {
     /// Adds them to a registry.
     pub fn register(&self, registry: &mut Registry) {
         let registry = registry.sub_registry_with_prefix("shards");
+        registry.register("calls", "Requests about shards that this node has sent to others", self.calls.clone());
         let gauges = [
             ("held", "Shards that are complete in this node's store, of 64", &self.held),
             ("target", "Shards that this node holds once all moves are done", &self.target),
@@ -41,10 +45,13 @@ impl ShardGauges {
 
     /// Copies the node's state. While it reopens, the last values stay.
     pub fn sample(&self, node: &Node) {
-        let (Ok(store), Ok(report)) = (node.store(), node.shard_report()) else { return };
+        let (Ok(store), Ok(report), Ok(calls)) = (node.store(), node.shard_report(), node.shard_calls()) else {
+            return;
+        };
         let Ok(map) = ShardMap::read(&store.snapshot()) else { return };
         let id = node.status().node;
         let map = map.unwrap_or_else(|| ShardMap::fully_replicated([id]));
+        self.calls.inner().store(calls, Ordering::Relaxed);
         self.held.set(report.held.len() as i64);
         self.target.set(map.assignment(id).target.len() as i64);
         self.copying.set(report.copying.len() as i64);

@@ -68,6 +68,14 @@ impl Node {
         self.running()?.shards.report()
     }
 
+    /// The requests about shards that this node has sent to others since its store was opened.
+    ///
+    /// # Errors
+    /// `Reopened`, `Stopped`.
+    pub fn shard_calls(&self) -> Result<u64> {
+        Ok(self.running()?.shards.client.calls())
+    }
+
     /// The rows of all shards as of the local store's version.
     ///
     /// # Errors

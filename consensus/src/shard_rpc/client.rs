@@ -5,6 +5,7 @@ use crate::address_book::AddressBook;
 use crate::progress::Progress;
 use crate::transport::Transport;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use vivarium_storage::engine::ShardSet;
@@ -24,6 +25,7 @@ pub(crate) struct ShardClient {
     pub address_book: Arc<AddressBook>,
     pub progress: Arc<Progress>,
     call: Call,
+    calls: AtomicU64,
     /// When each peer last failed.
     failed: Mutex<BTreeMap<u64, Instant>>,
     warned_at: Mutex<Option<Instant>>,
@@ -31,17 +33,24 @@ pub(crate) struct ShardClient {
 
 impl ShardClient {
     pub fn new(node: u64, address_book: Arc<AddressBook>, progress: Arc<Progress>, call: Call) -> ShardClient {
-        ShardClient { node, address_book, progress, call, failed: Mutex::default(), warned_at: Mutex::default() }
+        let (calls, failed, warned_at) = Default::default();
+        ShardClient { node, address_book, progress, call, calls, failed, warned_at }
     }
 
     /// The peer's response; `None` if there is none by `deadline`, or this node stops or reopens first.
     pub async fn call(&self, peer: u64, request: &ShardRequest, deadline: Instant) -> Option<ShardResponse> {
+        self.calls.fetch_add(1, Ordering::Relaxed);
         let response = self.progress.unless_terminated((self.call)(peer, request.encode(), deadline)).await.flatten();
         let response = response.and_then(|bytes| ShardResponse::decode(&bytes));
         if response.is_none() {
             self.failed().insert(peer, now());
         }
         response
+    }
+
+    /// How many requests it has sent.
+    pub fn calls(&self) -> u64 {
+        self.calls.load(Ordering::Relaxed)
     }
 
     /// The other members, ascending.

@@ -192,6 +192,36 @@ async fn the_values_of_a_large_transaction_reach_only_their_replicas_and_a_backu
     assert!((0..KEYS).any(|nth| !held(node).contains(shard_of(nth))), "some values came from other nodes");
 }
 
+/// Beside Raft, a node sends only shard calls, and syncs only the parts that these bring. So equal counts of entries and no
+/// calls mean as many frames and fsyncs as without shards.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_no_more_nodes_than_replicas_a_commit_is_one_entry_and_no_call() {
+    const COMMITS: u64 = 20;
+    let mut cluster = Cluster::of_one(64 << 20).await;
+    for _ in 1..3 {
+        cluster.grow().await;
+    }
+    let (node, value) = (&cluster.nodes[&2], "v".repeat(1_000));
+    for replicas in [Replicas::All, Replicas::Three, Replicas::One] {
+        node.set_replicas(replicas, soon()).await.unwrap();
+        until("the shards are at rest", || async { node.shard_status().await.is_ok_and(|it| it.is_settled) }).await;
+        let count = || {
+            let calls = cluster.nodes.values().map(|node| node.shard_calls().unwrap());
+            (node.store().unwrap().position().index, calls.sum::<u64>())
+        };
+        // The leader's own entries and surveys come by the clock, and may fall into a round.
+        let mut least = (u64::MAX, u64::MAX);
+        for _ in 0..COMMITS {
+            let before = count();
+            put_pairs(node, &value).await;
+            assert_eq!(pairs(node).await.unwrap().len(), KEYS);
+            let after = count();
+            least = (least.0.min(after.0 - before.0), least.1.min(after.1 - before.1));
+        }
+        assert_eq!((least.0, least.1 == 0), (1, replicas != Replicas::One), "{replicas:?}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn data_is_first_spread_only_while_every_member_responds() {
     let mut cluster = Cluster::of(3).await;
