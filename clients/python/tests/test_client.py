@@ -70,6 +70,15 @@ def test_any_text_is_a_key(db: Vivarium) -> None:
         bucket.get("")
 
 
+def test_a_number_is_the_key_of_a_table_and_a_class_is_no_schema() -> None:
+    with vivarium_db.start('type Row @collection @table(key: "n") { id: ID! n: Int! @unique }') as db:
+        rows = db.collection("rows")
+        created = rows.create({"n": 7})
+        assert rows.get(7) == created
+        with pytest.raises(TypeError, match="declared in SDL"):
+            db.create_collection("Author", {"name": str})  # type: ignore[dict-item]
+
+
 def test_an_unknown_database_is_no_missing_key(db: Vivarium) -> None:
     assert db.bucket("carts").get("nobody", "default") == "default"
     with pytest.raises(errors.NotFoundError, match="no database"):

@@ -198,6 +198,9 @@ class AsyncVivarium:
         directives: str | None = None,
     ) -> AsyncCollection[dict[str, Any]]:
         """Adds a collection, named by its type or its plural. `fields` are SDL; without them it has `data: JSON`."""
+        texts: list[object] = [name, *(fields.values() if isinstance(fields, Mapping) else [fields or ""])]
+        if not all(isinstance(text, str) for text in texts):
+            raise TypeError('a collection is declared in SDL, as in create_collection("Author", {"name": "String!"})')
         given = {"name": name, "fields": fields, "plural": plural, "directives": directives}
         body = json_body({member: value for member, value in given.items() if value is not None})
         response = await self._transport.send(Call("POST", f"{self._prefix}/collections", "plain write", body))

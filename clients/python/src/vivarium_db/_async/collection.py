@@ -30,7 +30,7 @@ class AsyncCollection(Generic[T]):
         self._reader = AsyncReader(transport, self._path, codec)
         self.name = plural
 
-    async def get(self, record: T | Ref | str | None) -> T:
+    async def get(self, record: T | Ref | str | int | None) -> T:
         """Raises `NotFoundError` if there is no such record."""
         response = await self._transport.send(Call("GET", self._path_of(record), params=self._codec.params))
         return await self._reader.read(response.json())
@@ -77,7 +77,7 @@ class AsyncCollection(Generic[T]):
 
     async def patch(
         self,
-        record: T | Ref | str | None,
+        record: T | Ref | str | int | None,
         changes: Mapping[str, Any] | None = None,
         /,
         *,
@@ -99,7 +99,7 @@ class AsyncCollection(Generic[T]):
         return self._codec.refresh(record, await (self.create(record) if is_new else self._overwrite(record)))
 
     async def delete(
-        self, record: T | Ref | str | None, *, if_version: str | None = None, idempotency_key: str | None = None
+        self, record: T | Ref | str | int | None, *, if_version: str | None = None, idempotency_key: str | None = None
     ) -> None:
         """Raises `NotFoundError` if there is no such record."""
         path, headers = self._path_of(record), if_match(if_version)
@@ -156,7 +156,8 @@ class AsyncCollection(Generic[T]):
         return response.json()
 
     def _path_of(self, record: object) -> str:
-        return f"{self._path}/{segment(id_of(record))}"
+        # The key of a table that SQL has made is mostly a number.
+        return f"{self._path}/{record if type(record) is int else segment(id_of(record))}"
 
     def _change(self, change: dict[str, Any]) -> Change[T]:
         record, previous = (change[name] and self._codec.decode(change[name]) for name in ("record", "previous"))
