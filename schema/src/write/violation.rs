@@ -30,7 +30,13 @@ pub(super) fn a(name: &str) -> String {
 
 /// No record has the key.
 pub(super) fn not_found(collection: &Collection, key: Json) -> Failure {
-    let message = format!("There is no {} with {}.", collection.name, bare(&key));
+    let mut message = format!("There is no {} with {}.", collection.name, bare(&key));
+    // SQL calls that field `id`.
+    if let (Some([field]), Some(id)) = (collection.table_key(), key["id"].as_str())
+        && let (Some(field), None) = (collection.field(*field), GlobalId::parse(id))
+    {
+        message += &format!(" Is the field {} meant?", field.name);
+    }
     Failure::new(Code::NotFound, message).with("type", collection.name.clone()).with("key", key)
 }
 

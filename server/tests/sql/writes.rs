@@ -118,6 +118,26 @@ fn rows_of_one_statement_refer_to_each_other_and_to_compound_keys() {
 }
 
 #[test]
+fn a_violation_names_its_objects_in_fields_and_a_refusal_gives_advice() {
+    let server = SqlServer::start();
+    let mut session = server.session(BLOG);
+    session.run("INSERT INTO users (username) VALUES ('ann')");
+    for (statement, field, words) in [
+        ("INSERT INTO posts (title) VALUES ('x')", b'c', "author_id"),
+        ("INSERT INTO posts (title) VALUES ('x')", b't', "posts"),
+        ("INSERT INTO posts (title, author_id) VALUES ('x', 9)", b'n', "posts_author_id_fkey"),
+        ("INSERT INTO users (username) VALUES ('ann')", b'n', "users_username_key"),
+        ("SELECT last_insert_id()", b'H', "RETURNING"),
+        ("CREATE USER bob WITH PASSWORD 'x'", b'H', "API keys"),
+        ("GRANT ALL PRIVILEGES ON t.* TO 'bob'@'localhost'", b'H', "@access"),
+        ("CREATE TABLE p (id int) PARTITION BY HASH (id) PARTITIONS 4", b'H', "cluster"),
+        ("ALTER TABLE posts ATTACH PARTITION a FOR VALUES FROM (1) TO (5)", b'H', "cluster"),
+    ] {
+        assert!(session.query(statement).report(b'E', field).contains(words), "{statement}");
+    }
+}
+
+#[test]
 fn on_conflict_skips_or_updates() {
     let server = SqlServer::start();
     let mut session =

@@ -16,12 +16,23 @@ pub struct Error {
     pub detail: Option<String>,
     /// What the user can do about it.
     pub hint: Option<String>,
+    /// The objects that a violation concerns.
+    pub names: Vec<(Object, String)>,
+}
+
+/// What an error can name in a field of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the names say it")]
+pub enum Object {
+    Table,
+    Column,
+    Constraint,
 }
 
 impl Error {
     /// Returns an error with neither detail nor hint.
     pub fn new(code: &'static str, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), detail: None, hint: None }
+        Self { code, message: message.into(), detail: None, hint: None, names: Vec::new() }
     }
 
     /// Returns 0A000: "`what` is not supported".
@@ -42,6 +53,12 @@ impl Error {
     /// Adds a hint.
     pub fn with_hint(self, hint: impl Into<String>) -> Self {
         Self { hint: Some(hint.into()), ..self }
+    }
+
+    /// Names an object, for drivers.
+    pub fn with_name(mut self, object: Object, name: &str) -> Self {
+        self.names.push((object, name.to_owned()));
+        self
     }
 
     pub(crate) fn out_of_range(what: impl Display) -> Self {

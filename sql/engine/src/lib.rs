@@ -15,7 +15,7 @@ mod types;
 mod value;
 
 pub use bind::{Binder, is_default};
-pub use error::{Error, Result};
+pub use error::{Error, Object, Result};
 pub use function::quote_identifier;
 pub use jiff::tz::TimeZone;
 pub use parse::{TEXT_BYTES_MAX, identifier, object_name, parse, parse_type};

@@ -1,6 +1,6 @@
 //! The messages of the protocol: the fields of a client's, and the encoding of the server's.
 
-use vivarium_sql_engine::{Column, Error, Result, Session, Type, Value};
+use vivarium_sql_engine::{Column, Error, Object, Result, Session, Type, Value};
 
 /// The capacity that the output keeps after it has been sent.
 const KEPT_BYTES_MAX: usize = 256 << 10;
@@ -152,9 +152,13 @@ impl Output {
         let start = self.begin(tag);
         let required = [(b'S', name), (b'V', name), (b'C', error.code), (b'M', &error.message)];
         let optional = [(b'D', &error.detail), (b'H', &error.hint)];
-        for (field, text) in
-            required.into_iter().chain(optional.into_iter().filter_map(|(field, text)| Some((field, text.as_deref()?))))
-        {
+        let optional = optional.into_iter().filter_map(|(field, text)| Some((field, text.as_deref()?)));
+        let names = error.names.iter().map(|(object, name)| match object {
+            Object::Table => (b't', name.as_str()),
+            Object::Column => (b'c', name.as_str()),
+            Object::Constraint => (b'n', name.as_str()),
+        });
+        for (field, text) in required.into_iter().chain(optional).chain(names) {
             self.0.push(field);
             self.text(&text[..text.floor_char_boundary(REPORT_BYTES_MAX)]);
         }

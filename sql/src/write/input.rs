@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::catalog::{Field, FieldKind, Scalar};
 use vivarium_schema::write::Edit;
 use vivarium_schema::{GlobalId, Input};
-use vivarium_sql_engine::{Comparison, Error, Filter, Result, Row, Scan, Utc, Value};
+use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// For each foreign key of a table, the records that the values of its columns lead to.
@@ -85,6 +85,8 @@ impl Target<'_> {
             format!("insert or update on table \"{table}\" violates foreign key constraint \"{}\"", foreign_key.name);
         Error::new("23503", message)
             .with_detail(format!("Key ({columns})=({values}) is not present in table \"{target}\"."))
+            .with_name(Object::Table, table)
+            .with_name(Object::Constraint, &foreign_key.name)
     }
 
     /// The field of the record itself in which a column begins.

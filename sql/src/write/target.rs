@@ -6,7 +6,7 @@ use crate::session::sqlstate::{of_abort, of_failure};
 use crate::tables::{Filled, Start, Table};
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_schema::{Abort, Code, Failure};
-use vivarium_sql_engine::{Comparison, Error, Filter, Result, Row, Scan, Value};
+use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, Value};
 use vivarium_storage::DocumentId;
 
 /// Records that are read back at once.
@@ -87,7 +87,9 @@ impl Target<'_> {
                 let (column, table) = (&column.sql.name, &self.table.name);
                 let message =
                     format!("null value in column \"{column}\" of relation \"{table}\" violates not-null constraint");
-                return Err(Error::new("23502", message));
+                return Err(Error::new("23502", message)
+                    .with_name(Object::Table, table)
+                    .with_name(Object::Column, column));
             }
         }
         Ok(())
@@ -115,7 +117,8 @@ impl Target<'_> {
                         let message = format!(
                             "update on table \"{table}\" violates foreign key constraint \"{name}\" on table \"{from}\""
                         );
-                        return Err(Error::new("23503", message));
+                        let error = Error::new("23503", message).with_name(Object::Table, from);
+                        return Err(error.with_name(Object::Constraint, name));
                     }
                 }
             }
@@ -136,9 +139,10 @@ impl Target<'_> {
         let constraint =
             failure.extra.iter().find(|(name, _)| *name == "constraint").and_then(|(_, name)| name.as_str());
         let table = &self.table.name;
+        let key = constraint.and_then(|name| self.key_name(name)).filter(|_| failure.code == Code::UniqueViolation);
         let message = match failure.code {
             Code::UniqueViolation => {
-                let name = constraint.and_then(|name| self.key_name(name)).map(|name| format!(" \"{name}\""));
+                let name = key.map(|name| format!(" \"{name}\""));
                 format!("duplicate key value violates unique constraint{}", name.unwrap_or_default())
             }
             Code::CheckViolation => format!("new row for relation \"{table}\" violates check constraint"),
@@ -147,7 +151,8 @@ impl Target<'_> {
             _ => return of_failure(failure),
         };
         let error = of_failure(failure);
-        Error::new(error.code, message).with_detail(error.message)
+        let error = Error::new(error.code, message).with_detail(error.message).with_name(Object::Table, table);
+        key.into_iter().fold(error, |error, key| error.with_name(Object::Constraint, key))
     }
 
     /// The name in SQL of the unique index `Type.name`.

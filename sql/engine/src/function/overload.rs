@@ -70,6 +70,9 @@ pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn Source) -> Result
             Err(Error::new("42725", format!("{call} is not unique")).with_hint("Cast one of the operands."))
         }
         Some((_, callee)) => Ok(Arc::new(callee)),
+        None if ["lastval", "last_insert_id", "currval", "nextval"].contains(&name) => {
+            Err(Error::new("42883", format!("{call} does not exist")).with_hint("Use INSERT ... RETURNING."))
+        }
         None => Err(Error::new("42883", format!("{call} does not exist"))
             .with_hint("Cast the arguments, or see the SQL reference for the functions that Vivarium has.")),
     }

@@ -81,7 +81,7 @@ fn read<T>(text: &str, read: impl FnOnce(&mut Parser) -> Result<T, ParserError>)
     dialect.operands.set((tokens.len() + 1000) * READINGS_MAX);
     let lacking = respell::lacking(&tokens);
     run(&dialect, tokens, RECURSION_MAX, read)
-        .map_err(|error| lacking.filter(|_| error.code == "42601").map_or(error, Error::unsupported))
+        .map_err(|error| lacking.filter(|_| error.code == "42601").unwrap_or(error))
 }
 
 /// Reads a text in another dialect, if it defines tables.

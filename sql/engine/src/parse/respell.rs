@@ -6,17 +6,25 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan, Tokenizer},
 };
 
+use crate::Error;
+
 /// Keywords of other dialects, which are plain names in PostgreSQL.
 const FOREIGN: &str =
     "top sort qualify prewhere minus sample pivot unpivot settings semi anti asof distribute xor member";
-/// Pairs of tokens that begin a clause which the parser lacks.
-const LACKING: [(&str, &str); 5] = [
-    ("between", "symmetric"),
-    ("rows", "from"),
-    ("exclude", "current group ties no"),
-    ("search", "depth breadth"),
-    ("variadic", "array"),
+/// Pairs of tokens that begin a clause which the parser lacks, and what to use instead.
+const LACKING: [(&str, &str, Option<&str>); 10] = [
+    ("between", "symmetric", None),
+    ("rows", "from", None),
+    ("exclude", "current group ties no", None),
+    ("search", "depth breadth", None),
+    ("variadic", "array", None),
+    ("create alter", "user", Some("Users are API keys: see `vivarium key create`.")),
+    ("grant revoke", "all select insert update delete", Some("Rights are @access rules in the SDL.")),
+    ("attach detach", "partition", PLACEMENT),
+    ("by", "hash", PLACEMENT),
+    ("less", "than", PLACEMENT),
 ];
+const PLACEMENT: Option<&str> = Some("Leave partitions out: the cluster places the rows.");
 
 /// `LIKE`, `ILIKE`, `NOT LIKE` and `NOT ILIKE` as operators.
 const LIKES: [Token; 4] = [
@@ -115,12 +123,15 @@ fn without_signs(token: &Token) -> Option<Vec<Token>> {
     Some(tokens)
 }
 
-/// Returns a clause of PostgreSQL's that would explain a syntax error.
-pub(super) fn lacking(tokens: &[TokenWithSpan]) -> Option<String> {
-    let begins = |pair: &&[TokenWithSpan]| {
-        LACKING.iter().any(|(first, second)| is(pair.first(), first) && is(pair.last(), second))
+/// Returns the refusal of a clause that would explain a syntax error.
+pub(super) fn lacking(tokens: &[TokenWithSpan]) -> Option<Error> {
+    let refusal = |pair: &[TokenWithSpan]| {
+        let begins = |(first, second, _): &&(&str, &str, _)| is(pair.first(), first) && is(pair.last(), second);
+        let (.., hint) = LACKING.iter().find(begins)?;
+        let error = Error::unsupported(format!("{} {}", pair[0], pair[1]).to_uppercase());
+        Some(hint.iter().fold(error, |error, hint| error.with_hint(*hint)))
     };
-    tokens.windows(2).find(begins).map(|pair| format!("{} {}", pair[0], pair[1]).to_uppercase())
+    tokens.windows(2).find_map(refusal)
 }
 
 /// Whether a token is one of some words, without quotes.
