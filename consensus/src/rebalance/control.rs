@@ -48,7 +48,8 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
     let (member_table, stored) = (node.address_book.member_table(), node.address_book.shard_map());
     let ids: BTreeSet<u64> = member_table.present().map(|(id, _)| id).chain([node.identity.node]).collect();
     let map = stored.as_deref().cloned().unwrap_or_else(|| ShardMap::fully_replicated(ids.iter().copied()));
-    let survey = node.shards.survey(node.progress.applied(), None, |_| false).await?;
+    let index = node.progress.applied();
+    let survey = node.shards.survey(index, None, |_| false).await?;
     let describe = |id: &u64| {
         let report = survey.0.get(id).cloned();
         let reported =
@@ -58,7 +59,9 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
     };
     let nodes: Vec<NodeShards> = ids.iter().map(describe).collect();
     let wanted = map.replicas.on(nodes.iter().filter(|node| !node.placement.is_leaving).count());
-    let serving = |shard| survey.0.values().filter(|report| report.served.contains(shard)).count();
+    // A node that is far behind reports the shards that it had then, and answers no read of today.
+    let current = || survey.0.values().filter(|report| report.index >= index);
+    let serving = |shard| current().filter(|report| report.served.contains(shard)).count();
     let has_followed = |node: &NodeShards| {
         let has_followed = |report: &ShardReport| report.held == node.assignment.holds && report.released.is_empty();
         let is_placed = map.members.get(&node.node).is_some_and(|member| !member.is_leaving);
@@ -73,7 +76,7 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
         is_settled: stored.is_none() || is_planned && nodes.iter().all(has_followed),
         nodes,
         under_replicated: ShardSet::ALL.iter().filter(|shard| serving(*shard) < wanted).collect(),
-        unavailable: ShardSet::ALL - survey.served(0),
+        unavailable: ShardSet::ALL - survey.served(index),
     })
 }
 

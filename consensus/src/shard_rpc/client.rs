@@ -67,11 +67,19 @@ impl ShardClient {
 
     /// Logs that a read has given up, unless that was logged recently.
     pub(super) fn warn_unavailable(&self, shards: ShardSet) {
-        let mut warned_at = self.warned_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if warned_at.is_none_or(|at| now() >= at + WARN_INTERVAL) {
-            *warned_at = Some(now());
+        if self.is_warning_due() {
             tracing::warn!(%shards, "reads fail: no replica of these shards answers; see `vivarium cluster shards`");
         }
+    }
+
+    /// True at most once in [`WARN_INTERVAL`].
+    pub(super) fn is_warning_due(&self) -> bool {
+        let mut warned_at = self.warned_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_due = warned_at.is_none_or(|at| now() >= at + WARN_INTERVAL);
+        if is_due {
+            *warned_at = Some(now());
+        }
+        is_due
     }
 
     fn failed(&self) -> MutexGuard<'_, BTreeMap<u64, Instant>> {

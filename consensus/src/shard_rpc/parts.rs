@@ -91,7 +91,14 @@ impl LocalShards {
             (holdings.held | holdings.copying) - abandoned
         })?;
         if abandoned.is_empty() {
-            tracing::warn!(index, %shards, "the log cannot be applied: no replica has the values of a transaction");
+            if self.client.is_warning_due() {
+                tracing::warn!(
+                    index,
+                    %shards,
+                    "the log cannot be applied: no replica has the values of a transaction. Start the other replicas of these \
+                     shards; if there are none, restore a backup"
+                );
+            }
         } else {
             sometimes("a replica that lacks a part copies its shard anew");
             tracing::warn!(index, shards = %abandoned, "the values of a transaction are gone; shards are copied anew");

@@ -156,7 +156,9 @@ impl CopyError {
         match self {
             CopyError::Server(error) => Failure::new(
                 Exit::Unreachable,
-                format!("The server broke off the export: {error}. Nothing of it is kept."),
+                format!(
+                    "The server broke off the export: {error}. Nothing of it is kept. Its log has the reason, unless the connection failed."
+                ),
             ),
             CopyError::Target(error) => Failure::new(Exit::File, format!("Cannot write {target}: {error}.")),
         }

@@ -108,3 +108,42 @@ fn privileged_a_disk_that_fills_during_a_copy_stops_only_its_node_and_the_copy_r
     }
     cluster.stop_and_check(&[1, 2, 3]);
 }
+
+#[test]
+fn the_only_replica_of_a_shard_resumes_after_a_start_without_its_log() {
+    let cluster = Cluster::bootstrap(Deployment::new(3, NOTES));
+    let load = cluster::Load::new(&cluster);
+    (0..30).for_each(|number| load.write(number, 1));
+    cluster.spread(1);
+    let folder = std::path::PathBuf::from(cluster.data(2));
+    let unmounted = cluster.deployment.test_dir.path("unmounted");
+    cluster.take(2).stop();
+    std::fs::rename(folder.join("log"), &unmounted).unwrap();
+    cluster.serve(2);
+    let waiting = cluster.take(2);
+    waiting.await_log("delete the file `replacement`");
+    waiting.kill();
+    std::fs::rename(unmounted, folder.join("log")).unwrap();
+    std::fs::remove_file(folder.join("replacement")).unwrap();
+    cluster.serve(2);
+    cluster.ready(2);
+    cluster.settle(1);
+    load.assert_kept(&[1, 2, 3]);
+}
+
+#[test]
+fn shards_whose_only_replica_cannot_apply_the_log_are_reported_unavailable() {
+    let cluster = Cluster::bootstrap(Deployment::new(3, NOTES));
+    cluster.spread(1);
+    let notes = Vec::from_iter((0..300).map(|number| json!({ "number": number, "text": "x".repeat(2_000) })));
+    let create = "mutation ($notes: [NoteCreate!]!) { createNotes(data: $notes) { affectedCount } }";
+    cluster.with(1, |server| server.data(create, json!({ "notes": notes })));
+    cluster.remove(3, 1);
+    cluster.settle(1);
+    cluster.take(2).stop();
+    std::fs::remove_dir_all(std::path::Path::new(&cluster.data(2)).join("store")).unwrap();
+    cluster.serve(2);
+    cluster.with(2, |server| server.await_log("if there are none, restore a backup"));
+    let shards = cluster.shards(1);
+    assert_eq!(shards["underReplicated"], shards["nodes"][1]["holds"], "{shards}");
+}

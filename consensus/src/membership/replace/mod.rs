@@ -1,7 +1,7 @@
 //! Replaces a node whose log is lost: it obtains a new id from the cluster and starts empty. See docs/decisions/0009.
 //!
 //! Each step can be repeated after a crash. Once the replacement marker is written, only a forced recovery can keep
-//! the old id.
+//! the old id, or an operator who knows that the log was never lost.
 
 use super::changes::REMOVED;
 use super::join::{JoinClient, NodeAssignment};
@@ -23,7 +23,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the wait is logged.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 /// Advice to the operator while no peer assigns an id.
-const NO_MAJORITY_ADVICE: &str = "Is the disk of its log not mounted? If a majority is lost or waits like this node, stop all \
+const NO_MAJORITY_ADVICE: &str = "Is the disk of its log not mounted? Then stop this node, mount that very disk, delete the file \
+    `replacement` in its folder, and start it; never do that for a damaged log or a copy. If a majority is lost, stop all \
     nodes, mount their disks, compare ALL folders, this one too, with `vivarium cluster recover --data DIR`, and add --force for \
     the one that ends last";
 

@@ -109,6 +109,11 @@ impl Layout {
         let outvoted = (set(&self.under_replicated) & self.without_majority()) - unavailable;
         let few = set(&self.under_replicated) - outvoted - unavailable;
         let mut lines = Vec::new();
+        if 2 * self.nodes.iter().filter(|node| node.reachable).count() <= self.nodes.len() {
+            let advice =
+                "Without a majority of the voters there is no leader, and no node can be removed: start them first.";
+            lines.push(format!("Half of the nodes or more do not answer. {advice}"));
+        }
         if !unavailable.is_empty() {
             lines.push(format!("No reachable node has {unavailable}: requests that need this data fail."));
         }
