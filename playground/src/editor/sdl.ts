@@ -5,7 +5,8 @@ import { EditorState, type Extension } from '@codemirror/state';
 import { isAsked } from './ask';
 import { graphqlText } from './graphql';
 
-type Place = 'schema' | 'type' | 'field';
+/** `abstract` is an interface or a union, and `value` a value of an enum. */
+type Place = 'schema' | 'type' | 'abstract' | 'field' | 'enum' | 'value';
 
 interface Directive {
   name: string;
@@ -16,11 +17,11 @@ interface Directive {
   args: string[];
 }
 
-/** As docs/sdl.md has them. */
-const DIRECTIVES: Directive[] = [
+/** As the server has them in schema/src/sdl/directive.rs, which a unit test compares. */
+export const DIRECTIVES: Directive[] = [
   {
     name: 'collection',
-    on: ['type'],
+    on: ['type', 'abstract'],
     info: 'Stores its values as records.',
     args: ['plural', 'name', 'operations'],
   },
@@ -67,7 +68,7 @@ const DIRECTIVES: Directive[] = [
   },
   {
     name: 'rename',
-    on: ['type', 'field'],
+    on: ['type', 'field', 'enum', 'value'],
     given: '(from: "")',
     info: 'Renames it and keeps its data.',
     args: ['from'],
@@ -107,6 +108,27 @@ const DIRECTIVES: Directive[] = [
     info: 'Opens a key-value bucket to a role: all of it, or the keys of each owner.',
     args: ['name', 'to', 'role', 'owner'],
   },
+  {
+    name: 'table',
+    on: ['type', 'field'],
+    given: '(name: "")',
+    info: 'Names its table and its primary key in SQL. On a many-to-many relation, names the table of its links.',
+    args: ['name', 'key'],
+  },
+  {
+    name: 'column',
+    on: ['field'],
+    given: '(name: "")',
+    info: 'Its column in SQL: the name, the type, a default for INSERT, or the key that a reference shows.',
+    args: ['name', 'type', 'default', 'references'],
+  },
+  {
+    name: 'sql',
+    on: ['enum', 'value'],
+    given: '(name: "")',
+    info: 'The name of an enum, or the text of one of its values, in SQL.',
+    args: ['name'],
+  },
 ];
 
 const SCALARS =
@@ -114,6 +136,8 @@ const SCALARS =
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
 const ON_DELETE = ['RESTRICT', 'CASCADE', 'SET_NULL'];
+const COLUMN_TYPES = ['smallint', 'real', 'timestamp', 'time', 'json'];
+const STRINGS_AND_COMMENTS = /"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|#.*/g;
 
 /** Names of the types that a text declares. */
 export const typesOf = (text: string): string[] =>
@@ -122,14 +146,14 @@ export const typesOf = (text: string): string[] =>
 const options = (names: string[], type: string): Completion[] => names.map(label => ({ label, type }));
 
 /** What a directive at the end of `text` applies to. */
-function placeOf(text: string, line: string): Place {
-  if (!/^\s*(@|(extend|type|interface|enum)\b)/.test(line)) return 'field';
-  return text
-    .match(/^ *(extend +schema|type|interface|enum)\b/gm)
-    ?.at(-1)
-    ?.endsWith('schema')
-    ? 'schema'
-    : 'type';
+function placeOf(text: string): Place {
+  // Descriptions and arguments hold braces and keywords that declare nothing.
+  const outline = text.replace(STRINGS_AND_COMMENTS, '').replace(/\([^()]*\)/g, '');
+  const [head = '', body] = outline.slice(outline.lastIndexOf('}') + 1).split('{');
+  const keyword = head.match(/\b(schema|type|interface|union|enum)\b/g)?.at(-1);
+  if (body !== undefined) return keyword === 'enum' ? 'value' : 'field';
+  if (keyword === 'interface' || keyword === 'union') return 'abstract';
+  return keyword === 'schema' || keyword === 'type' || keyword === 'enum' ? keyword : 'field';
 }
 
 /** What can stand where the cursor is in a declared schema. */
@@ -141,7 +165,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
 
   const directive = /@\w*$/.exec(before);
   if (directive) {
-    const place = placeOf(context.state.sliceDoc(0, context.pos), line.text);
+    const place = placeOf(context.state.sliceDoc(0, context.pos));
     return {
       from: context.pos - directive[0].length,
       // In this order, which begins with what is needed most.
@@ -163,7 +187,10 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     return { from, options: options(DURATIONS, 'enum') };
   const variable = /@(?:access|bucket|default)\([^()]*"(\$[\w.]*)$/.exec(before)?.[1];
   if (variable) return { from: context.pos - variable.length, options: options(['$user.id', '$jwt.sub'], 'variable') };
-  const within = /@(\w+)\((?:[^()]*,)?\s*\w*$/.exec(before);
+  // An SQL default such as "now()" has parentheses that do not end the directive.
+  const call = before.replace(STRINGS_AND_COMMENTS, '""');
+  if (/@column\([^()]*\btype:\s*"\w*$/.test(call)) return { from, options: options(COLUMN_TYPES, 'enum') };
+  const within = /@(\w+)\((?:[^()]*,)?\s*\w*$/.exec(call);
   if (within) {
     const known = DIRECTIVES.find(one => one.name === within[1]);
     return known
