@@ -7,6 +7,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
     cargo build --locked --profile dist --package vivarium-server --features sql \
     && install -D target/dist/vivarium /out/vivarium \
+    && python3 deploy/notices.py /out/doc \
     && mkdir /out/data
 
 FROM gcr.io/distroless/cc-debian12:nonroot
@@ -14,6 +15,7 @@ LABEL org.opencontainers.image.title="Vivarium" \
       org.opencontainers.image.description="A GraphQL-first, distributed database" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /out/vivarium /usr/local/bin/vivarium
+COPY --from=build /out/doc /usr/share/doc/vivarium
 COPY LICENSE /usr/share/doc/vivarium/LICENSE
 # A new volume takes its owner from this folder.
 COPY --from=build --chown=65532:65532 /out/data /data

@@ -40,9 +40,9 @@ hadolint deploy/Dockerfile
 kubectl kustomize deploy/kubernetes > "$work/manifests.yaml"
 # The oldest version that the manual names.
 kubernetes-validate --strict --kubernetes-version 1.32 "$work/manifests.yaml"
-ruff format --no-cache --quiet --line-length 120 --check deploy/tests
-ruff check --no-cache --quiet deploy/tests
-mypy --strict --cache-dir "$tools/mypy" deploy/tests
+ruff format --no-cache --quiet --line-length 120 --check deploy/*.py deploy/tests
+ruff check --no-cache --quiet deploy/*.py deploy/tests
+mypy --strict --cache-dir "$tools/mypy" deploy/*.py deploy/tests
 
 # Mounts, networks and processes of the tests end with these namespaces.
 VIVARIUM_BINARY="$binary" TMPDIR="$work" unshare --mount --net --pid --fork --kill-child --mount-proc \

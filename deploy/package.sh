@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Makes the .deb and the archive of a binary that runs on this machine, and prints their paths. Needs dpkg-dev, binutils and xz.
+# The licence notices are those of this checkout, so the binary must be built from it. They need cargo and python3.
 # With SOURCE_DATE_EPOCH set, the same binary gives the same bytes.
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: $0 BINARY OUTPUT-FOLDER" >&2; exit 2; }
@@ -29,7 +30,7 @@ gzip -9n "$prefix"/share/man/man1/*.1
 install -Dm644 "$deploy/systemd/vivarium.service" "$prefix/lib/systemd/system/vivarium.service"
 install -Dm644 "$deploy/systemd/vivarium.default" "$prefix/share/doc/vivarium/vivarium.default"
 install -m644 "$deploy/../LICENSE" "$prefix/share/doc/vivarium/copyright"
-install -m644 "$deploy/../playground/dist/LICENSES.md" "$prefix/share/doc/vivarium/playground-licenses.md"
+"$deploy/notices.py" "$prefix/share/doc/vivarium"
 tar --create --xz --file "$out/$name.tar.xz" --directory "$work" \
     --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$name"
 

@@ -1,4 +1,4 @@
-//! After the build: the fonts' licence, a record of what it was built from, and the budget, above which it fails.
+//! After the build: the licences that Vite leaves out, a record of what it was built from, and the budget, above which it fails.
 
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -9,17 +9,28 @@ import { gzipSync } from 'node:zlib';
 const BUDGET_BYTES = 350_000;
 const FIRST_PAINT_BYTES = 60_000;
 
+/** Vite lists the packages of imported scripts: not fonts, nor the helpers that it and its bundler add to the page. */
+const UNLISTED = {
+  '@fontsource-variable/ibm-plex-sans': ['LICENSE'],
+  '@fontsource/ibm-plex-mono': ['LICENSE'],
+  rolldown: ['LICENSE', 'THIRD-PARTY-LICENSE'],
+  vite: ['LICENSE.md'],
+};
+
 const dist = 'dist';
 const size = name => gzipSync(readFileSync(join(dist, 'assets', name)), { level: 9 }).length;
 
-function addFontLicences() {
+function addLicences() {
   const file = join(dist, 'LICENSES.md');
   let text = readFileSync(file, 'utf8').trimEnd();
-  for (const font of ['@fontsource-variable/ibm-plex-sans', '@fontsource/ibm-plex-mono']) {
-    if (text.includes(`## ${font}`)) continue;
-    const folder = join('node_modules', font);
+  for (const [name, files] of Object.entries(UNLISTED)) {
+    if (text.includes(`## ${name} - `)) continue;
+    const folder = join('node_modules', name);
     const { version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
-    text += `\n\n## ${font} - ${version} (${license})\n\n${readFileSync(join(folder, 'LICENSE'), 'utf8').trim()}`;
+    const terms = files.map(one => readFileSync(join(folder, one), 'utf8').trim()).join('\n\n');
+    // Vite's file goes on with the dependencies of the tool, which are not in the page.
+    const [own] = terms.split('\n\n# Licenses of bundled dependencies');
+    text += `\n\n## ${name} - ${version} (${license})\n\n${own}`;
   }
   writeFileSync(file, `${text}\n`);
 }
@@ -52,6 +63,6 @@ function checkBudget() {
   }
 }
 
-addFontLicences();
+addLicences();
 writeRecord();
 checkBudget();

@@ -47,6 +47,17 @@ def folder(owner: int = 0) -> Path:
     return path
 
 
+def check_notices(prefix: Path) -> None:
+    """Of the server's crates, those of SQL, the playground's packages and Rust's library; not of what only tests use."""
+    notices = (prefix / "share/doc/vivarium/third-party-notices.txt").read_text()
+    names = set(re.findall(r"^(\S+) \S+ \((?:crate|npm), ", notices, re.MULTILINE))
+    missing = {"tokio", "ring", "sqlparser", "preact", "@fontsource/ibm-plex-mono", "vite", "rolldown"} - names
+    assert not missing, missing
+    assert not names & {"proptest", "vivarium-storage", "vitest"}, names
+    assert "Tokio Contributors" in notices and "SIL OPEN FONT LICENSE" in notices
+    assert "Rust Standard Library" in (prefix / "share/doc/vivarium/rust-library-notices.html").read_text()
+
+
 @dataclass
 class Image:
     root: Path
@@ -80,6 +91,8 @@ def vivarium_image() -> Image:
         match [instruction, *shlex.split(rest)] if instruction != "#" else []:
             case ["COPY", "--from=build", "/out/vivarium", destination]:
                 image.add(BINARY, destination)
+            case ["COPY", "--from=build", "/out/doc", destination]:
+                run(DEPLOY / "notices.py", image.root / destination[1:])
             case ["COPY", "--from=build", owner, "/out/data", destination]:
                 (image.root / destination[1:]).mkdir()
                 os.chown(image.root / destination[1:], *map(int, owner.removeprefix("--chown=").split(":")))

@@ -20,6 +20,7 @@ from containers import (
     Host,
     Network,
     busybox_image,
+    check_notices,
     folder,
     new_volume,
     run,
@@ -93,6 +94,12 @@ class ImageTest(ContainerTest):
         until("it is healthy", node.is_healthy)
         Client(network, secrets).write("db")
         self.assertEqual(node.stop(), 0)
+
+    def test_it_has_the_notices_that_its_build_writes(self) -> None:
+        check_notices(vivarium_image().root / "usr")
+        self.assertIn("&& python3 deploy/notices.py /out/doc ", (DEPLOY / "Dockerfile").read_text())
+        context = (DEPLOY / "Dockerfile.dockerignore").read_text().splitlines()
+        self.assertLessEqual({"!deploy/notices.py", "!deploy/licenses", "!LICENSE"}, set(context))
 
     def test_its_build_has_the_workspace_and_its_toolchain(self) -> None:
         toolchain = re.findall(r'channel = "(.*)"', (DEPLOY.parent / "rust-toolchain.toml").read_text())[0]

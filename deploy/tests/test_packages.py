@@ -6,7 +6,16 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from containers import BINARY, DEPLOY, TIMEOUT_S, Network, folder, run, until
+from containers import (
+    BINARY,
+    DEPLOY,
+    TIMEOUT_S,
+    Network,
+    check_notices,
+    folder,
+    run,
+    until,
+)
 
 
 class PackageTest(unittest.TestCase):
@@ -24,6 +33,7 @@ class PackageTest(unittest.TestCase):
         self.assertNotRegex(run("readelf", "--sections", "--wide", prefix / "bin/vivarium"), r"\.symtab|\.debug_info")
         self.assertIn("Serve a data folder", run("zcat", prefix / "share/man/man1/vivarium-serve.1.gz"))
         self.assertIn("Apache License", (prefix / "share/doc/vivarium/copyright").read_text())
+        check_notices(prefix)
         completion = prefix / "share/bash-completion/completions/vivarium"
         self.assertIn("vivarium", run("bash", "-c", 'source "$0" && complete -p vivarium', completion))
         self.assertEqual(len([*prefix.glob("share/zsh/*/_vivarium"), *prefix.glob("share/fish/*/vivarium.fish")]), 2)

@@ -1,0 +1,82 @@
+"""What notices.py makes of the dependencies of a small workspace."""
+
+import shutil
+import subprocess
+import unittest
+
+from containers import DEPLOY, TIMEOUT_S, folder, run
+
+TERMS = "These are the terms.\n" * 30
+
+
+class NoticesTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.crates, self.out = folder(), folder() / "doc"
+        self.root = self.crates / "vivarium-server"
+        shutil.copytree(DEPLOY / "licenses", self.root / "deploy/licenses")
+        shutil.copy(DEPLOY / "notices.py", self.root / "deploy")
+        shutil.copy(DEPLOY.parent / "rust-toolchain.toml", self.root)
+        self.page = f"# Licenses\n\n## @page/part - 2.0.0 (MIT)\n\n{TERMS}"
+
+    def add_crate(self, name: str, manifest: str = "", files: dict[str, str] | None = None) -> str:
+        """Returns the line that depends on it."""
+        manifest = f'[package]\nname = "{name}"\nversion = "1.0.0"\nedition = "2024"\n{manifest}'
+        for path, text in {"Cargo.toml": manifest, "src/lib.rs": "", **(files or {})}.items():
+            (self.crates / name / path).parent.mkdir(parents=True, exist_ok=True)
+            (self.crates / name / path).write_text(text)
+        return f'{name} = {{ path = "../{name}" }}\n'
+
+    def generate(self, dependencies: str, sql: str = "") -> subprocess.CompletedProcess[str]:
+        manifest = f"[features]\nsql = [{sql}]\n[dependencies]\n{dependencies}"
+        self.add_crate("vivarium-server", manifest, {"playground/dist/LICENSES.md": self.page})
+        run("cargo", "generate-lockfile", "--offline", "--manifest-path", self.root / "Cargo.toml")
+        command = [self.root / "deploy/notices.py", self.out]
+        return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+
+    def notices(self, dependencies: str, sql: str = "") -> str:
+        done = self.generate(dependencies, sql)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return (self.out / "third-party-notices.txt").read_text()
+
+    def assert_refused(self, dependencies: str, package: str) -> None:
+        done = self.generate(dependencies)
+        self.assertEqual((done.returncode, self.out.exists()), (1, False))
+        self.assertRegex(done.stderr, f"^notices.py: {package} .* has no licence text")
+
+    def test_it_names_what_is_linked_and_has_each_text_once(self) -> None:
+        files = {"LICENSE": TERMS, "NOTICE": "Made by Ada.", "c/COPYING": "Of a C library.", "src/license.rs": "code"}
+        self.add_crate("engine", 'license-file = "terms"', {"terms": TERMS.replace("\n", " ")})
+        # Those without a licence would be refused if they counted.
+        dependencies = [
+            self.add_crate("linked", 'license = "MIT"', files),
+            'engine = { path = "../engine", optional = true }\n',
+            self.add_crate("derive", "[lib]\nproc-macro = true"),
+            "[dev-dependencies]\n" + self.add_crate("tester"),
+            "[build-dependencies]\n" + self.add_crate("builder"),
+            "[target.'cfg(windows)'.dependencies]\n" + self.add_crate("elsewhere"),
+        ]
+        notices = self.notices("".join(dependencies), sql='"dep:engine"')
+        titles = "engine 1.0.0 (crate, see its text)\nlinked 1.0.0 (crate, MIT)\n@page/part 2.0.0 (npm, MIT)\n"
+        self.assertIn(f"=\n{titles}-", notices)
+        self.assertEqual(notices.count("These are the terms."), 30)
+        self.assertIn("Made by Ada.", notices)
+        self.assertIn("Of a C library.", notices)
+        self.assertNotIn("code", notices)
+
+    def test_a_crate_without_a_text_gets_the_standard_one_and_its_authors(self) -> None:
+        manifest = 'license = "Unheard-1.0 OR MIT"\nauthors = ["Ada"]'
+        dependencies = self.add_crate("either", manifest, {"LICENSE-MIT": "../LICENSE-MIT"})
+        notices = self.notices(dependencies + self.add_crate("both", 'license = "Apache-2.0 AND BSD-3-Clause"'))
+        self.assertRegex(notices, r"either 1.0.0 .*\n +by Ada\n-+\nPermission is hereby granted")
+        self.assertRegex(notices, r"both 1.0.0 .*\n.*\n-+\n +Apache License")
+        self.assertRegex(notices, r"both 1.0.0 .*\n.*\n-+\nRedistribution and use")
+        self.assertNotIn("../LICENSE-MIT", notices)
+
+    def test_a_crate_with_neither_a_text_nor_a_known_expression_is_refused(self) -> None:
+        for manifest in ["", 'license = "Unheard-1.0"', 'license = "(MIT OR 0BSD) AND Unheard-1.0"']:
+            with self.subTest(manifest):
+                self.assert_refused(self.add_crate("bare", manifest, {"c/LICENSE": TERMS}), "bare")
+
+    def test_a_package_of_the_playground_without_a_text_is_refused(self) -> None:
+        self.page += "\n## bare - 1.0.0 (MIT)\n"
+        self.assert_refused("", "bare")
