@@ -142,7 +142,8 @@ impl Session<'_> {
                 if lifetime == Lifetime::Transaction {
                     self.transaction.require_block("DECLARE CURSOR")?;
                 }
-                let state = State::Executed(Outcome::selecting(&query.columns, execution.rows(query)?, source));
+                let state =
+                    State::Executed(Box::new(Outcome::selecting(&query.columns, execution.rows(query)?, source)));
                 self.portals.open(&identifier(&stmts[0].names[0]), state, Formats::default(), lifetime)?;
                 self.portals.check_bounds(self.context.held_bytes_max())?;
                 Outcome::done("DECLARE CURSOR")

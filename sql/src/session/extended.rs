@@ -117,7 +117,7 @@ impl Session<'_> {
             },
             State::Executed(outcome) => {
                 self.continue_portal(outcome.is_running())?;
-                outcome
+                *outcome
             }
         };
         match self.send_rows(&mut outcome, &portal.formats, rows_max)? {
@@ -126,7 +126,7 @@ impl Session<'_> {
         }
         // A statement that has ended its transaction has closed its own portal too.
         if self.transaction.began.is_some() {
-            portal.state = State::Executed(outcome);
+            portal.state = State::Executed(Box::new(outcome));
             self.portals.put_back(name, portal);
             self.portals.check_bounds(self.context.held_bytes_max())?;
         }

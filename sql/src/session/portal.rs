@@ -50,7 +50,7 @@ pub(super) struct Portal {
 pub(super) enum State {
     /// With the values of its parameters.
     Bound(Rc<Statement>, Row),
-    Executed(Outcome),
+    Executed(Box<Outcome>),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
