@@ -20,7 +20,7 @@ fn a_table_gets_the_narrowest_types_that_lose_nothing() {
     let people = "Staff list\n\nid,Full Name,zip,age,views,price,ratio,ok,born,seen,local,Größe,not,empty\n\
         1,Ann,01234,7,3000000000,1.50,1e-40,true,2024-01-31,2024-01-31T10:00:00Z,2024-01-31 10:00,NA,x,\n\
         2,Bob,56789,NA,1,2,0.5,FALSE,,2024-01-31 10:00:00.5+00,2024-02-01 11:00,M,y,\n";
-    assert_snapshot!(inferred(&[("people.csv", people)], &ReadOptions { skip: Some(2), ..ReadOptions::default() }).unwrap(), @r#"
+    assert_snapshot!(inferred(&[("people.csv", people)], &ReadOptions::default()).unwrap(), @r#"
     type Person @collection @table(key: "personId") {
       id: ID!
       personId: Int! @unique @column(name: "id")
@@ -122,7 +122,7 @@ fn files_that_no_schema_takes_whole_are_refused() {
     for (name, text, words) in [
         ("a.csv", "a,b\n1,2\n3\n", "line 3: The line has 1 cells"),
         ("a.csv", "a,a\n1,2\n", "Two columns have one name"),
-        ("a.csv", "Staff list\nid,name\n1,Ann\n", "say --skip 1"),
+        ("a.csv", "Staff list\nage,name\n1,Ann\n", "say --skip 1"),
         ("a.csv", "email,,\na@example.com,Ann,Bonn\n", "--skip 0"),
         ("a.csv", "name\nSmith, John\nDoe, Jane\n", "--skip 0"),
         ("a.csv", "\"\",\"mpg\"\n\"Mazda\",21\n\"Fiat\",22\n", "A column has no name"),
