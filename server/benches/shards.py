@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what shards cost and save: reads by id, bytes on each node, large transactions, and a copy beside a writer. Linux only.
 
-All nodes share this machine, so capacity is given as the CPU time of one node. The clusters are measured in turns.
+All nodes share this machine, so capacity is given as the CPU time of the busiest one. The clusters are measured in turns.
 """
 
 import argparse
@@ -22,7 +22,7 @@ from growth import start_cluster, summary
 from live import Server, graphql, http
 
 SCHEMA = "type Post @collection { id: ID! number: Int! @unique kind: Int! @index text: String! }"
-CREATE = "mutation($data: [PostCreate!]!) { createPosts(data: $data) { nodes { id } } }"
+CREATE = "mutation($data: [PostCreate!]!) { createPosts(data: $data) { posts { id } } }"
 READ = "query($id: ID!) { post(by: { id: $id }) { number text } }"
 LIST = "query($kind: Int!) { posts(where: { kind: { eq: $kind } }, first: 20) { nodes { number text } } }"
 ROUNDS, KINDS = 5, 100
@@ -62,18 +62,18 @@ class Cluster:
     def fill(self, posts: int, text_bytes: int) -> None:
         batch = min(1000, 800_000 // text_bytes)
         for _ in range(posts // batch):
-            created = json.loads(self.servers[0].call(create(batch, text_bytes)))["data"]["createPosts"]["nodes"]
+            created = json.loads(self.servers[0].call(create(batch, text_bytes)))["data"]["createPosts"]["posts"]
             self.ids += [post["id"] for post in created]
 
     def read(self) -> bytes:
         return graphql(READ, id=random.choice(self.ids))
 
     def node_micros(self, request: Callable[[], bytes], each: int) -> float:
-        """The CPU time of one node for a request, if all nodes take equally many."""
-        before = sum(cpu_ns(server.pid) for server in self.servers)
+        """The CPU time of the busiest node for a request, if all nodes take equally many."""
+        before = [cpu_ns(server.pid) for server in self.servers]
         for server in self.servers:
             server.cpu_micros_each([request() for _ in range(each)])
-        return (sum(cpu_ns(server.pid) for server in self.servers) - before) / len(self.servers) ** 2 / each / 1000
+        return max(cpu_ns(server.pid) - earlier for server, earlier in zip(self.servers, before)) / len(self.servers) / each / 1000
 
     def latencies(self, request: Callable[[], bytes], times: int) -> list[float]:
         return [timed(self.servers[nth % len(self.servers)], request()) for nth in range(times)]
@@ -103,12 +103,14 @@ def compare(binary: str, cleanup: ExitStack) -> None:
         return graphql(LIST, kind=random.randrange(KINDS))
 
     in_turns("store of a node, MB", lambda cluster: [cluster.store_mb()])
-    in_turns("CPU of a node per read by id, µs", lambda cluster: [cluster.node_micros(cluster.read, 2000)])
-    in_turns("CPU of a node per page of 20, µs", lambda cluster: [cluster.node_micros(page, 200)])
+    in_turns("CPU of the busiest node per read by id, µs", lambda cluster: [cluster.node_micros(cluster.read, 2000)])
+    in_turns("CPU of the busiest node per page of 20, µs", lambda cluster: [cluster.node_micros(page, 200)])
     in_turns("read by id, ms", lambda cluster: cluster.latencies(cluster.read, 600))
     for posts, text_bytes in ((1, 100), (10, 100), (100, 2000)):
         what = f"commit of {posts} records of {text_bytes} bytes, ms"
         in_turns(what, lambda cluster: cluster.latencies(lambda: create(posts, text_bytes), 60))
+    what = "CPU of the busiest node per commit of 100 records of 2000 bytes, µs"
+    in_turns(what, lambda cluster: [cluster.node_micros(lambda: create(100, 2000), 96 // len(cluster.nodes))])
 
 
 def copy(binary: str, cleanup: ExitStack) -> None:

@@ -125,7 +125,7 @@ def main() -> None:
         _, _, copy, command = importer("followed", "--follow")
         follower = cleanup.enter_context(subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
         cleanup.callback(follower.terminate)
-        assert follower.stdout and any("ollowing" in line for line in follower.stdout)
+        assert follower.stdout and any(line.startswith("Following") for line in follower.stdout)
         in_turns("from a commit in PostgreSQL to its copy, s", {"followed": lambda: follow_delay(postgres, copy)})
 
 

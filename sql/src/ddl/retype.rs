@@ -32,7 +32,9 @@ impl Schema {
         }
         let (from, old_name) = (old.sql.ty, named_type(self.member(table, field)).to_owned());
         let keeps_labels = old_name == new.name || !(self.has_labels(&old_name) || self.has_labels(&new.name));
-        if !old.is_empty {
+        let is_wider = matches!((from, new.ty), (Type::Int2, Type::Int4 | Type::Int8) | (Type::Int4, Type::Int8))
+            || from == Type::Varchar && new.name == old_name && new.ty == Type::Text;
+        if !old.is_empty && !is_wider {
             if !(keeps_labels && converts_alike(from, new.ty, self.is_zone_utc)) {
                 self.require_empty(table, &format!("this change of the type of \"{column}\""), BY_HAND);
             }
