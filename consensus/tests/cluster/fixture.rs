@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 use vivarium_consensus::{
@@ -15,9 +16,13 @@ pub fn soon() -> Instant {
     runtime::now() + Duration::from_secs(30)
 }
 
-/// A loopback address that is currently unused.
+/// An unused address with a port below those that the kernel hands out, so that no connection takes it while its node is down.
 pub fn free_address() -> String {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    // Test processes begin at different ports, and the stride leaves the neighbours of each port free.
+    let port = || 10_000 + (std::process::id() % 22_000 * 7_919 + NEXT.fetch_add(199, Ordering::Relaxed)) % 22_000;
+    let mut addresses = std::iter::repeat_with(|| format!("127.0.0.1:{}", port()));
+    addresses.find(|address| std::net::TcpListener::bind(address).is_ok()).unwrap()
 }
 
 pub fn key(text: &str) -> Key {

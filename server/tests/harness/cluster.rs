@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::TcpListener;
 use std::process::{Command, ExitStatus, Output};
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Mutex, RwLock};
 use std::time::{Duration, Instant};
 
@@ -22,9 +22,13 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(8);
 /// Between two looks at a condition.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A port that was free a moment ago.
+/// An unused address with a port below those that the kernel hands out, so that no connection takes it while its node is down.
 pub fn free_address() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    // Test processes begin at different ports, and the stride leaves the neighbours of each port free.
+    let port = || 10_000 + (std::process::id() % 22_000 * 7_919 + NEXT.fetch_add(199, Ordering::Relaxed)) % 22_000;
+    let mut addresses = std::iter::repeat_with(|| format!("127.0.0.1:{}", port()));
+    addresses.find(|address| TcpListener::bind(address).is_ok()).unwrap()
 }
 
 /// Waits until `condition` gives something.

@@ -2,7 +2,7 @@
 
 use super::harness::cluster::{self, Cluster, Deployment, until};
 use super::harness::disk::SmallDisk;
-use super::harness::{NOTES, succeed};
+use super::harness::{NOTES, succeed, vivarium};
 use super::nemesis::{self, Fault};
 use super::recorder::Recorder;
 use super::run::{Load, MIXED, TASKS};
@@ -109,6 +109,22 @@ fn privileged_a_disk_that_fills_during_a_copy_stops_only_its_node_and_the_copy_r
     cluster.stop_and_check(&[1, 2, 3]);
 }
 
+/// Starts a node that will not become ready, and calls `meanwhile` once it has logged `words`.
+fn while_stuck<T>(cluster: &Cluster, number: usize, words: &str, meanwhile: impl FnOnce() -> T) -> T {
+    struct Killed(std::process::Child);
+    impl Drop for Killed {
+        fn drop(&mut self) {
+            let _ = self.0.kill().and_then(|()| self.0.wait());
+        }
+    }
+    let (log, mut command) = (cluster.deployment.test_dir.path("stuck.log"), vivarium());
+    command.args(["serve", "--data", &cluster.data(number), "--cluster-listen", &cluster.listen(number)]);
+    command.args(["--listen", "127.0.0.1:0"]).stderr(std::fs::File::create(&log).unwrap());
+    let _node = Killed(command.spawn().unwrap());
+    until(words, || std::fs::read_to_string(&log).ok()?.contains(words).then_some(()));
+    meanwhile()
+}
+
 #[test]
 fn the_only_replica_of_a_shard_resumes_after_a_start_without_its_log() {
     let cluster = Cluster::bootstrap(Deployment::new(3, NOTES));
@@ -119,10 +135,7 @@ fn the_only_replica_of_a_shard_resumes_after_a_start_without_its_log() {
     let unmounted = cluster.deployment.test_dir.path("unmounted");
     cluster.take(2).stop();
     std::fs::rename(folder.join("log"), &unmounted).unwrap();
-    cluster.serve(2);
-    let waiting = cluster.take(2);
-    waiting.await_log("delete the file `replacement`");
-    waiting.kill();
+    while_stuck(&cluster, 2, "delete the file `replacement`", || ());
     std::fs::rename(unmounted, folder.join("log")).unwrap();
     std::fs::remove_file(folder.join("replacement")).unwrap();
     cluster.serve(2);
@@ -142,8 +155,6 @@ fn shards_whose_only_replica_cannot_apply_the_log_are_reported_unavailable() {
     cluster.settle(1);
     cluster.take(2).stop();
     std::fs::remove_dir_all(std::path::Path::new(&cluster.data(2)).join("store")).unwrap();
-    cluster.serve(2);
-    cluster.with(2, |server| server.await_log("if there are none, restore a backup"));
-    let shards = cluster.shards(1);
+    let shards = while_stuck(&cluster, 2, "if there are none, restore a backup", || cluster.shards(1));
     assert_eq!(shards["underReplicated"], shards["nodes"][1]["holds"], "{shards}");
 }

@@ -40,6 +40,7 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
     3     -     8       8       -         unreachable
     4     -     4       4       -         unreachable
     Each of the 64 shards is to have 3 replicas. Replicas left to copy: 32. `vivarium cluster shards --wait` follows that.
+    Half of the nodes or more do not answer. Without a majority of the voters there is no leader, and no node can be removed: start them first.
     No reachable node has shards 60-63: requests that need this data fail.
     No majority of the replicas of shards 0-7 answers: the log grows on every node, until writes are refused.
     Fewer replicas than wanted serve shards 8-15.
