@@ -48,12 +48,13 @@ class Cluster:
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         self.nodes = start_cluster(binary, folder, 0, cleanup, size, SCHEMA)
         self.command("shards", "--replicas", replicas, "--force", "--wait")
-        self.cleanup, self.ids = cleanup, list[str]()
+        self.connections, self.ids = cleanup.enter_context(ExitStack()), list[str]()
         self.connect()
 
     def connect(self) -> None:
         """The server closes connections that have been idle."""
-        self.servers = [Server(node.process.pid, int(node.address.rpartition(":")[2]), self.cleanup) for node in self.nodes]
+        self.connections.close()
+        self.servers = [Server(node.process.pid, int(node.address.rpartition(":")[2]), self.connections) for node in self.nodes]
 
     def command(self, *arguments: str) -> None:
         url = f"http://{self.nodes[0].address}"
