@@ -10,6 +10,8 @@ fn a_refused_statement_drops_nothing() {
     for (change, code) in [
         ("DROP a, ADD n int DEFAULT 1, ALTER c SET NOT NULL", "23000"),
         ("DROP a, ALTER c SET NOT NULL, ALTER c SET DEFAULT 1", "23000"),
+        ("ALTER c SET DEFAULT 1, ALTER c SET NOT NULL, ALTER c TYPE bigint", "23000"),
+        ("ADD n int NOT NULL, ALTER n SET DEFAULT 1, ALTER n TYPE text", "23000"),
         ("DROP a, ADD n int NOT NULL, ALTER n SET DEFAULT 1", "23000"),
         ("DROP a, ADD a int NOT NULL", "0A000"),
         ("DROP a, ADD a int, ALTER c SET NOT NULL", "0A000"),

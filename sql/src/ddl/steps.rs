@@ -6,7 +6,7 @@
 //! no old one. So a first change says the defaults as SQL needs them, and a second, which no row can refuse, as they stay.
 
 use super::schema::{Schema, is_required, named_type};
-use vivarium_schema::sdl::outline::Directive;
+use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result};
 
 /// Each is a schema change of its own, and a copy of the text.
@@ -44,7 +44,6 @@ impl Schema {
         if self.fills.get(&place).is_some_and(|fill| fill.default.is_some()) {
             return self.end_step();
         }
-        self.fills.remove(&place);
         Ok(())
     }
 
@@ -54,7 +53,8 @@ impl Schema {
         for ((type_name, field), fill) in &self.fills {
             let item = outline.definitions.iter_mut().find(|item| item.name == *type_name);
             let member = item.and_then(|item| item.members.iter_mut().find(|member| member.name == *field));
-            let Some(member) = member.filter(|member| named_type(member) == fill.field_type) else { continue };
+            let fits = |member: &&mut Item| fill.default.is_none() || named_type(member) == fill.field_type;
+            let Some(member) = member.filter(fits) else { continue };
             if member.directive("autoIncrement").is_some() || fill.default.is_none() && !is_required(member) {
                 continue;
             }
