@@ -32,8 +32,13 @@ export const go = (page: string, rest = '', parameters?: Record<string, string>)
   location.hash = href(page, rest, parameters);
 };
 
-/** Changes the address without a step in the browser's history. */
+/**
+ * Changes the address of the open page without a step in the browser's history.
+ * Does nothing once the user has left that page: effects run late, and must not undo a navigation.
+ */
 export function replace(page: string, rest = '', parameters?: Record<string, string>): void {
+  const open = parse(location.hash).page;
+  if (open !== page && open !== '') return;
   history.replaceState(null, '', href(page, rest, parameters));
   route.value = parse(location.hash);
 }

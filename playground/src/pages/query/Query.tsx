@@ -183,7 +183,7 @@ function useKept() {
     }
   }, [at.rest]);
   useEffect(() => {
-    if (ready && !link && (at.page === 'query' || at.page === '')) replace('query', activeId.value);
+    if (ready && !link) replace('query', activeId.value);
   }, [ready, activeId.value]);
   // The one that has the most to tell.
   const first = collections.value.toSorted((a, b) => b.fields.length - a.fields.length)[0];
