@@ -36,7 +36,7 @@ pub use events::RaftEvent;
 pub use events::set_listener;
 pub use log_holds::LogHolder;
 pub use membership::{
-    Connection, LoggedCommit, Member, MemberState, NODES_MAX, RecoveryReport, Restored, Token, found_or_join,
+    Connection, LoggedCommit, Member, MemberState, NODES_MAX, REMOVED, RecoveryReport, Restored, Token, found_or_join,
     initialise, is_replicated, join, recover, restore, restore_and_replay, token,
 };
 pub use node::{ClusterExport, LogGap, LogPage, Moves, Node};

@@ -99,6 +99,7 @@ struct NodeGauges {
     version: Gauge,
     version_ahead_seconds: Gauge,
     log_bytes: Gauge,
+    log_fsyncs: Counter,
     store_bytes: Gauge,
     journal_bytes: Gauge,
     documents: Gauge,
@@ -267,6 +268,7 @@ impl RaftGauges {
 
 impl NodeGauges {
     fn register(&self, registry: &mut Registry) {
+        registry.register("log_fsyncs", "Fsyncs of the log; concurrent commits share one", self.log_fsyncs.clone());
         registry.register("cache_reads", "Lookups in the document cache, by result", self.cache_reads.clone());
         let gauges = [
             ("leader", "1 when this node orders commits", &self.leader),
@@ -306,6 +308,7 @@ impl NodeGauges {
         let ahead_micros = status.version.0.saturating_sub(node.runtime().now_micros());
         self.version_ahead_seconds.set(number(ahead_micros / 1_000_000));
         self.log_bytes.set(number(status.log_bytes));
+        self.log_fsyncs.inner().store(status.log_fsyncs, Ordering::Relaxed);
         self.store_bytes.set(number(status.store_bytes));
         self.documents.set(number(usage.documents));
         self.cache_hits.set(number(usage.cache_hits));

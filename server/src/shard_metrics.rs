@@ -18,6 +18,7 @@ pub struct ShardGauges {
     replicas: Gauge,
     paused: Gauge,
     calls: Counter,
+    written_rows: Counter,
 }
 
 impl ShardGauges {
@@ -25,6 +26,8 @@ impl ShardGauges {
     pub fn register(&self, registry: &mut Registry) {
         let registry = registry.sub_registry_with_prefix("shards");
         registry.register("calls", "Requests about shards that this node has sent to others", self.calls.clone());
+        let help = "Documents, index entries and pairs that commits have written to this node's shards";
+        registry.register("written_rows", help, self.written_rows.clone());
         let gauges = [
             ("held", "Shards that are complete in this node's store, of 64", &self.held),
             ("target", "Shards that this node holds once all moves are done", &self.target),
@@ -52,6 +55,7 @@ impl ShardGauges {
         let id = node.status().node;
         let map = map.unwrap_or_else(|| ShardMap::fully_replicated([id]));
         self.calls.inner().store(calls, Ordering::Relaxed);
+        self.written_rows.inner().store(report.written_rows, Ordering::Relaxed);
         self.held.set(report.held.len() as i64);
         self.target.set(map.assignment(id).target.len() as i64);
         self.copying.set(report.copying.len() as i64);

@@ -12,7 +12,7 @@ use vivarium_storage::runtime::{Instant, mutant, sometimes};
 /// A host name has at most 253 bytes; a port follows.
 const ADDRESS_BYTES_MAX: usize = 260;
 /// The stop reason of a removed node. Peers compare this text, so it is part of the protocol.
-pub(crate) const REMOVED: &str = "this node was removed from its cluster";
+pub const REMOVED: &str = "this node was removed from its cluster";
 /// The maximum cluster size. The leader sends every entry to every node.
 pub const NODES_MAX: usize = 16;
 

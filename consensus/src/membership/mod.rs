@@ -16,10 +16,8 @@ mod replace;
 mod restore;
 mod token;
 
-pub use changes::NODES_MAX;
-pub(crate) use changes::{
-    REMOVED, admit_member, check_not_removed, mark_removed, read_table, replace_member, update_address,
-};
+pub use changes::{NODES_MAX, REMOVED};
+pub(crate) use changes::{admit_member, check_not_removed, mark_removed, read_table, replace_member, update_address};
 pub(crate) use discovery::{discover_peers, find_duplicate};
 pub(crate) use feature_negotiation::{FeatureLevelNegotiator, members_below};
 pub use forced_recovery::{RecoveryReport, recover};

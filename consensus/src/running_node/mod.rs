@@ -248,6 +248,7 @@ impl RunningNode {
             applied_index: progress.applied(),
             version: progress.version(),
             log_bytes: self.wal.disk_bytes(),
+            log_fsyncs: self.wal.fsyncs(),
             store_bytes: self.store.usage().disk_bytes,
             stopped: progress.stop_reason(),
         }

@@ -31,6 +31,8 @@ pub struct Status {
     pub version: Version,
     /// Bytes of log on disk.
     pub log_bytes: u64,
+    /// Fsyncs of the log since the node opened.
+    pub log_fsyncs: u64,
     /// Bytes of store on disk.
     pub store_bytes: u64,
     /// Why the node stopped, if it did.

@@ -99,7 +99,7 @@ impl LocalShards {
     /// # Errors
     /// Storage errors.
     pub fn report(&self) -> Result<ShardReport> {
-        let (snapshot, node) = (self.store.snapshot(), self.client.node);
+        let (snapshot, usage, node) = (self.store.snapshot(), self.store.usage(), self.client.node);
         let (holdings, member_table) = (snapshot.holdings(), self.client.address_book.member_table());
         let held = holdings.held - ShardSet(self.importing.load(Ordering::SeqCst));
         let assigned = ShardMap::read(&snapshot)?.map_or(ShardSet::ALL, |map| map.assignment(node).holds);
@@ -110,7 +110,8 @@ impl LocalShards {
             copying: holdings.copying,
             released: holdings.released,
             copied_bytes: self.copied_bytes.load(Ordering::Relaxed),
-            store_bytes: self.store.usage().disk_bytes,
+            store_bytes: usage.disk_bytes,
+            written_rows: usage.written_rows,
             zone: self.zone.clone(),
             backup_index: self.log_holds.oldest_index(0),
             members: member_table.present().map(|(node, row)| (node, row.address.clone())).collect(),

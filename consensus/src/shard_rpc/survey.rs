@@ -35,6 +35,8 @@ pub struct ShardReport {
     pub copied_bytes: u64,
     /// Bytes of its store on disk.
     pub store_bytes: u64,
+    /// Rows of its shards that commits have written since the node opened.
+    pub written_rows: u64,
     /// Its failure domain.
     pub zone: String,
     /// The entry after which a continuous backup of this node still needs the log.

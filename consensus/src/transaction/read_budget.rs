@@ -36,19 +36,25 @@ pub(crate) struct ReadBudget {
     shared_rows: OnceLock<Arc<AtomicU64>>,
     limit: Option<ReadLimit>,
     slice_start: Instant,
-    remote_wait_micros: AtomicU64,
+    /// Shared with forks. Allocated on first use, which most transactions never have.
+    remote_wait_micros: OnceLock<Arc<AtomicU64>>,
 }
 
 impl ReadBudget {
     pub fn new() -> ReadBudget {
-        let (slice_start, remote_wait_micros) = (runtime::now(), AtomicU64::new(0));
+        let (slice_start, remote_wait_micros) = (runtime::now(), OnceLock::new());
         ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start, remote_wait_micros }
     }
 
     /// The budget of a fork: the reads of both count against the limit.
     pub fn share(&self) -> ReadBudget {
         self.shared_rows.get_or_init(|| Arc::new(AtomicU64::new(self.rows)));
-        ReadBudget { shared_rows: self.shared_rows.clone(), remote_wait_micros: AtomicU64::new(0), ..*self }
+        self.remote_wait_micros.get_or_init(Arc::default);
+        ReadBudget {
+            shared_rows: self.shared_rows.clone(),
+            remote_wait_micros: self.remote_wait_micros.clone(),
+            ..*self
+        }
     }
 
     pub fn limit(&mut self, limit: ReadLimit) {
@@ -60,13 +66,13 @@ impl ReadBudget {
         self.limit.map(|limit| limit.deadline)
     }
 
-    /// How long the reads have waited for other nodes.
+    /// How long the reads, and those of forks, have waited for other nodes.
     pub fn remote_wait(&self) -> Duration {
-        Duration::from_micros(self.remote_wait_micros.load(Ordering::Relaxed))
+        Duration::from_micros(self.remote_wait_micros.get().map_or(0, |micros| micros.load(Ordering::Relaxed)))
     }
 
     pub fn add_remote_wait(&self, time: Duration) {
-        self.remote_wait_micros.fetch_add(time.as_micros() as u64, Ordering::Relaxed);
+        self.remote_wait_micros.get_or_init(Arc::default).fetch_add(time.as_micros() as u64, Ordering::Relaxed);
     }
 
     /// Charges rows against the limit, and yields if the time slice is used up.

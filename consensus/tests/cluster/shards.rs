@@ -192,10 +192,10 @@ async fn the_values_of_a_large_transaction_reach_only_their_replicas_and_a_backu
     assert!((0..KEYS).any(|nth| !held(node).contains(shard_of(nth))), "some values came from other nodes");
 }
 
-/// Beside Raft, a node sends only shard calls, and syncs only the parts that these bring. So equal counts of entries and no
-/// calls mean as many frames and fsyncs as without shards.
+/// Beside Raft's messages, which follow from the entries, a node sends only shard calls. So one entry and no call mean as
+/// many frames as without shards.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn with_no_more_nodes_than_replicas_a_commit_is_one_entry_and_no_call() {
+async fn with_no_more_nodes_than_replicas_a_commit_is_one_entry_one_fsync_and_no_call() {
     const COMMITS: u64 = 20;
     let mut cluster = Cluster::of_one(64 << 20).await;
     for _ in 1..3 {
@@ -211,6 +211,7 @@ async fn with_no_more_nodes_than_replicas_a_commit_is_one_entry_and_no_call() {
         };
         // The leader's own entries and surveys come by the clock, and may fall into a round.
         let mut least = (u64::MAX, u64::MAX);
+        let logs_before = logs(&cluster);
         for _ in 0..COMMITS {
             let before = count();
             put_pairs(node, &value).await;
@@ -219,7 +220,22 @@ async fn with_no_more_nodes_than_replicas_a_commit_is_one_entry_and_no_call() {
             least = (least.0.min(after.0 - before.0), least.1.min(after.1 - before.1));
         }
         assert_eq!((least.0, least.1 == 0), (1, replicas != Replicas::One), "{replicas:?}");
+        let extra_fsyncs = |((entries, fsyncs), (entries_before, fsyncs_before)): ((u64, u64), (u64, u64))| {
+            (fsyncs - fsyncs_before).saturating_sub(entries - entries_before)
+        };
+        let extra: Vec<u64> = logs(&cluster).into_iter().zip(logs_before).map(extra_fsyncs).collect();
+        // A node may have been behind with its fsyncs when the count began. A part costs one for each commit.
+        assert_eq!(
+            extra.iter().all(|extra| *extra < COMMITS / 2),
+            replicas != Replicas::One,
+            "{replicas:?}: {extra:?}"
+        );
     }
+}
+
+/// The last entry and the number of fsyncs of each node's log.
+fn logs(cluster: &Cluster) -> Vec<(u64, u64)> {
+    cluster.nodes.values().map(Node::status).map(|status| (status.last_index, status.log_fsyncs)).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

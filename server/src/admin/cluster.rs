@@ -10,7 +10,7 @@ use crate::state::AppState;
 use async_graphql::{Context, Enum, SimpleObject, Union};
 use std::time::Duration;
 use vivarium_consensus::shards::ShardMap;
-use vivarium_consensus::{self as consensus, Error as NodeError, Node};
+use vivarium_consensus::{self as consensus, Error as NodeError, Node, REMOVED};
 use vivarium_schema::auth::Scope;
 use vivarium_storage::runtime::{Instant, now, sleep};
 
@@ -18,8 +18,7 @@ use vivarium_storage::runtime::{Instant, now, sleep};
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);
 /// How often a drain is polled for completion.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The stop reason of a removed node. It is part of the protocol between nodes, so it does not change.
-const REMOVED: &str = "this node was removed from its cluster";
+const REMOVE_ACTION: &str = "member.remove";
 
 /// The cluster, as the node that was asked knows it.
 #[derive(SimpleObject)]
@@ -176,7 +175,7 @@ pub(super) async fn remove_member(context: &Context<'_>, number: u64) -> async_g
         node.members().map_err(|error| unexpected_of_node(&error))?.iter().any(|member| member.node == number);
     // The row comes first: a node that has removed itself cannot commit any more.
     if is_member {
-        audit(context, "member.remove", &format!("requested for node {number}")).await?;
+        audit(context, REMOVE_ACTION, &format!("requested for node {number}")).await?;
     }
     let removed = match node.remove_member(number, deadline()).await {
         Err(NodeError::DeadlineExceeded | NodeError::Reopened) if is_draining(node, number) => {
@@ -188,6 +187,9 @@ pub(super) async fn remove_member(context: &Context<'_>, number: u64) -> async_g
         Ok(()) => {
             let voters = node.status().voters.into_iter().map(BigInt).collect();
             Ok(RemoveMemberResult::Removed(RemovedMember { node: number.into(), voters }))
+        }
+        Err(NodeError::Refused(reason)) if is_member => {
+            Ok(RemoveMemberResult::Refused(audit_refusal(context, REMOVE_ACTION, &reason).await))
         }
         Err(NodeError::Refused(reason)) => Ok(RemoveMemberResult::Refused(RefusedChange::new(&reason))),
         Err(error) => Err(unexpected_of_node(&error)),
@@ -221,6 +223,14 @@ pub(super) async fn audit(context: &Context<'_>, action: &str, detail: &str) -> 
         return Ok(());
     }
     database_of(context)?.record_audit(session_of(context)?, Scope::Cluster, action, detail).await.map_err(refused)
+}
+
+/// Records that a request in the audit log was refused. The caller gets the reason even if that cannot be recorded.
+pub(super) async fn audit_refusal(context: &Context<'_>, action: &str, reason: &str) -> RefusedChange {
+    if let Err(error) = audit(context, action, &format!("refused: {reason}")).await {
+        tracing::warn!(action, reason, error = error.message, "a refusal is missing from the audit log");
+    }
+    RefusedChange::new(reason)
 }
 
 /// Transfers leadership to another voter.

@@ -1,7 +1,7 @@
 //! Shards in the control plane: where they are, their number of replicas, and whether they move.
 
 use super::big_int::BigInt;
-use super::cluster::{audit, deadline};
+use super::cluster::{audit, audit_refusal, deadline};
 use super::mutation::RefusedChange;
 use super::unexpected_of_node;
 use crate::state::AppState;
@@ -53,6 +53,8 @@ pub struct ShardNode {
     store_bytes: Option<BigInt>,
     /// Bytes of its current or last copy that have arrived, before compression; null when it did not answer.
     copied_bytes: Option<BigInt>,
+    /// Documents, index entries and pairs that commits have written there since it started; null when it did not answer.
+    written_rows: Option<BigInt>,
     /// The last entry that it has applied; null when it did not answer.
     applied_index: Option<BigInt>,
 }
@@ -94,8 +96,9 @@ impl ShardMutation {
             Err(reason) => return Ok(ChangeShardsResult::Refused(RefusedChange::new(&reason))),
         };
         let node = context.data::<AppState>()?.node();
-        audit(context, "shards.replicas", &format!("requested {replicas}")).await?;
-        outcome(node, node.set_replicas(replicas, deadline()).await).await
+        let action = "shards.replicas";
+        audit(context, action, &format!("requested {replicas}")).await?;
+        outcome(context, action, node.set_replicas(replicas, deadline()).await).await
     }
 
     /// Pauses the moves of shards. Copies under way are completed; no other begins, and no replica is removed.
@@ -112,13 +115,15 @@ impl ShardMutation {
 async fn set_moves(context: &Context<'_>, moves: Moves, action: &str) -> Result<ChangeShardsResult> {
     let node = context.data::<AppState>()?.node();
     audit(context, action, "requested").await?;
-    outcome(node, node.set_moves(moves, deadline()).await).await
+    outcome(context, action, node.set_moves(moves, deadline()).await).await
 }
 
-async fn outcome(node: &Node, changed: consensus::Result<()>) -> Result<ChangeShardsResult> {
+async fn outcome(context: &Context<'_>, action: &str, changed: consensus::Result<()>) -> Result<ChangeShardsResult> {
     match changed {
-        Ok(()) => Shards::of(node).await.map(ChangeShardsResult::Changed),
-        Err(consensus::Error::Refused(reason)) => Ok(ChangeShardsResult::Refused(RefusedChange::new(&reason))),
+        Ok(()) => Shards::of(context.data::<AppState>()?.node()).await.map(ChangeShardsResult::Changed),
+        Err(consensus::Error::Refused(reason)) => {
+            Ok(ChangeShardsResult::Refused(audit_refusal(context, action, &reason).await))
+        }
         Err(error) => Err(unexpected_of_node(&error)),
     }
 }
@@ -152,6 +157,7 @@ impl From<NodeShards> for ShardNode {
             deleting: numbers(report.map_or(ShardSet::EMPTY, |report| report.released)),
             store_bytes: report.map(|report| report.store_bytes.into()),
             copied_bytes: report.map(|report| report.copied_bytes.into()),
+            written_rows: report.map(|report| report.written_rows.into()),
             applied_index: report.map(|report| report.index.into()),
         }
     }

@@ -12,7 +12,7 @@ use super::{body, guard};
 use crate::auth::Caller;
 use crate::import::{preview, upload};
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use serde::de::DeserializeOwned;
@@ -55,14 +55,16 @@ pub async fn export(
     let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
     let read = database.bulk_read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
-    let parts = stream::try_unfold(Some((read, database.clone(), session.clone())), |state| async move {
+    let mut parts = Box::pin(stream::try_unfold(Some((read, database.clone(), session.clone())), |state| async move {
         let Some((mut read, database, session)) = state else { return Ok(None) };
         let mut part = Vec::new();
-        // After streaming has begun an error can only abort the connection, which the client sees as truncation.
-        let more = read.next(&mut part).await.map_err(|failure| std::io::Error::other(failure.message))?;
-        database.recheck_admin(&session).await.map_err(|failure| std::io::Error::other(failure.message))?;
-        Ok::<_, std::io::Error>(Some((part, more.then_some((read, database, session)))))
-    });
+        let more = read.next(&mut part).await?;
+        database.recheck_admin(&session).await?;
+        Ok::<_, Failure>(Some((part, more.then_some((read, database, session)))))
+    }));
+    // Once the answer has begun, an error can only abort the connection. Most causes, such as a missing shard, show at once.
+    let first = parts.try_next().await.map_err(refusal)?;
+    let parts = stream::iter(first.map(Ok)).chain(parts.map_err(|failure| std::io::Error::other(failure.message)));
     let mut response = respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(LINES));
     if let Ok(version) = HeaderValue::from_str(&format!("{:016}", version.0)) {

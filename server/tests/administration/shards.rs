@@ -59,6 +59,12 @@ fn shards_follow_zones_pause_and_return_to_all_nodes_with_an_audit_trail() {
     let rows = run(1, "audit --cluster").json();
     let actions: Vec<_> = column(&rows, "action").into_iter().filter(|action| action.starts_with("shards.")).collect();
     assert_eq!(actions, ["shards.replicas", "shards.resume", "shards.pause", "shards.replicas"]);
+    let removals = rows.as_array().unwrap().iter().filter(|row| row["action"] == "member.remove");
+    let details: Vec<_> = removals.map(|row| row["detail"].as_str().unwrap()).collect();
+    assert!(
+        matches!(details[..], [refusal, "requested for node 3"] if refusal.starts_with("refused: ")),
+        "{details:?}"
+    );
 }
 
 #[test]
@@ -69,6 +75,9 @@ fn the_last_copy_of_a_shard_cannot_leave_and_a_drain_outlives_its_command() {
     cluster.spread(1);
     let writers = Load::new(&cluster);
     (0..30).for_each(|number| writers.write(number, 0));
+    let nodes = at(&cluster, 1, "cluster shards").json()["nodes"].take();
+    let written: Vec<u64> = column(&nodes, "writtenRows").iter().map(|rows| rows.parse().unwrap()).collect();
+    assert!(written.iter().all(|rows| *rows > 0) && written.iter().sum::<u64>() >= 30, "{written:?}");
 
     cluster.take(3).kill();
     cluster.leader(&[1, 2]);
@@ -76,6 +85,7 @@ fn the_last_copy_of_a_shard_cannot_leave_and_a_drain_outlives_its_command() {
     assert!(table.ends_with("unreachable") && advice.contains("No reachable node has shards"), "{table}\n{advice}");
     at(&cluster, 1, "cluster remove 3").fail(4, "No node but node 3");
     at(&cluster, 1, "query {notes{nodes{text}}}").fail(4, "replicas");
+    at(&cluster, 1, "export --collection Note").fail(4, "replicas");
     // A start whose schema file needs the missing shards waits for them.
     assert!(cluster.take(2).stop().0.success());
     let (data, listen) = (cluster.data(2), cluster.listen(2));

@@ -149,6 +149,8 @@ pub struct Usage {
     pub journal_bytes: u64,
     /// Documents kept, approximately.
     pub documents: u64,
+    /// Documents, index entries and pairs that commits have written or deleted here since opening.
+    pub written_rows: u64,
     /// Reads answered from the document cache since opening.
     pub cache_hits: u64,
     /// Reads that went to the tables since opening.

@@ -16,6 +16,7 @@ use crate::runtime::mutant;
 use crate::{DatabaseId, Error, Result, Version};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 #[cfg(not(madsim))]
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -33,6 +34,7 @@ struct Inner {
     applier: Mutex<ApplyState>,
     published: Mutex<Arc<Snapshot>>,
     size: Mutex<Size>,
+    written_rows: AtomicU64,
     #[cfg(not(madsim))]
     history_gc: Option<HistoryGc>,
 }
@@ -102,6 +104,7 @@ impl Store {
                 applier: Mutex::new(ApplyState { watermark_next: header.watermark, skipped, stopped: None }),
                 published: Mutex::new(Arc::new(snapshot)),
                 size: Mutex::new(size),
+                written_rows: AtomicU64::new(0),
             }),
         })
     }
@@ -183,6 +186,8 @@ impl Store {
         } else {
             engine.pair_history.record(replaced_pairs);
         }
+        let rows = newest.keys().filter(|(space, _)| *space != Space::Meta).count();
+        self.inner.written_rows.fetch_add(rows as u64, Ordering::Relaxed);
         for ((space, key), cell) in newest {
             match space {
                 Space::Document => engine.documents.replace(key, cell),
@@ -275,6 +280,7 @@ impl Store {
             disk_bytes,
             journal_bytes,
             documents,
+            written_rows: self.inner.written_rows.load(Ordering::Relaxed),
             cache_hits: engine.documents.hits(),
             cache_misses: engine.documents.misses(),
         }

@@ -23,6 +23,7 @@ use record::FlatRecord;
 use shared::Shared;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use writer::Writer;
 
@@ -226,6 +227,10 @@ impl Wal {
     /// Bytes of segments on disk.
     pub fn disk_bytes(&self) -> u64 {
         self.inner.shared.disk_bytes()
+    }
+    /// Batches that were written since opening, with one fsync each.
+    pub fn fsyncs(&self) -> u64 {
+        self.inner.shared.fsyncs.load(Ordering::Relaxed)
     }
     /// Fails when a write or an fsync has failed: then only a restart tells what is on disk.
     ///

@@ -15,6 +15,7 @@ use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// An append in the write queue.
@@ -30,6 +31,7 @@ pub(super) struct Shared {
     queue_bytes_max: usize,
     state: Mutex<State>,
     wake: WriterSignal,
+    pub fsyncs: AtomicU64,
 }
 
 struct State {
@@ -83,6 +85,7 @@ impl Shared {
                 stopped: None,
             }),
             wake: WriterSignal::default(),
+            fsyncs: AtomicU64::new(0),
         }
     }
     pub fn dir(&self) -> &Path {

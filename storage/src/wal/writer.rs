@@ -16,6 +16,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Bytes after which a batch takes no further append: about 2 ms of a slow disk.
 const BATCH_BYTES_MAX: usize = 4 << 20;
@@ -173,6 +174,7 @@ impl Writer {
         let path = segment::path(&self.dir, self.number);
         self.file.write_all_at(bytes, self.offset).map_err(io("write", &path))?;
         let synced = self.file.sync_data().map_err(io("fsync", &path));
+        self.shared.fsyncs.fetch_add(1, Ordering::Relaxed);
         if !mutant("disk-03") {
             synced?;
         }

@@ -5,10 +5,11 @@ use crate::terminal::{self, Failure, or_dash, sentence};
 use indicatif::HumanBytes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::time::Duration;
 use vivarium_storage::engine::{Shard, ShardSet};
 
 const SHARDS: &str = "{ shards { replicas paused settled underReplicated unavailable
-  nodes { node zone leaving reachable holds target copying deleting storeBytes copiedBytes appliedIndex } } }";
+  nodes { node zone leaving reachable holds target copying deleting storeBytes copiedBytes writtenRows appliedIndex } } }";
 
 /// The control plane's `Shards`.
 #[derive(Serialize, Deserialize)]
@@ -35,6 +36,7 @@ pub(super) struct ShardNode {
     pub deleting: Vec<u8>,
     pub store_bytes: Option<String>,
     pub copied_bytes: Option<String>,
+    pub written_rows: Option<String>,
     pub applied_index: Option<String>,
 }
 
@@ -57,7 +59,14 @@ impl Layout {
         self.nodes.iter().map(|node| ((set(&node.target) - set(&node.holds)) | set(&node.copying)).len()).sum()
     }
 
-    pub(super) fn table(&self) -> String {
+    /// A row for each node. Rates are those since `earlier`, which was fetched `elapsed` before this layout.
+    pub(super) fn table(&self, earlier: &Layout, elapsed: Duration) -> String {
+        let rows_per_second = |node: &ShardNode| {
+            let before = earlier.nodes.iter().find(|each| each.node == node.node)?;
+            // A restart resets the count.
+            let rows = number(node.written_rows.as_deref())?.checked_sub(number(before.written_rows.as_deref())?)?;
+            Some(format!("{:.0}", rows as f64 / elapsed.as_secs_f64()))
+        };
         let row = |node: &ShardNode| {
             [
                 node.node.clone(),
@@ -65,10 +74,11 @@ impl Layout {
                 node.holds.len().to_string(),
                 node.target.len().to_string(),
                 or_dash(bytes(node.store_bytes.as_deref())),
+                or_dash(rows_per_second(node)),
                 node.state(),
             ]
         };
-        terminal::table(["node", "zone", "shards", "target", "store", "state"], self.nodes.iter().map(row))
+        terminal::table(["node", "zone", "shards", "target", "store", "rows/s", "state"], self.nodes.iter().map(row))
     }
 
     /// The state of the whole, then a line for each thing that needs attention.
@@ -162,6 +172,10 @@ fn set(numbers: &[u8]) -> ShardSet {
     numbers.iter().copied().filter_map(Shard::new).collect()
 }
 
-fn bytes(number: Option<&str>) -> Option<HumanBytes> {
-    number?.parse().ok().map(HumanBytes)
+fn number(text: Option<&str>) -> Option<u64> {
+    text?.parse().ok()
+}
+
+fn bytes(text: Option<&str>) -> Option<HumanBytes> {
+    number(text).map(HumanBytes)
 }

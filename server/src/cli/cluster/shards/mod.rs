@@ -15,8 +15,11 @@ use crate::terminal::{Exit, Failure, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use vivarium_consensus::shards::Replicas;
+
+/// How long the table's rates are measured.
+const RATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Show where the shards are, or set their number of replicas.
 #[derive(Args)]
@@ -68,14 +71,23 @@ impl Shards {
         if self.pause || self.resume {
             change(&client, if self.pause { "pauseShardMoves" } else { "resumeShardMoves" })?;
         }
-        let layout = if self.wait { wait(&client)? } else { Layout::fetch(&client)? };
-        if self.json {
-            return output::json(&layout);
+        let settled = self.wait.then(|| wait(&client)).transpose()?;
+        if !self.json {
+            return print_table(&client);
         }
-        output::data(&layout.table())?;
-        output::print_info(&layout.summary());
-        Ok(())
+        output::json(&settled.map_or_else(|| Layout::fetch(&client), Ok)?)
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
+fn print_table(client: &Client) -> Result<(), Failure> {
+    // Nodes report at the start of a request, which may then wait for a silent one.
+    let (began, earlier) = (Instant::now(), Layout::fetch(client)?);
+    std::thread::sleep(RATE_INTERVAL.saturating_sub(began.elapsed()));
+    let (elapsed, layout) = (began.elapsed(), Layout::fetch(client)?);
+    output::data(&layout.table(&earlier, elapsed))?;
+    output::print_info(&layout.summary());
+    Ok(())
 }
 
 fn change(client: &Client, field: &str) -> Result<(), Failure> {

@@ -13,6 +13,7 @@ fn node(number: u8, holds: Range<u8>, target: Range<u8>) -> ShardNode {
         target: target.collect(),
         store_bytes: Some("3145728".into()),
         copied_bytes: Some("2048".into()),
+        written_rows: Some("900".into()),
         ..ShardNode::default()
     }
 }
@@ -24,21 +25,30 @@ fn layout(nodes: Vec<ShardNode>) -> Layout {
 
 #[test]
 fn each_node_has_a_row_and_each_fault_its_remedy() {
-    let down = |node: ShardNode| ShardNode { reachable: false, store_bytes: None, copied_bytes: None, ..node };
+    let down = |node: ShardNode| ShardNode {
+        reachable: false,
+        store_bytes: None,
+        copied_bytes: None,
+        written_rows: None,
+        ..node
+    };
     let nodes = vec![
         ShardNode { zone: Some("a".into()), copying: (16..24).collect(), ..node(1, 0..16, 0..48) },
         ShardNode { leaving: true, deleting: vec![7], ..node(2, 16..60, 0..0) },
         down(node(3, 0..8, 0..8)),
         down(node(4, 60..64, 60..64)),
     ];
+    // Node 2 has restarted since.
+    let wrote = |number, rows: &str| ShardNode { written_rows: Some(rows.into()), ..node(number, 0..0, 0..0) };
+    let earlier = layout(vec![wrote(1, "100"), wrote(2, "1000"), wrote(3, "0")]);
     let layout =
         Layout { under_replicated: (0..16).chain(60..64).collect(), unavailable: (60..64).collect(), ..layout(nodes) };
-    insta::assert_snapshot!(layout.table() + &layout.summary(), @r"
-    node  zone  shards  target  store     state
-    1     a     16      48      3.00 MiB  copying 8 (2.00 KiB so far)
-    2     -     44      0       3.00 MiB  leaving, deleting 1
-    3     -     8       8       -         unreachable
-    4     -     4       4       -         unreachable
+    insta::assert_snapshot!(layout.table(&earlier, Duration::from_secs(2)) + &layout.summary(), @r"
+    node  zone  shards  target  store     rows/s  state
+    1     a     16      48      3.00 MiB  400     copying 8 (2.00 KiB so far)
+    2     -     44      0       3.00 MiB  -       leaving, deleting 1
+    3     -     8       8       -         -       unreachable
+    4     -     4       4       -         -       unreachable
     Each of the 64 shards is to have 3 replicas. Replicas left to copy: 32. `vivarium cluster shards --wait` follows that.
     Half of the nodes or more do not answer. Without a majority of the voters there is no leader, and no node can be removed: start them first.
     No reachable node has shards 60-63: requests that need this data fail.
