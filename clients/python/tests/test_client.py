@@ -1,10 +1,14 @@
 import asyncio
+import os
 import pickle
 import re
+import sys
+import time
 import tomllib
 from contextlib import aclosing, closing
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from subprocess import PIPE, Popen
 
 import pytest
 from conftest import SCHEMA
@@ -159,6 +163,19 @@ def test_a_caller_that_may_only_create_inserts() -> None:
             with pytest.raises(errors.NotLoadedError, match="has committed"):
                 voter.collection("votes").create({"choice": 3})
         assert db.collection("votes").find().count() == 3
+
+
+def test_the_server_ends_when_python_is_killed(tmp_path: Path) -> None:
+    program = "import vivarium_db\nwith vivarium_db.start() as db:\n print(db.url, flush=True)\n input()"
+    environment = os.environ | {"TMPDIR": str(tmp_path)}
+    with Popen([sys.executable, "-c", program], stdin=PIPE, stdout=PIPE, text=True, env=environment) as python:
+        assert python.stdout
+        with Vivarium(python.stdout.readline().strip()) as db:
+            assert db.is_ready()
+            python.kill()
+            deadline = time.monotonic() + 30
+            while db.is_ready():
+                assert time.monotonic() < deadline
 
 
 def test_start_stops_its_server_and_says_why_there_is_none(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -57,6 +57,18 @@ class Tag:
 
 
 @dataclass
+class Icon:
+    id: str
+
+
+@dataclass
+class TagWithIcon:
+    name: str
+    icon: Icon | None = None
+    id: str | None = None
+
+
+@dataclass
 class Line:
     tag: Tag
     amount: int
@@ -190,7 +202,7 @@ def test_what_was_not_read_raises_and_survives_a_save(db: Vivarium) -> None:
     assert isinstance(bob.referrer, Ref)
     with pytest.raises(errors.NotLoadedError, match="include"):
         _ = bob.referrer.name
-    with pytest.raises(errors.NotLoadedError, match="include"):
+    with pytest.raises(errors.NotLoadedError, match=r"'orders'.*include"):
         list(bob.orders)
     assert bob.orders != []
     customers.save(copy.deepcopy(bob))
@@ -217,6 +229,35 @@ def test_save_writes_the_difference_of_a_relation_to_many(db: Vivarium) -> None:
     assert orders.patch(order, tags=[]).tags == []
 
 
+def test_save_does_not_take_a_default_for_the_removal_of_links(db: Vivarium) -> None:
+    customers, tags = db.collection("customers", Customer), db.collection("tags", TagWithIcon)
+    ann, tag = customers.save(Customer("Ann")), tags.save(TagWithIcon("a"))
+    assert customers.save(Customer("Anna", "DE", id=ann.id)).name == "Anna"
+    assert tags.save(replace(tag, name="b")).name == "b"
+    db.collection("icons").create({"tag": tag.id})
+    with pytest.raises(ValueError, match="'icon' is empty here"):
+        tags.save(tag)
+    assert tags.save(tags.get(tag)).icon is not None
+    orders = db.collection("orders", Order, include=["tags"])
+    order = orders.create(Order(Decimal(1), ann, tags=[Tag("b", tag.id)]))
+    with pytest.raises(ValueError, match="'tags' is empty here"):
+        orders.save(Order(Decimal(2), ann, id=order.id))
+    assert orders.get(order) == order
+    order.tags.clear()
+    assert orders.save(order).tags == []
+
+
+def test_json_in_the_form_of_a_page_is_a_value(db: Vivarium) -> None:
+    first, second = ({"nodes": [node], "pageInfo": {"hasNextPage": True}} for node in (1, 2))
+    plain, modelled = db.collection("customers"), db.collection("customers", Customer)
+    ann = plain.create({"name": "Ann", "data": first})
+    assert ann["data"] == modelled.get(ann["id"]).data == first
+    assert plain.save(ann | {"data": second})["data"] == second
+    last = {"nodes": [], "pageInfo": {"hasNextPage": False}}
+    selected = db.collection("customers", fields=["data", "orders"])
+    assert selected.save(selected.patch(ann, data=None) | {"data": last})["data"] == last
+
+
 def test_an_included_relation_is_never_a_part(db: Vivarium) -> None:
     tags = db.collection("tags", Tag).create_many(Tag(str(number)) for number in range(300))
     ann = db.collection("customers", Customer).create(Customer("Ann"))
@@ -240,7 +281,7 @@ def test_pydantic_models_have_aliases_relations_and_validation(db: Vivarium) -> 
     purchases.save(purchase)
     assert purchases.find(tags__some__text="b").all() == [purchase]
     assert (purchase.customer, purchase.tags) == (ann, [a, b])
-    with pytest.raises(pydantic.ValidationError):
+    with pytest.raises(pydantic.ValidationError, match="has committed"):
         purchases.patch(purchase, total=0)
 
 
@@ -268,3 +309,10 @@ def test_changes_are_models(db: Vivarium) -> None:
 def test_a_model_needs_an_id(db: Vivarium) -> None:
     with pytest.raises(TypeError, match="`id`"):
         db.collection("customers", Address)
+
+    @dataclass
+    class Row:
+        id: int | None = None
+
+    with pytest.raises(TypeError, match=r"Row\.id must be `str"):
+        db.collection("customers", Row)

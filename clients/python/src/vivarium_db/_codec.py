@@ -50,15 +50,22 @@ class Codec(Generic[T]):
         split = (path.partition(".") for path in self.fields)
         return [rest or "*" for first, _, rest in split if first == name]
 
+    def may_be_page(self, name: str, value: object) -> bool:
+        """Whether a member of an answer can be a relation to many. Its form does not tell: JSON may have it too."""
+        is_relation = bool(self.fields_below(name)) if self.model is None else name in self._relations()
+        return is_relation and _has_page_form(value)
+
+    def empty_relations(self, values: Mapping[str, Any]) -> list[str]:
+        """The relations of a model to which these encoded values give no record."""
+        return [name for name in self._relations() if name in values and values[name] in (None, [])]
+
     def decode(self, record: dict[str, Any]) -> T:
         return cast(T, record if self.model is None else self._decode_model(self.model, record))
 
     def encode(self, record: T | Mapping[str, Any], *, is_new: bool) -> dict[str, Any]:
         """A whole record. None in a new model is left out, so that the server's defaults apply."""
         if isinstance(record, Mapping):
-            # A page of a relation is no input, and `_meta` is the server's.
-            inputs = {name: value for name, value in record.items() if name != "_meta" and not is_page(value)}
-            return self.encode_changes(inputs)
+            return self.encode_changes({name: value for name, value in record.items() if name != "_meta"})
         if not is_model(type(record)):
             raise TypeError(f"a {type(record).__name__} is not a dict, a dataclass or a pydantic model")
         return self._encode_model(record, is_new=is_new)
@@ -80,6 +87,8 @@ class Codec(Generic[T]):
 
     def overlay(self, stored: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
         """The stored record with these values. An embedded value that is read in part keeps its other fields."""
+        # A page of a relation is no input. `stored` has every JSON field, and no relation to many.
+        values = {name: value for name, value in values.items() if name in stored or not _has_page_form(value)}
         if self.model is not None:
             return self._overlay_model(self.model, stored, values)
         return _overlay_paths([path.split(".") for path in self.fields], stored, values)
@@ -108,8 +117,15 @@ class Codec(Generic[T]):
             return "_meta"
         return attribute.alias or (camel_case(attribute.name) if self._camel_case else attribute.name)
 
+    def _relations(self) -> list[str]:
+        declared = attributes(self.model).values() if self.model else ()
+        return [self._name(attribute) for attribute in declared if attribute.is_relation]
+
     def _paths(self, model: type, included: list[list[str]], above: tuple[type, ...]) -> Iterator[str]:
         declared = attributes(model)
+        if "id" in declared and declared["id"].kind not in (str, Any):
+            advice = "The key of a table is a field of its own, such as `item_id`"
+            raise TypeError(f"{model.__name__}.id must be `str | None`: ids are texts of the server. {advice}")
         for first, *_ in included:
             if first not in declared or not is_model(declared[first].kind):
                 raise ValueError(f"{model.__name__} has no relation {first!r} to include")
@@ -131,7 +147,7 @@ class Codec(Generic[T]):
             if name in record:
                 values[attribute.name] = self._decode_attribute(attribute, record[name])
             elif attribute.is_relation and attribute.container:
-                values[attribute.name] = Unread()
+                values[attribute.name] = Unread(attribute.name)
         return build(model, values)
 
     def _decode_attribute(self, attribute: Attribute, value: Any) -> Any:
@@ -139,7 +155,7 @@ class Codec(Generic[T]):
             return self._decode_element(attribute, value)
         if attribute.is_relation and isinstance(value, dict):
             if value["pageInfo"]["hasNextPage"]:
-                return Unread()
+                return Unread(attribute.name)
             return Related(self._decode_element(attribute, node) for node in value["nodes"])
         return attribute.container(self._decode_element(attribute, element) for element in value)
 
@@ -188,8 +204,7 @@ class Codec(Generic[T]):
         return encoded
 
 
-def is_page(value: object) -> bool:
-    """Whether a value has the form of a relation to many."""
+def _has_page_form(value: object) -> bool:
     return isinstance(value, Mapping) and value.keys() == {"nodes", "pageInfo"}
 
 

@@ -30,8 +30,12 @@ class Related(list[T]):
 class Unread(Related[T]):
     """A relation to many that was not read. Records can be appended to it."""
 
+    def __init__(self, name: str) -> None:
+        super().__init__()
+        self._name = name
+
     def _refuse(self, *_: object) -> NoReturn:
-        raise NotLoadedError("this relation was not read: it is not in `include`, or is too large")
+        raise NotLoadedError(f"the relation {self._name!r} was not read: it is not in `include`, or is too large")
 
     __iter__ = __reversed__ = __len__ = __contains__ = __getitem__ = __setitem__ = __delitem__ = _refuse
     clear = remove = pop = index = count = _refuse
@@ -46,7 +50,7 @@ class Unread(Related[T]):
         return "<not read>"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Unread, (), None, held(self)
+        return Unread, (self._name,), None, held(self)
 
 
 def held(records: Iterable[T]) -> Iterator[T]:

@@ -57,7 +57,7 @@ def _serve(command: list[str], log: Path, timeout: float) -> Iterator[str]:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=stderr, env=environment, text=True
         )
-    with process:
+    with process, _ending_with_this_process(process.pid):
         assert process.stdout, "it is a pipe"
         watchdog = threading.Timer(timeout, process.kill)
         watchdog.start()
@@ -75,3 +75,13 @@ def _serve(command: list[str], log: Path, timeout: float) -> Iterator[str]:
                 process.wait(STOP_SECONDS_MAX)
             except subprocess.TimeoutExpired:
                 process.kill()
+
+
+@contextmanager
+def _ending_with_this_process(pid: int) -> Iterator[None]:
+    """A signal ends Python without any `finally`. That closes the pipe, and the shell then stops the server."""
+    with subprocess.Popen(["sh", "-c", f"read -r line; kill {pid}"], stdin=subprocess.PIPE) as shell:
+        try:
+            yield
+        finally:
+            shell.kill()

@@ -129,6 +129,10 @@ class AsyncCollection(Generic[T]):
         expected, attempts = self._codec.version(record), 0
         while True:
             stored = (await self._transport.send(Call("GET", path, params={"fields": "*,_meta"}))).json()
+            # The record has the references that it stores itself. The others are not covered by its version.
+            empty = [name for name in self._codec.empty_relations(values) if name not in stored]
+            await self._refuse_unlinking(path, empty)
+            values = {name: value for name, value in values.items() if name not in empty}
             try:
                 version = expected or stored["_meta"]["version"]
                 return await self._record(self._write("PUT", path, self._codec.overlay(stored, values), version))
@@ -136,6 +140,17 @@ class AsyncCollection(Generic[T]):
                 attempts += 1
                 if expected or attempts == SAVE_ATTEMPTS_MAX:
                     raise
+
+    async def _refuse_unlinking(self, path: str, relations: list[str]) -> None:
+        """None or a new empty list may be just an attribute's default, so `save` does not take it for a removal."""
+        if not relations:
+            return
+        params = {"fields": ",".join(f"{name}.id" for name in relations)}
+        linked = (await self._transport.send(Call("GET", path, params=params))).json()
+        for name in relations:
+            if linked[name] and linked[name].get("nodes", True):
+                advice = "Read the record before you change it, or clear the relation with `patch`"
+                raise ValueError(f"nothing was saved: {name!r} is empty here, but has records. {advice}")
 
     def _write(self, method: str, path: str, body: object, version: str | None = None, key: str | None = None) -> Call:
         return Call(method, path, "keyed write", json_body(body), self._codec.params, if_match(version), key)
@@ -147,7 +162,11 @@ class AsyncCollection(Generic[T]):
         # These errors would say that the write has failed. The relation then stays incomplete.
         with suppress(NetworkError, ResponseError):
             await self._reader.complete(record)
-        return self._codec.decode(record)
+        try:
+            return self._codec.decode(record)
+        except Exception as error:
+            error.add_note(f"The write of {record['id']} has committed, but the record does not fit the model.")
+            raise
 
     async def _json(self, call: Call) -> Any:
         response = await self._transport.send(call)

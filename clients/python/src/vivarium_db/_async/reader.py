@@ -3,7 +3,7 @@
 from typing import Any, Generic, TypeVar
 
 from .._call import Call, segment
-from .._codec import Codec, is_page
+from .._codec import Codec
 from .transport import AsyncTransport
 
 T = TypeVar("T")
@@ -25,7 +25,7 @@ class AsyncReader(Generic[T]):
 
     async def complete(self, record: dict[str, Any]) -> None:
         for name, page in record.items():
-            fields = self.codec.fields_below(name) if is_page(page) else None
+            fields = self.codec.fields_below(name) if self.codec.may_be_page(name, page) else None
             while fields and page["pageInfo"]["hasNextPage"] and len(page["nodes"]) < RELATED_MAX:
                 size = min(PAGE_SIZE, RELATED_MAX - len(page["nodes"]))
                 params = {"fields": ",".join(fields), "after": page["pageInfo"]["endCursor"], "first": str(size)}
