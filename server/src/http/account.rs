@@ -39,7 +39,7 @@ struct SignUp {
 }
 
 impl Form for SignUp {
-    const SHAPE: &str = r#"the strings "email" and "password", and optionally the object "data""#;
+    const SHAPE: &str = r#"the strings "email" (the login, whatever its field is called) and "password", and optionally the object "data""#;
 }
 
 #[derive(Deserialize)]
@@ -50,7 +50,7 @@ struct SignIn {
 }
 
 impl Form for SignIn {
-    const SHAPE: &str = r#"the strings "email" and "password""#;
+    const SHAPE: &str = r#"the strings "email" (the login, whatever its field is called) and "password""#;
 }
 
 #[derive(Deserialize)]

@@ -29,6 +29,24 @@ fn a_record_is_named_by_its_key_or_its_id() {
 }
 
 #[test]
+fn a_filter_that_takes_the_key_for_an_id_is_refused() {
+    let app = start(SCHEMA);
+    let admin = Client::admin(&app);
+    admin.create("/rest/users", json!({ "name": "Ann" }));
+    let refused =
+        [admin.delete("/rest/users?id.ne=1"), admin.get("/rest/users?id.in=1,2"), admin.get("/rest/pages?author=1")];
+    for reply in refused {
+        let problem = answer(&reply, 400);
+        assert!(
+            problem["detail"].as_str().unwrap().contains("no id of User. To filter by the table's key, use no."),
+            "{problem}"
+        );
+    }
+    let id = admin.read("/rest/users/1")["id"].as_str().unwrap().to_owned();
+    assert_eq!(admin.column(&format!("/rest/users?id={id}"), "name"), "Ann");
+}
+
+#[test]
 fn a_put_creates_and_replaces_under_the_key_of_its_path() {
     let app = start(SCHEMA);
     let admin = Client::admin(&app);

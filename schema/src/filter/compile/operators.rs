@@ -53,6 +53,9 @@ impl Compiler<'_> {
                     return Err(compiler
                         .failure(format!("The id of {name} is compared with a value that is not an id of {name}.")));
                 }
+                if text.is_none() && compiler.source == Source::Client {
+                    compiler.refuse_table_key(collection, value)?;
+                }
                 ids.extend(text);
             }
             ids.sort_unstable();
@@ -60,6 +63,20 @@ impl Compiler<'_> {
             Ok(Some(Predicate::Id { ids, among }))
         })?;
         Ok(all(parts))
+    }
+
+    /// SQL calls the key of a table `id`. Taken for a record's id, its value would match nothing, and under `ne` everything.
+    fn refuse_table_key(&self, collection: CollectionId, value: &Input) -> Compiled<()> {
+        let collection = self.target(collection);
+        let is_id = matches!(value, Input::String(text) if GlobalId::parse(text).is_some());
+        let key = collection.table_key().unwrap_or_default().iter().filter_map(|field| collection.field(*field));
+        let names: Vec<&str> = key.map(|field| field.name.as_str()).collect();
+        if is_id || names.is_empty() {
+            return Ok(());
+        }
+        let (found, names) = (crate::scalar::found(value), names.join(" and "));
+        Err(self
+            .failure(format!("{found} is no id of {}. To filter by the table's key, use {names}.", collection.name)))
     }
 
     /// The operators of a scalar's or an enum's filter; `None` where it has none.
