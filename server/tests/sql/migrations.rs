@@ -102,3 +102,11 @@ fn a_generated_number_is_rounded_to_its_column() {
         server.session("CREATE TABLE t (a numeric(10, 2), b numeric(10, 2) GENERATED ALWAYS AS (a * 1.075) STORED)");
     assert_eq!(session.rows("INSERT INTO t (a) VALUES (1.99) RETURNING b"), "2.14");
 }
+
+#[test]
+fn a_column_that_is_dropped_and_added_alike_loses_its_values() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (id int PRIMARY KEY, a text); INSERT INTO t VALUES (1, 'x')");
+    session.run("ALTER TABLE t DROP a, ADD a text");
+    assert_eq!(session.rows("SELECT a IS NULL FROM t"), "t");
+}

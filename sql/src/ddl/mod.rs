@@ -105,6 +105,11 @@ impl Draft {
         self.schema.outline.to_string()
     }
 
+    /// How many schema changes come before [`Draft::sdl`]. A statement can add one and leave the text as it was.
+    pub fn earlier_steps(&self) -> usize {
+        self.schema.steps.len()
+    }
+
     /// The schema changes to apply, in order. There are several if a name is dropped and used again, because a type or a
     /// field that keeps its name keeps its data.
     ///

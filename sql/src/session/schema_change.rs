@@ -35,11 +35,11 @@ impl Session<'_> {
             Some(change) => change,
             None => SchemaChange { draft: Rc::new(Draft::new(&catalog)?), version: catalog.version },
         };
-        let before = change.draft.sdl();
+        let before = (change.draft.earlier_steps(), change.draft.sdl());
         let draft = Rc::make_mut(&mut change.draft);
         draft.set_zone(&self.context.settings().zone());
         let outcome = draft.apply(statement)?;
-        if change.draft.sdl() != before {
+        if (change.draft.earlier_steps(), change.draft.sdl()) != before {
             if self.transaction.has_writes() {
                 let error =
                     Error::new("25001", format!("{} cannot follow a write of rows in one transaction", outcome.tag));
