@@ -14,6 +14,8 @@ fn a_refused_statement_drops_nothing() {
         ("ADD n int NOT NULL, ALTER n SET DEFAULT 1, ALTER n TYPE text", "23000"),
         ("DROP a, ADD n int NOT NULL, ALTER n SET DEFAULT 1", "23000"),
         ("DROP a, ADD a int NOT NULL", "0A000"),
+        ("ADD n int DEFAULT 1, ALTER n TYPE text, ALTER c SET NOT NULL", "0A000"),
+        ("DROP a, ADD a int, ALTER c SET NOT NULL, DROP a, ADD a int; DROP TABLE t", "0A000"),
         ("DROP a, ADD a int, ALTER c SET NOT NULL", "0A000"),
         ("DROP a, ADD a int DEFAULT 1, ADD CHECK (a > 1)", "0A000"),
     ] {

@@ -91,6 +91,10 @@ impl Schema {
         self.entry(table).foreign_keys.retain(|each| each.name != name);
         for (offset, column) in key.columns.iter().enumerate() {
             let (sql, new) = (self.column(table, column)?.sql.clone(), self.column_field(table, column)?);
+            // Rows have no value for a new required field, and one that keeps its name would be converted.
+            if is_required(&old) || new == field {
+                self.note_refusable(table);
+            }
             let mut member = Item::member(&new, if is_required(&old) { "Int!" } else { "Int" });
             FieldType::of(sql.ty, sql.modifier)?.apply(&mut member);
             member.set_argument("column", "default", old.argument("column", "default").cloned());

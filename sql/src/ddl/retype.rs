@@ -38,7 +38,10 @@ impl Schema {
             if !(keeps_labels && converts_alike(from, new.ty, self.is_zone_utc)) {
                 self.require_empty(table, &format!("this change of the type of \"{column}\""), BY_HAND);
             }
-            self.note_refusable(table);
+            // Every value has a text.
+            if new.name != "String" || new.ty != Type::Text {
+                self.note_refusable(table);
+            }
         }
         let default = self.default_text(table, column);
         let (member, implied) = (self.member(table, field), type_check(from, old.sql.modifier));

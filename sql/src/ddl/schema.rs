@@ -23,8 +23,10 @@ pub(super) struct Schema {
     pub(super) steps: Vec<Arc<str>>,
     /// The types and fields, as `Type` and `Type.field`, that the last step still has.
     pub(super) dropped: BTreeSet<String>,
-    /// Whether one of `steps` drops something.
-    pub(super) has_dropped: bool,
+    /// The tables whose rows could refuse the current step, if it is not the first.
+    pub(super) refusing: BTreeSet<CollectionId>,
+    /// The same for `steps`.
+    pub(super) refusing_earlier: BTreeSet<CollectionId>,
     /// By type and field.
     pub(super) fills: BTreeMap<(String, String), Fill>,
     /// Whether the session's time zone is UTC, in which the SDL converts times.

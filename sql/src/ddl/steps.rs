@@ -1,6 +1,6 @@
 //! Cuts the edits of a draft into schema changes.
 //!
-//! Invariant: rows can refuse no change that comes after one which has dropped something.
+//! Invariant: rows can refuse only the first change, so a refusal leaves everything as it was.
 //!
 //! A schema change fills a required field with its default, and no optional one. SQL fills a new column with its default, and
 //! no old one. So a first change says the defaults as SQL needs them, and a second, which no row can refuse, as they stay.
@@ -8,6 +8,7 @@
 use super::schema::{Schema, is_required, named_type};
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result};
+use vivarium_storage::CollectionId;
 
 /// Each is a schema change of its own, and a copy of the text.
 const STEPS_MAX: usize = 200;
@@ -74,11 +75,19 @@ impl Schema {
         if self.dropped.contains(coordinate) { self.end_step() } else { Ok(()) }
     }
 
-    /// Notes an edit that rows could refuse. After a step that drops something, the refusal would come too late.
+    /// Notes an edit that rows could refuse. After the first step, the refusal would come too late.
     pub(super) fn note_refusable(&mut self, table: &str) {
-        if self.has_dropped {
+        if !self.steps.is_empty() {
             let hint = "Make this change in a transaction of its own.";
-            self.require_empty(table, "a constraint or a new type after a dropped name was used again,", hint);
+            self.require_empty(table, "a constraint or a new type in a transaction's second schema change,", hint);
+            self.refusing.extend(self.tables[table].stored);
+        }
+    }
+
+    /// The rows of a dropped table are in nobody's way, unless a step that still has the table could be refused too late.
+    pub(super) fn forget_rows(&mut self, collection: CollectionId) {
+        if !self.refusing_earlier.contains(&collection) {
+            self.must_be_empty.retain(|each| each.collection != collection);
         }
     }
 
@@ -88,7 +97,7 @@ impl Schema {
             return Err(Error::new("54000", message).with_hint("Commit in between."));
         }
         self.steps.push(self.filling_text().into());
-        self.has_dropped |= !self.dropped.is_empty();
+        self.refusing_earlier.append(&mut self.refusing);
         self.dropped.clear();
         self.fills.clear();
         Ok(())

@@ -103,7 +103,7 @@ impl Schema {
         }
         for table in &tables {
             let Some(entry) = self.tables.remove(table) else { continue };
-            self.must_be_empty.retain(|each| Some(each.collection) != entry.stored);
+            entry.stored.into_iter().for_each(|collection| self.forget_rows(collection));
             self.remove_definition(&entry.type_name);
             self.remove_other_sides(&entry.type_name);
         }
