@@ -51,6 +51,10 @@ fn a_new_type_gives_the_value_of_the_cast_or_is_refused() {
         ("int", "7", "numeric(5, 2)", true),
         ("numeric(5, 2)", "2.5", "text", true),
         ("numeric", "0.1", "float8", true),
+        ("float8", "2", "numeric(5, 2)", true),
+        ("float8", "2", "numeric", false),
+        ("float8", "1e300", "real", false),
+        ("real", "0.1", "float8", false),
         ("text", "12", "int", true),
         ("text", "true", "boolean", true),
         ("boolean", "true", "text", true),
@@ -111,4 +115,13 @@ fn a_column_that_is_dropped_and_added_alike_loses_its_values() {
     let mut session = server.session("CREATE TABLE t (id int PRIMARY KEY, a text); INSERT INTO t VALUES (1, 'x')");
     session.run("ALTER TABLE t DROP a, ADD a text");
     assert_eq!(session.rows("SELECT a IS NULL FROM t"), "t");
+}
+
+#[test]
+fn a_second_new_type_does_not_skip_the_first() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (a numeric); INSERT INTO t VALUES (1.5)");
+    session.fails("ALTER TABLE t ALTER a TYPE int; ALTER TABLE t ALTER a TYPE text", "0A000");
+    session.run("ALTER TABLE t ALTER a TYPE numeric(4, 2); ALTER TABLE t ALTER a TYPE numeric(4, 2)");
+    assert_eq!(session.rows("SELECT a FROM t"), "1.50");
 }

@@ -34,8 +34,11 @@ impl Schema {
         let keeps_labels = old_name == new.name || !(self.has_labels(&old_name) || self.has_labels(&new.name));
         let is_wider = matches!((from, new.ty), (Type::Int2, Type::Int4 | Type::Int8) | (Type::Int4, Type::Int8))
             || from == Type::Varchar && new.name == old_name && new.ty == Type::Text;
-        if !old.is_empty && !is_wider {
-            if !(keeps_labels && converts_alike(from, new.ty, self.is_zone_utc)) {
+        let is_same = (from, old.sql.modifier, &old_name) == (new.ty, new.modifier, &new.name);
+        if !old.is_empty && !is_wider && !is_same {
+            // A schema change goes from the first type to the last, and would skip what those between do to a value.
+            let is_first = self.converted.insert((self.tables[table].type_name.clone(), field.to_owned()));
+            if !(is_first && keeps_labels && converts_alike(from, (new.ty, new.modifier), self.is_zone_utc)) {
                 self.require_empty(table, &format!("this change of the type of \"{column}\""), BY_HAND);
             }
             // Every value has a text.
@@ -64,14 +67,18 @@ impl Schema {
     }
 }
 
-fn converts_alike(from: Type, to: Type, is_zone_utc: bool) -> bool {
+fn converts_alike(from: Type, (to, modifier): (Type, i32), is_zone_utc: bool) -> bool {
     use Type::*;
     if let (Some(from), Some(to)) = (from.element(), to.element()) {
-        return converts_alike(from, to, is_zone_utc);
+        return converts_alike(from, (to, modifier), is_zone_utc);
     }
     match (from, to) {
         _ if from == to => true,
-        (Int2 | Int4 | Int8 | Numeric | Float4 | Float8, Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => true,
+        // A `real` is stored as the double that was written, and is rounded only when it is read.
+        (Float4, _) | (Float8, Float4) => false,
+        // The SDL makes 1.0 of 1.
+        (Float8, Numeric) => modifier != NO_MODIFIER,
+        (Int2 | Int4 | Int8 | Numeric | Float8, Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => true,
         (Text | Varchar | Int2 | Int4 | Int8 | Numeric | Bool | Uuid | Date, Text | Varchar) => true,
         (Text | Varchar, Int2 | Int4 | Int8 | Numeric | Float8 | Bool | Uuid | Date) => true,
         (Json | Jsonb, Json | Jsonb) | (Date | Timestamp, Date | Timestamp) => true,

@@ -29,6 +29,8 @@ pub(super) struct Schema {
     pub(super) refusing_earlier: BTreeSet<CollectionId>,
     /// By type and field.
     pub(super) fills: BTreeMap<(String, String), Fill>,
+    /// The fields whose values get another type, by type and field.
+    pub(super) converted: BTreeSet<(String, String)>,
     /// Whether the session's time zone is UTC, in which the SDL converts times.
     pub(super) is_zone_utc: bool,
     pub(super) must_be_empty: Vec<Emptiness>,
