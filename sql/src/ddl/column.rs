@@ -55,13 +55,19 @@ impl Schema {
                 set_optional(self.member(table, &field));
                 Ok(())
             }
-            AlterColumnOperation::SetDefault { value } => self.set_default(table, column, value),
+            AlterColumnOperation::SetDefault { value } => {
+                self.set_default(table, column, value)?;
+                self.refuse_numbered_nulls(table, &field);
+                Ok(())
+            }
             AlterColumnOperation::DropDefault => {
                 drop_default(self.member(table, &field));
                 Ok(())
             }
             AlterColumnOperation::AddGenerated { sequence_options, .. } => {
-                self.number(table, column, Numbering::of(sequence_options.as_deref())?)
+                self.number(table, column, Numbering::of(sequence_options.as_deref())?)?;
+                self.refuse_numbered_nulls(table, &field);
+                Ok(())
             }
             AlterColumnOperation::SetDataType { data_type, using, .. } => {
                 self.change_type((table, column, &field), data_type, using.as_ref())

@@ -26,6 +26,8 @@ impl Schema {
     pub(super) fn fill_rows(&mut self, table: &str, column: &str) -> Result<()> {
         let field = self.own_field(table, column)?;
         let default = self.member(table, &field).directive("default").cloned();
+        // What was noted under this name was for a field that a foreign key has replaced, or came before the default.
+        self.fills.remove(&(self.tables[table].type_name.clone(), field.clone()));
         self.note_fill(table, &field, default);
         Ok(())
     }
@@ -36,6 +38,15 @@ impl Schema {
             let field_type = named_type(self.member(table, field)).to_owned();
             let place = (self.tables[table].type_name.clone(), field.to_owned());
             self.fills.entry(place).or_insert(Fill { field_type, default });
+        }
+    }
+
+    /// A schema change would number the nulls of a field that this step has added or made required.
+    pub(super) fn refuse_numbered_nulls(&mut self, table: &str, field: &str) {
+        let is_noted = self.fills.contains_key(&(self.tables[table].type_name.clone(), field.to_owned()));
+        if is_noted && self.member(table, field).directive("autoIncrement").is_some() {
+            let hint = "Fill the column and make it NOT NULL in an earlier transaction.";
+            self.require_empty(table, "numbering a column that may hold nulls", hint);
         }
     }
 
