@@ -23,6 +23,7 @@ impl Schema {
         given: Option<String>,
     ) -> Result<()> {
         let key = self.reference(table, columns, constraint)?;
+        let fields = self.replaced_fields(table, &key)?;
         self.refuse_constraint(table, &key.name)?;
         if given.is_some_and(|given| given != key.name) {
             self.notices.push(format!("the foreign key is called \"{}\": its name follows from its columns", key.name));
@@ -33,7 +34,6 @@ impl Schema {
         if constraint.characteristics.as_ref().is_some_and(|given| given.deferrable == Some(true)) {
             self.notices.push(format!("\"{}\" is not deferrable: each statement checks it", key.name));
         }
-        let fields = self.replaced_fields(table, &key)?;
         let [type_name, target_type] = [table, &key.target].map(|table| self.tables[table].type_name.clone());
         let on_delete = on_delete(constraint)?;
         let required = Vec::from_iter(fields.iter().map(|field| is_required(self.member(table, field))));
@@ -198,7 +198,7 @@ impl Schema {
         if entry.indexes.iter().any(|index| overlaps(&index.columns) && !is_whole(&index.columns)) {
             return refuse("columns of which a key or an index has only some");
         }
-        if key.target == table && overlaps(&key.target_columns) {
+        if self.leads_to((&key.target, &key.target_columns), (table, &key.columns)) {
             return refuse("the columns that it refers to");
         }
         let fields = key.columns.iter().map(|column| self.own_field(table, column)).collect::<Result<Vec<_>>>()?;
@@ -213,6 +213,16 @@ impl Schema {
             Some(directive) => refuse(&format!("a column with @{}", directive.name)),
             None => Ok(fields),
         }
+    }
+
+    /// Whether columns are some of `to`, or show them through foreign keys. Those have no cycle, so this ends.
+    fn leads_to(&self, (table, columns): (&str, &[String]), to: (&str, &[String])) -> bool {
+        let overlaps = |others: &[String]| others.iter().any(|other| columns.contains(other));
+        let keys = self.tables.get(table).into_iter().flat_map(|entry| &entry.foreign_keys);
+        table == to.0 && overlaps(to.1)
+            || keys
+                .filter(|key| overlaps(&key.columns))
+                .any(|key| self.leads_to((&key.target, &key.target_columns), to))
     }
 
     /// The names of a new reference, and of its other side.

@@ -57,6 +57,9 @@ impl Schema {
         new.apply(member);
         let sql = &mut self.slot(table, column).sql;
         (sql.ty, sql.modifier) = (new.ty, new.modifier);
+        for index in self.tables[table].indexes.iter().filter(|index| index.columns.iter().any(|it| it == column)) {
+            self.index_paths(table, &index.columns, index.kind)?;
+        }
         default.map_or(Ok(()), |default| self.set_constant(table, column, &default))
     }
 

@@ -71,3 +71,22 @@ fn whatever_a_draft_accepts_can_be_applied() {
     }
     assert!(accepted_in_all > 12 * seeds, "only {accepted_in_all} statements were accepted");
 }
+
+#[test]
+fn what_the_sdl_cannot_say_is_refused_by_its_statement() {
+    let mut draft = Draft::new(&declare("")).unwrap();
+    let tables = "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY REFERENCES a);
+                  CREATE TABLE c (id int PRIMARY KEY REFERENCES b, code int UNIQUE)";
+    for statement in parse(tables).unwrap() {
+        draft.apply(&statement).unwrap();
+    }
+    for text in [
+        "ALTER TABLE a ADD FOREIGN KEY (id) REFERENCES b",
+        "ALTER TABLE a ADD FOREIGN KEY (id) REFERENCES c",
+        "ALTER TABLE c ADD FOREIGN KEY (id) REFERENCES a",
+        "ALTER TABLE c ALTER code TYPE real",
+    ] {
+        assert_eq!(draft.apply(&parse(text).unwrap()[0]).unwrap_err().code, "0A000", "{text}");
+    }
+    draft.finish().unwrap();
+}
