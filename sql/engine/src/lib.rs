@@ -7,6 +7,7 @@ mod bind;
 mod error;
 mod execute;
 mod function;
+pub mod hint;
 mod parse;
 mod plan;
 mod source;

@@ -228,7 +228,8 @@ impl Type {
         self.array().ok_or_else(|| Error::unsupported(format_args!("an array of {self}")))
     }
 
-    pub(crate) fn is_integer(self) -> bool {
+    /// Whether it is `smallint`, `integer` or `bigint`.
+    pub fn is_integer(self) -> bool {
         matches!(self, Type::Int2 | Type::Int4 | Type::Int8)
     }
 

@@ -143,9 +143,8 @@ impl Schema {
 
     /// Makes a column `@autoIncrement`.
     pub(super) fn number(&mut self, table: &str, column: &str, numbering: Numbering) -> Result<()> {
-        use engine::Type::{Int2, Int4, Int8};
         let field = self.own_field(table, column)?;
-        if !matches!(self.column(table, column)?.sql.ty, Int2 | Int4 | Int8) {
+        if !self.column(table, column)?.sql.ty.is_integer() {
             return Err(Error::new("22023", "identity column type must be smallint, integer, or bigint"));
         }
         if self.tables[table].foreign_key(column).is_some() {

@@ -12,7 +12,7 @@ use sqlparser::ast::{ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::capitalize;
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{Error, Result, Type, identifier};
+use vivarium_sql_engine::{Error, Result, identifier};
 
 impl Schema {
     pub(super) fn add_foreign_key(
@@ -143,9 +143,8 @@ impl Schema {
         let mut pairs = Vec::new();
         for (column, target_column) in columns.iter().zip(target_columns) {
             let (here, there) = (self.column(table, column)?.sql.ty, self.column(&target, &target_column)?.sql.ty);
-            let is_whole = |ty| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8);
             if here != there
-                && !(is_whole(here) && is_whole(there) || here.category() == 'S' && there.category() == 'S')
+                && !(here.is_integer() && there.is_integer() || here.category() == 'S' && there.category() == 'S')
             {
                 let detail = format!(
                     "Key columns \"{column}\" and \"{target_column}\" are of incompatible types: {here} and {there}."

@@ -25,7 +25,7 @@ use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
 use vivarium_schema::sdl::{self, SchemaError};
-use vivarium_sql_engine::{Error, Result, TimeZone};
+use vivarium_sql_engine::{Error, Result, TimeZone, hint};
 use vivarium_storage::CollectionId;
 
 /// A schema while statements change it.
@@ -198,12 +198,8 @@ fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
         S::CreateFunction(_) | S::CreateProcedure { .. } | S::CreateTrigger(_) => {
             ("a function or a trigger", "The SDL has @computed and @updatedAt, and a change stream reports writes.")
         }
-        S::CreatePolicy(_) | S::Grant(_) | S::Revoke(_) => {
-            ("a grant or a policy", "Rights are @access rules in the SDL, which hold for SQL too.")
-        }
-        S::CreateRole(_) | S::AlterRole { .. } | S::CreateUser(_) => {
-            ("a role", "Users are API keys, and their roles are those of the @access rules in the SDL.")
-        }
+        S::CreatePolicy(_) | S::Grant(_) | S::Revoke(_) => ("a grant or a policy", hint::RIGHTS),
+        S::CreateRole(_) | S::AlterRole { .. } | S::CreateUser(_) => ("a role", hint::USERS),
         S::CreateDatabase { .. } => ("CREATE DATABASE", "Create it with POST /db, or with `vivarium database create`."),
         _ => return None,
     })

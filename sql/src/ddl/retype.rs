@@ -92,11 +92,10 @@ fn converts_alike(from: Type, (to, modifier): (Type, i32), is_zone_utc: bool) ->
 
 /// Whether an expression only casts the column to the new type, if by way of text or of another integer.
 fn is_plain_cast(mut expr: &Expr, column: &str, target: &DataType) -> bool {
-    let is_whole = |ty| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8);
     let loses_nothing = |cast: &DataType| match (Type::from_ast(cast), Type::from_ast(target)) {
         (Ok((Type::Text | Type::Varchar, NO_MODIFIER)), _) => true,
         (Ok(cast), Ok(target)) => {
-            cast == target || cast == (target.0, NO_MODIFIER) || is_whole(cast.0) && is_whole(target.0)
+            cast == target || cast == (target.0, NO_MODIFIER) || cast.0.is_integer() && target.0.is_integer()
         }
         // Enums.
         (cast, target) => cast.is_err() && target.is_err(),

@@ -11,11 +11,10 @@ use sqlparser::ast::{
 };
 use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;
-use vivarium_sql_engine::{self as engine, Error, Result, Type, identifier, object_name};
+use vivarium_sql_engine::{self as engine, Error, Result, Type, hint, identifier, object_name};
 
 /// The SDL's limit on types.
 const TYPES_MAX: usize = 1_000;
-const PLACEMENT: &str = "Where records are placed is the cluster's business: create a plain table.";
 
 impl Schema {
     pub(super) fn create_table(&mut self, create: &ast::CreateTable) -> Result<()> {
@@ -187,10 +186,10 @@ impl Schema {
                 Ok(())
             }
             Operation::EnableRowLevelSecurity | Operation::ForceRowLevelSecurity => {
-                Err(Error::unsupported("row level security").with_hint("Rights are @access rules in the SDL."))
+                Err(Error::unsupported("row level security").with_hint(hint::RIGHTS))
             }
             Operation::AttachPartition { .. } | Operation::AddPartitions { .. } => {
-                Err(Error::unsupported("a partition").with_hint(PLACEMENT))
+                Err(Error::unsupported("a partition").with_hint(hint::PLACEMENT))
             }
             other => {
                 let words = Vec::from_iter(other.to_string().split(' ').take(2).map(str::to_owned));
@@ -342,7 +341,7 @@ fn refuse_variants(create: &ast::CreateTable) -> Result<()> {
         return refuse("a temporary table", "Use a WITH clause, or a table that you drop afterwards.");
     }
     if create.partition_by.is_some() || create.partition_of.is_some() {
-        return refuse("a partition", PLACEMENT);
+        return refuse("a partition", hint::PLACEMENT);
     }
     if create.query.is_some() {
         return refuse("CREATE TABLE AS", "Create the table with its columns, and fill it with INSERT ... SELECT.");

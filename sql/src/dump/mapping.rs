@@ -198,7 +198,7 @@ impl Mapping {
             (ty, text) => Some(self.stable(ty, text)),
         };
         let texts: Vec<Option<Cow<'_, str>>> = types().zip(key).map(canonical).collect();
-        let is_integer = texts.len() == 1 && types().all(|ty| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8));
+        let is_integer = texts.len() == 1 && types().all(Type::is_integer);
         let number = texts.first().filter(|_| is_integer).and_then(|text| text.as_ref()?.parse().ok());
         ids::derive(&table.name.to_string(), texts.iter().map(Option::as_deref), number)
     }

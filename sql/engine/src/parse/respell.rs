@@ -6,7 +6,7 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan, Tokenizer},
 };
 
-use crate::Error;
+use crate::{Error, hint};
 
 /// Keywords of other dialects, which are plain names in PostgreSQL.
 const FOREIGN: &str =
@@ -18,13 +18,12 @@ const LACKING: [(&str, &str, Option<&str>); 10] = [
     ("exclude", "current group ties no", None),
     ("search", "depth breadth", None),
     ("variadic", "array", None),
-    ("create alter", "user", Some("Users are API keys: see `vivarium key create`.")),
-    ("grant revoke", "all select insert update delete", Some("Rights are @access rules in the SDL.")),
-    ("attach detach", "partition", PLACEMENT),
-    ("by", "hash", PLACEMENT),
-    ("less", "than", PLACEMENT),
+    ("create alter", "user", Some(hint::USERS)),
+    ("grant revoke", "all select insert update delete", Some(hint::RIGHTS)),
+    ("attach detach", "partition", Some(hint::PLACEMENT)),
+    ("by", "hash", Some(hint::PLACEMENT)),
+    ("less", "than", Some(hint::PLACEMENT)),
 ];
-const PLACEMENT: Option<&str> = Some("Leave partitions out: the cluster places the rows.");
 
 /// `LIKE`, `ILIKE`, `NOT LIKE` and `NOT ILIKE` as operators.
 const LIKES: [Token; 4] = [
