@@ -125,6 +125,12 @@ impl Schema {
                 .with_detail("The SDL does not declare it: it belongs to a one-to-one relation, or to @ttl."));
         }
         self.remove_index(table, name);
+        // A foreign key has its own index again once no key serves it.
+        let (entry, kind) = (self.entry(table), IndexKind::Relation);
+        if entry.foreign_keys.iter().any(|key| key.columns == index.columns) {
+            let name = names::index(table, index.columns.iter().map(String::as_str), kind);
+            entry.indexes.push(IndexEntry { name, columns: index.columns, kind });
+        }
         Ok(())
     }
 

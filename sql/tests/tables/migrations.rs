@@ -90,3 +90,13 @@ fn what_the_sdl_cannot_say_is_refused_by_its_statement() {
     }
     draft.finish().unwrap();
 }
+
+#[test]
+fn a_foreign_key_stays_indexed_when_its_unique_key_is_dropped() {
+    let mut draft = Draft::new(&declare("")).unwrap();
+    let text = "CREATE TABLE t (id int PRIMARY KEY, up int UNIQUE REFERENCES t);
+                ALTER TABLE t DROP CONSTRAINT t_up_key; CREATE INDEX by_up ON t (up)";
+    let outcomes = Vec::from_iter(parse(text).unwrap().iter().map(|statement| draft.apply(statement).unwrap()));
+    assert_eq!(outcomes[2].notices, ["no index is added: \"t_up_idx\" has the same columns"]);
+    draft.finish().unwrap();
+}
