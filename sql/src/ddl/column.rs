@@ -55,13 +55,19 @@ impl Schema {
                 set_optional(self.member(table, &field));
                 Ok(())
             }
-            AlterColumnOperation::SetDefault { value } => self.set_default(table, column, value),
+            AlterColumnOperation::SetDefault { value } => {
+                self.set_default(table, column, value)?;
+                self.refuse_numbered_nulls(table, &field);
+                Ok(())
+            }
             AlterColumnOperation::DropDefault => {
                 drop_default(self.member(table, &field));
                 Ok(())
             }
             AlterColumnOperation::AddGenerated { sequence_options, .. } => {
-                self.number(table, column, Numbering::of(sequence_options.as_deref())?)
+                self.number(table, column, Numbering::of(sequence_options.as_deref())?)?;
+                self.refuse_numbered_nulls(table, &field);
+                Ok(())
             }
             AlterColumnOperation::SetDataType { data_type, using, .. } => {
                 self.change_type((table, column, &field), data_type, using.as_ref())
@@ -137,9 +143,8 @@ impl Schema {
 
     /// Makes a column `@autoIncrement`.
     pub(super) fn number(&mut self, table: &str, column: &str, numbering: Numbering) -> Result<()> {
-        use engine::Type::{Int2, Int4, Int8};
         let field = self.own_field(table, column)?;
-        if !matches!(self.column(table, column)?.sql.ty, Int2 | Int4 | Int8) {
+        if !self.column(table, column)?.sql.ty.is_integer() {
             return Err(Error::new("22023", "identity column type must be smallint, integer, or bigint"));
         }
         if self.tables[table].foreign_key(column).is_some() {

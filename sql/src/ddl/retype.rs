@@ -34,11 +34,17 @@ impl Schema {
         let keeps_labels = old_name == new.name || !(self.has_labels(&old_name) || self.has_labels(&new.name));
         let is_wider = matches!((from, new.ty), (Type::Int2, Type::Int4 | Type::Int8) | (Type::Int4, Type::Int8))
             || from == Type::Varchar && new.name == old_name && new.ty == Type::Text;
-        if !old.is_empty && !is_wider {
-            if !(keeps_labels && converts_alike(from, new.ty, self.is_zone_utc)) {
+        let is_same = (from, old.sql.modifier, &old_name) == (new.ty, new.modifier, &new.name);
+        if !old.is_empty && !is_wider && !is_same {
+            // A schema change goes from the first type to the last, and would skip what those between do to a value.
+            let is_first = self.converted.insert((self.tables[table].type_name.clone(), field.to_owned()));
+            if !(is_first && keeps_labels && converts_alike(from, (new.ty, new.modifier), self.is_zone_utc)) {
                 self.require_empty(table, &format!("this change of the type of \"{column}\""), BY_HAND);
             }
-            self.note_refusable(table);
+            // Every value has a text.
+            if new.name != "String" || new.ty != Type::Text {
+                self.note_refusable(table);
+            }
         }
         let default = self.default_text(table, column);
         let (member, implied) = (self.member(table, field), type_check(from, old.sql.modifier));
@@ -51,6 +57,9 @@ impl Schema {
         new.apply(member);
         let sql = &mut self.slot(table, column).sql;
         (sql.ty, sql.modifier) = (new.ty, new.modifier);
+        for index in self.tables[table].indexes.iter().filter(|index| index.columns.iter().any(|it| it == column)) {
+            self.index_paths(table, &index.columns, index.kind)?;
+        }
         default.map_or(Ok(()), |default| self.set_constant(table, column, &default))
     }
 
@@ -61,14 +70,18 @@ impl Schema {
     }
 }
 
-fn converts_alike(from: Type, to: Type, is_zone_utc: bool) -> bool {
+fn converts_alike(from: Type, (to, modifier): (Type, i32), is_zone_utc: bool) -> bool {
     use Type::*;
     if let (Some(from), Some(to)) = (from.element(), to.element()) {
-        return converts_alike(from, to, is_zone_utc);
+        return converts_alike(from, (to, modifier), is_zone_utc);
     }
     match (from, to) {
         _ if from == to => true,
-        (Int2 | Int4 | Int8 | Numeric | Float4 | Float8, Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => true,
+        // A `real` is stored as the double that was written, and is rounded only when it is read.
+        (Float4, _) | (Float8, Float4) => false,
+        // The SDL makes 1.0 of 1.
+        (Float8, Numeric) => modifier != NO_MODIFIER,
+        (Int2 | Int4 | Int8 | Numeric | Float8, Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => true,
         (Text | Varchar | Int2 | Int4 | Int8 | Numeric | Bool | Uuid | Date, Text | Varchar) => true,
         (Text | Varchar, Int2 | Int4 | Int8 | Numeric | Float8 | Bool | Uuid | Date) => true,
         (Json | Jsonb, Json | Jsonb) | (Date | Timestamp, Date | Timestamp) => true,
@@ -79,11 +92,10 @@ fn converts_alike(from: Type, to: Type, is_zone_utc: bool) -> bool {
 
 /// Whether an expression only casts the column to the new type, if by way of text or of another integer.
 fn is_plain_cast(mut expr: &Expr, column: &str, target: &DataType) -> bool {
-    let is_whole = |ty| matches!(ty, Type::Int2 | Type::Int4 | Type::Int8);
     let loses_nothing = |cast: &DataType| match (Type::from_ast(cast), Type::from_ast(target)) {
         (Ok((Type::Text | Type::Varchar, NO_MODIFIER)), _) => true,
         (Ok(cast), Ok(target)) => {
-            cast == target || cast == (target.0, NO_MODIFIER) || is_whole(cast.0) && is_whole(target.0)
+            cast == target || cast == (target.0, NO_MODIFIER) || cast.0.is_integer() && target.0.is_integer()
         }
         // Enums.
         (cast, target) => cast.is_err() && target.is_err(),

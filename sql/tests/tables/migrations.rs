@@ -71,3 +71,32 @@ fn whatever_a_draft_accepts_can_be_applied() {
     }
     assert!(accepted_in_all > 12 * seeds, "only {accepted_in_all} statements were accepted");
 }
+
+#[test]
+fn what_the_sdl_cannot_say_is_refused_by_its_statement() {
+    let mut draft = Draft::new(&declare("")).unwrap();
+    let tables = "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY REFERENCES a);
+                  CREATE TABLE c (id int PRIMARY KEY REFERENCES b, code int UNIQUE)";
+    for statement in parse(tables).unwrap() {
+        draft.apply(&statement).unwrap();
+    }
+    for text in [
+        "ALTER TABLE a ADD FOREIGN KEY (id) REFERENCES b",
+        "ALTER TABLE a ADD FOREIGN KEY (id) REFERENCES c",
+        "ALTER TABLE c ADD FOREIGN KEY (id) REFERENCES a",
+        "ALTER TABLE c ALTER code TYPE real",
+    ] {
+        assert_eq!(draft.apply(&parse(text).unwrap()[0]).unwrap_err().code, "0A000", "{text}");
+    }
+    draft.finish().unwrap();
+}
+
+#[test]
+fn a_foreign_key_stays_indexed_when_its_unique_key_is_dropped() {
+    let mut draft = Draft::new(&declare("")).unwrap();
+    let text = "CREATE TABLE t (id int PRIMARY KEY, up int UNIQUE REFERENCES t);
+                ALTER TABLE t DROP CONSTRAINT t_up_key; CREATE INDEX by_up ON t (up)";
+    let outcomes = Vec::from_iter(parse(text).unwrap().iter().map(|statement| draft.apply(statement).unwrap()));
+    assert_eq!(outcomes[2].notices, ["no index is added: \"t_up_idx\" has the same columns"]);
+    draft.finish().unwrap();
+}
