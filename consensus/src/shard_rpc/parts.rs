@@ -95,13 +95,13 @@ impl LocalShards {
                 tracing::warn!(
                     index,
                     %shards,
-                    "the log cannot be applied: no replica has the values of a transaction. Start the other replicas of these \
-                     shards; if there are none, restore a backup"
+                    "this node waits for the values of a transaction, which no replica has sent yet. If this repeats, start the other \
+                     replicas of these shards; if there are none, put this node's store back, or restore a backup"
                 );
             }
         } else {
             sometimes("a replica that lacks a part copies its shard anew");
-            tracing::warn!(index, shards = %abandoned, "the values of a transaction are gone; shards are copied anew");
+            tracing::info!(index, shards = %abandoned, "this node missed a large transaction, and copies its shards from other replicas");
         }
         Ok(!abandoned.is_empty())
     }

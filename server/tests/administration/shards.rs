@@ -86,6 +86,7 @@ fn the_last_copy_of_a_shard_cannot_leave_and_a_drain_outlives_its_command() {
     at(&cluster, 1, "cluster remove 3").fail(4, "No node but node 3");
     at(&cluster, 1, "query {notes{nodes{text}}}").fail(4, "replicas");
     at(&cluster, 1, "export --collection Note").fail(4, "replicas");
+    at(&cluster, 1, "expiry status").fail(4, "replicas");
     // A start whose schema file needs the missing shards waits for them.
     assert!(cluster.take(2).stop().0.success());
     let (data, listen) = (cluster.data(2), cluster.listen(2));

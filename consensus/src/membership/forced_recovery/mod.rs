@@ -164,7 +164,7 @@ fn check_holdings(held: ShardSet) -> Result<()> {
     }
     let missing = ShardSet::ALL - held;
     Err(Error::Refused(format!(
-        "only other nodes have {missing}: bring a majority of the voters back, or restore a backup"
+        "only other nodes have {missing}: bring them back, with a majority of the voters, or restore a backup"
     )))
 }
 

@@ -23,10 +23,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the wait is logged.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 /// Advice to the operator while no peer assigns an id.
-const NO_MAJORITY_ADVICE: &str = "Is the disk of its log not mounted? Then stop this node, mount that very disk, delete the file \
-    `replacement` in its folder, and start it; never do that for a damaged log or a copy. If a majority is lost, stop all \
-    nodes, mount their disks, compare ALL folders, this one too, with `vivarium cluster recover --data DIR`, and add --force for \
-    the one that ends last";
+const UNMOUNTED_ADVICE: &str = "Is the disk of its log not mounted? Then stop this node, mount that very disk, delete the file \
+    `replacement` in its folder, and start it; never do that for a damaged log or a copy.";
+const NO_MAJORITY_ADVICE: &str = "If a majority is lost, stop all nodes, mount their disks, compare ALL folders, this one too, \
+    with `vivarium cluster recover --data DIR`, and add --force for the one that ends last";
 
 /// Writes the replacement marker if the log is lost. False if the log is intact or no peer is known.
 ///
@@ -103,26 +103,38 @@ async fn request_id(
     let known = peers.iter().filter(|(peer, _)| **peer != old).map(|(_, address)| address);
     let addresses: Vec<&String> = known.chain(&client.options.others).collect();
     while now() < deadline {
+        let mut refusal = None;
         for address in &addresses {
             match client.request_id(request, address, deadline.min(now() + REQUEST_TIME_MAX)).await {
                 Ok(assignment) => return Ok(assignment),
                 Err(Error::Refused(reason)) if reason == REMOVED => return Err(Error::Refused(reason)),
-                Err(error) => last = format!("{address}: {error}"),
+                Err(error) => {
+                    last = format!("{address}: {error}");
+                    if let Error::Refused(reason) = error {
+                        refusal = Some(reason);
+                    }
+                }
             }
         }
         if warned_at.is_none_or(|warned_at| now() >= warned_at + WARN_INTERVAL) {
             warned_at = Some(now());
-            tracing::warn!(
-                old,
-                last,
-                "no majority of the other nodes has put a new node in this one's place yet; it waits. {NO_MAJORITY_ADVICE}"
-            );
+            match refusal {
+                Some(reason) => tracing::warn!(
+                    old,
+                    "this node's log is lost, and the cluster refuses a new node in its place: {reason}. {UNMOUNTED_ADVICE}"
+                ),
+                None => tracing::warn!(
+                    old,
+                    last,
+                    "no majority of the other nodes has put a new node in this one's place yet; it waits. {UNMOUNTED_ADVICE} {NO_MAJORITY_ADVICE}"
+                ),
+            }
         }
         sleep(RETRY_INTERVAL).await;
     }
     Err(Error::Stopped(format!(
         "its log is lost, and no majority of the other nodes has put a new node in the place of node {old}, the last being \
-         {last}; start it again when they can be reached. {NO_MAJORITY_ADVICE}"
+         {last}; start it again when they can be reached. {UNMOUNTED_ADVICE} {NO_MAJORITY_ADVICE}"
     )))
 }
 

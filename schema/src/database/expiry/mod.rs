@@ -11,7 +11,7 @@ mod sweeper;
 use super::control::Retry;
 use super::{Database, Inner};
 use crate::auth::Scope;
-use crate::view::Horizons;
+use crate::view::{Horizons, View};
 use crate::{Abort, Session};
 use clock::Clock;
 use std::sync::Weak;
@@ -52,12 +52,16 @@ impl Database {
     /// The state of expiry in this node's newest snapshot.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Those of the node, also when a shard is unavailable: the sweeper then fails in the same way, and nothing expires.
     pub async fn expiry_status(&self) -> Result<ExpiryStatus, Abort> {
         let mut transaction = self.node().begin(Consistency::Stale, self.default_deadline()).await?;
         transaction.read_only();
         let has_backlog = Horizons::read(&mut transaction, self.id()).await?.backlogs().next().is_some();
         let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);
+        let schema = self.compiled_schema(&mut transaction).await?;
+        Sweeper::default()
+            .read_heads(&mut View::new(self.node(), self.id(), &schema.catalog, &mut transaction))
+            .await?;
         Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.expiry.deleted.load(Ordering::Relaxed) })
     }
 

@@ -106,7 +106,7 @@ impl Sweeper {
         pause
     }
 
-    async fn read_heads(&mut self, view: &mut View<'_>) -> Result<(), Abort> {
+    pub(super) async fn read_heads(&mut self, view: &mut View<'_>) -> Result<(), Abort> {
         let queues = Queue::all(view.catalog());
         if !self.cursors.iter().map(|cursor| &cursor.queue).eq(&queues) {
             let cursor =

@@ -127,6 +127,13 @@ impl Layout {
         if !unavailable.is_empty() {
             lines.push(format!("No reachable node has {unavailable}: requests that need this data fail."));
         }
+        let is_stuck = |node: &&ShardNode| node.reachable && !(set(&node.holds) & unavailable).is_empty();
+        for ShardNode { node, .. } in self.nodes.iter().filter(is_stuck) {
+            lines.push(format!(
+                "Node {node} should serve some of them, but is behind. If that lasts, its log names the cause; if it has lost its \
+                 store, put that back, or restore a backup."
+            ));
+        }
         if !outvoted.is_empty() {
             lines.push(format!(
                 "No majority of the replicas of {outvoted} answers: the log grows on every node, until writes are refused."

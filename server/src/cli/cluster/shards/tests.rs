@@ -60,6 +60,13 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
 }
 
 #[test]
+fn a_node_that_answers_without_serving_its_shards_is_named() {
+    let layout = Layout { unavailable: vec![40], ..layout(vec![node(1, 0..32, 0..32), node(2, 32..64, 32..64)]) };
+    let summary = layout.summary();
+    assert!(summary.contains("Node 2 should serve") && !summary.contains("Node 1"), "{summary}");
+}
+
+#[test]
 fn the_time_left_is_stated_only_while_the_observed_pace_supports_it() {
     let (mut pace, start) = (Pace::default(), Instant::now());
     let mut at = |seconds, held| {
