@@ -13,6 +13,10 @@ use vivarium_storage::runtime::{self, Instant, buggify, now, sometimes};
 
 /// How often a leadership transfer is polled for completion.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Raft abandons a transfer after an election timeout, and a node that has yet to apply a change of members ignores it.
+const TRANSFER_RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// Commits wait during each attempt.
+const TRANSFER_ATTEMPTS_MAX: u32 = 3;
 
 impl LeaderClient {
     /// Executes a leader-only request on this node.
@@ -129,9 +133,8 @@ impl LeaderClient {
                 None => "no other voter can be reached".to_owned(),
             }));
         };
-        let (answer, begun) = oneshot::channel();
-        self.submit(DriverMessage::Transfer(chosen.node, answer))?;
-        begun.await.map_err(|_| self.progress.stop_error())??;
+        self.begin_transfer(chosen.node).await?;
+        let (mut attempts, mut began) = (1, now());
         while self.raft_status.load().role == Role::Leader {
             if now() + POLL_INTERVAL >= deadline {
                 return Err(Error::Refused(format!(
@@ -140,9 +143,21 @@ impl LeaderClient {
                 )));
             }
             self.progress.check()?;
+            let is_active = self.raft_status.load().followers.iter().any(|it| it.node == chosen.node && it.active);
+            if is_active && attempts < TRANSFER_ATTEMPTS_MAX && now() >= began + TRANSFER_RETRY_INTERVAL {
+                (attempts, began) = (attempts + 1, now());
+                // If this node no longer leads, the loop ends.
+                let _ = self.begin_transfer(chosen.node).await;
+            }
             runtime::sleep(POLL_INTERVAL).await;
         }
         sometimes("leadership is transferred");
         Ok(())
+    }
+
+    async fn begin_transfer(&self, to: u64) -> Result<()> {
+        let (answer, begun) = oneshot::channel();
+        self.submit(DriverMessage::Transfer(to, answer))?;
+        begun.await.map_err(|_| self.progress.stop_error())?
     }
 }

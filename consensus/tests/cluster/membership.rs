@@ -127,6 +127,22 @@ async fn leadership_is_transferred_to_the_named_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_transfer_that_its_target_missed_is_repeated() {
+    let mut cluster = Cluster::of(3).await;
+    let follower = cluster.follower().await;
+    cluster.close(follower).await;
+    let leader = cluster.nodes[&cluster.leader(Some(follower)).await].clone();
+    let come_back = async {
+        // A commit waits until Raft has abandoned the first attempt.
+        write(&leader, "a", "1").await.unwrap();
+        cluster.open(follower).await;
+    };
+    let (transferred, ()) = tokio::join!(leader.transfer_leadership(Some(follower), soon()), come_back);
+    transferred.unwrap();
+    assert_ne!(leader.status().role, vivarium_consensus::Role::Leader);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_of_another_cluster_and_a_wrong_token_are_refused() {
     let cluster = Cluster::of(1).await;
     let dir = tempfile::TempDir::new().unwrap();
