@@ -155,6 +155,6 @@ fn shards_whose_only_replica_cannot_apply_the_log_are_reported_unavailable() {
     cluster.settle(1);
     cluster.take(2).stop();
     std::fs::remove_dir_all(std::path::Path::new(&cluster.data(2)).join("store")).unwrap();
-    let shards = while_stuck(&cluster, 2, "if there are none, restore a backup", || cluster.shards(1));
+    let shards = while_stuck(&cluster, 2, "store back, or restore a backup", || cluster.shards(1));
     assert_eq!(shards["underReplicated"], shards["nodes"][1]["holds"], "{shards}");
 }
