@@ -52,8 +52,9 @@ class Codec(Generic[T]):
 
     def may_be_page(self, name: str, value: object) -> bool:
         """Whether a member of an answer can be a relation to many. Its form does not tell: JSON may have it too."""
-        is_relation = bool(self.fields_below(name)) if self.model is None else name in self._relations()
-        return is_relation and _has_page_form(value)
+        if not _has_page_form(value):
+            return False
+        return bool(self.fields_below(name)) if self.model is None else name in self._relations()
 
     def empty_relations(self, values: Mapping[str, Any]) -> list[str]:
         """The relations of a model to which these encoded values give no record."""
