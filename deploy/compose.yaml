@@ -1,4 +1,4 @@
-# Three nodes on one machine, which found their cluster by themselves. docs/deployment.md makes the image and the secrets.
+# Three nodes on one machine, which found their cluster by themselves. docs/operating/deployment.md makes the image and the secrets.
 name: vivarium
 
 x-environment: &environment

@@ -1,4 +1,4 @@
-# Three nodes with a nightly backup. docs/deployment.md makes the Secret `vivarium` and names your image in an overlay.
+# Three nodes with a nightly backup. docs/operating/deployment.md makes the Secret `vivarium` and names your image in an overlay.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

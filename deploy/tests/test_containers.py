@@ -38,7 +38,7 @@ def image_name() -> str:
 
 
 def make_secrets(directory: Path) -> None:
-    """As docs/deployment.md does."""
+    """As docs/operating/deployment.md does."""
     for name, command in [
         ("token", "cluster token --new"),
         ("admin-key", "key create admin --role admin --data /data"),

@@ -5,7 +5,7 @@ use serde::Serialize;
 /// `extensions.code`: what a client switches on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-#[allow(missing_docs, reason = "the names are the documentation; docs/errors.md explains each")]
+#[allow(missing_docs, reason = "the names are the documentation; docs/reference/errors.md explains each")]
 pub enum Code {
     GraphqlParseFailed,
     GraphqlValidationFailed,

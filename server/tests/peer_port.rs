@@ -11,7 +11,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// As docs/wire.md has it.
+/// As docs/internals/wire.md has it.
 const MAGIC: &[u8; 8] = b"VIVPEER\n";
 const HELLO: u8 = 1;
 const REFUSAL: u8 = 5;

@@ -1,4 +1,4 @@
-//! Deterministic simulation testing of whole nodes and clusters. See docs/simulation.md.
+//! Deterministic simulation testing of whole nodes and clusters. See docs/internals/simulation.md.
 //!
 //! The driver is plain; everything that runs a node exists only under `--cfg madsim`, one process per seed.
 

@@ -1,6 +1,6 @@
 //! How data is kept: the log on disk, the store under fjall, and the bytes of keys and documents.
 //!
-//! Nothing in here knows Raft, GraphQL or a catalog. Every format is drawn in `docs/format.md`.
+//! Nothing in here knows Raft, GraphQL or a catalog. Every format is drawn in `docs/internals/format.md`.
 
 mod disk;
 pub mod document;

@@ -1,4 +1,4 @@
-// The examples of the README and of docs/clients.md, compiled and run in a project that has installed the packed package.
+// The examples of the README and of docs/guide/clients.md, compiled and run in a project that has installed the packed package.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -14,7 +14,7 @@ import { direct, startServer } from './notes.js';
 import { FaultyProxy } from './proxy.js';
 
 const SHOP = '../../examples/shop';
-const MANUAL = '../../docs/clients.md';
+const MANUAL = '../../docs/guide/clients.md';
 // Below this package, so that the examples find its GraphQL libraries.
 const project = resolve('build/project');
 const { version } = JSON.parse(readFileSync('package.json', 'utf8'));

@@ -249,7 +249,7 @@ impl Node {
     }
 
     /// The members that are not known to run the feature level `required`, in ascending order. While there are any, data
-    /// of that level must not be written: see `docs/wire.md`.
+    /// of that level must not be written: see `docs/internals/wire.md`.
     ///
     /// Free on a single node. In a cluster it costs one round trip, half a second at most, and needs no leader.
     ///

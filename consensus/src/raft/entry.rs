@@ -1,6 +1,6 @@
 //! Converts entry payloads between the types of raft-rs, this crate's types and the log's bytes.
 //!
-//! The first byte of a payload is its tag: docs/format.md.
+//! The first byte of a payload is its tag: docs/internals/format.md.
 
 use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType};

@@ -190,7 +190,7 @@ fn snapshot_at(position: Position, voters: ConfState) -> Snapshot {
     snapshot
 }
 
-/// The bytes of a hard state, as docs/format.md draws them.
+/// The bytes of a hard state, as docs/internals/format.md draws them.
 pub(super) fn encode_hard_state(state: &HardState) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HARD_STATE_BYTES);
     bytes.push(HARD_STATE_FORMAT);

@@ -1,4 +1,4 @@
-//! RPC requests and responses, and their encoding: docs/wire.md.
+//! RPC requests and responses, and their encoding: docs/internals/wire.md.
 //!
 //! A request carries a timeout rather than a deadline, because clocks differ.
 

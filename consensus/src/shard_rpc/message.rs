@@ -1,4 +1,4 @@
-//! The requests and responses about shards, and their encoding: docs/wire.md, "Shards".
+//! The requests and responses about shards, and their encoding: docs/internals/wire.md, "Shards".
 
 use super::read::{Answer, Read};
 use super::survey::ShardReport;

@@ -1,4 +1,4 @@
-//! The shard map: for each node the shards that it holds, copies and is to have. One row: docs/format.md, "Shards".
+//! The shard map: for each node the shards that it holds, copies and is to have. One row: docs/internals/format.md, "Shards".
 //!
 //! Invariant: some node holds each shard, and no node both holds and copies one.
 

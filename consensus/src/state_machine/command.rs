@@ -1,4 +1,4 @@
-//! State machine commands and their encoding: docs/format.md, "Commands".
+//! State machine commands and their encoding: docs/internals/format.md, "Commands".
 //!
 //! The version has a fixed offset, so the leader can fill it in without re-encoding the writes.
 

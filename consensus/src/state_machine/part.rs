@@ -1,5 +1,5 @@
 //! The two halves of a two-phase commit: the decision, which has every key, and the parts, which have the values of
-//! records and pairs. docs/format.md, "Two-phase commits".
+//! records and pairs. docs/internals/format.md, "Two-phase commits".
 
 use super::command::Commit;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The messages of the snapshot transfer protocol: docs/wire.md.
+//! The messages of the snapshot transfer protocol: docs/internals/wire.md.
 //!
 //! The first byte is the protocol version. An unknown version or trailing bytes yield `Unknown`.
 

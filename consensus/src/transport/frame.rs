@@ -1,4 +1,4 @@
-//! The frame codec of `docs/wire.md`. A frame decodes to exactly what was encoded, or is rejected.
+//! The frame codec of `docs/internals/wire.md`. A frame decodes to exactly what was encoded, or is rejected.
 
 use uuid::Uuid;
 use vivarium_storage::Epoch;

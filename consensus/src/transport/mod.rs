@@ -1,7 +1,7 @@
 //! The peer transport: best-effort Raft messages, and requests whose errors state whether they may have been delivered.
 //!
 //! Each node dials every other node and sends on that connection; responses return on the same one. Both sides
-//! authenticate with the cluster secret first. See `docs/wire.md`.
+//! authenticate with the cluster secret first. See `docs/internals/wire.md`.
 
 mod accept;
 mod connection;

@@ -1,4 +1,4 @@
-//! The keys of credential cells: `[0b][owner u32][kind][id]`. See docs/format.md, "Credentials".
+//! The keys of credential cells: `[0b][owner u32][kind][id]`. See docs/internals/format.md, "Credentials".
 
 use crate::meta::{self, CREDENTIALS};
 use vivarium_storage::{DatabaseId, Key, KeyRange};

@@ -1,4 +1,4 @@
-//! The limits of one request, and their defaults. Documented in docs/limits.md.
+//! The limits of one request, and their defaults. Documented in docs/reference/limits.md.
 
 /// The limits of one request. Its shape is checked before execution, and its reads during execution.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub struct Limits {
     pub page_max: usize,
     /// The default page size.
     pub page_default: usize,
-    /// Cost of an operation: see docs/limits.md.
+    /// Cost of an operation: see docs/reference/limits.md.
     pub cost_max: u64,
     /// Time for one operation, retries on conflict included, in milliseconds.
     pub timeout_ms: u64,

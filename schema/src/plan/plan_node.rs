@@ -1,4 +1,4 @@
-//! A node of an explained plan, and its forms: lines of text for people, JSON for the playground (docs/http.md).
+//! A node of an explained plan, and its forms: lines of text for people, JSON for the playground (docs/reference/http.md).
 
 use crate::query::read::analysis::ActualStats;
 use serde_json::{Map, Value, json};
@@ -7,7 +7,7 @@ use std::fmt::{self, Formatter};
 /// One step of a plan, with those that it is made of.
 #[derive(Debug, Default)]
 pub(crate) struct PlanNode {
-    /// What kind of step it is: a word of docs/http.md.
+    /// What kind of step it is: a word of docs/reference/http.md.
     pub(crate) op: &'static str,
     /// What exactly it does.
     pub(crate) detail: String,

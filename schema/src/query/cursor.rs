@@ -1,4 +1,4 @@
-//! Opaque cursors: a position in one order, and optionally a snapshot version. See docs/format.md for the layout.
+//! Opaque cursors: a position in one order, and optionally a snapshot version. See docs/internals/format.md for the layout.
 
 use super::order::Order;
 use crate::{Code, Failure};

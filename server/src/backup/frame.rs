@@ -1,4 +1,4 @@
-//! A frame: the unit in which a continuous backup receives and stores commits. See docs/format.md.
+//! A frame: the unit in which a continuous backup receives and stores commits. See docs/internals/format.md.
 //!
 //! The header is never encrypted, so that a backup can resume without a private key.
 

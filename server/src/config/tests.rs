@@ -1,4 +1,4 @@
-//! Precedence and validation of settings, and agreement with docs/configuration.md.
+//! Precedence and validation of settings, and agreement with docs/reference/configuration.md.
 
 use super::*;
 use std::io::Write;
@@ -33,7 +33,7 @@ fn a_wrong_entry_is_named_with_its_place() {
 
 #[test]
 fn the_documented_file_holds_every_setting_and_its_default() {
-    let page = include_str!("../../../docs/configuration.md");
+    let page = include_str!("../../../docs/reference/configuration.md");
     let text = page.split("```toml").nth(1).unwrap().split("```").next().unwrap();
     let documented = with_file(text, Flags::default()).unwrap();
     let plain = Settings::resolve(Flags::default(), "./vivarium-data").unwrap();
@@ -125,7 +125,7 @@ fn numbers_that_make_no_sense_are_refused() {
 
 #[test]
 fn every_documented_setting_without_an_option_has_a_variable() {
-    let page = include_str!("../../../docs/configuration.md");
+    let page = include_str!("../../../docs/reference/configuration.md");
     let documented: toml::Table =
         toml::from_str(page.split("```toml").nth(1).unwrap().split("```").next().unwrap()).unwrap();
     let mut checked = 0;

@@ -1,4 +1,4 @@
-//! `/auth/*`: accounts with passwords, and their sessions. See docs/authentication.md.
+//! `/auth/*`: accounts with passwords, and their sessions. See docs/guide/authentication.md.
 //!
 //! Invariant: nothing from a request's body is logged, not even the login, which may be a misplaced password.
 
@@ -108,7 +108,7 @@ pub async fn session(context: &RequestContext<'_>, caller: &Caller) -> Result<Re
 /// Answers a `POST /auth/*`.
 ///
 /// # Errors
-/// See docs/authentication.md.
+/// See docs/guide/authentication.md.
 pub async fn handle(
     context: &RequestContext<'_>,
     caller: &Caller,

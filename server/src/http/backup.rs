@@ -1,4 +1,4 @@
-//! `/admin/backup` and `/admin/backup/log`: a snapshot of one database or all, and the commits after it. See docs/backups.md.
+//! `/admin/backup` and `/admin/backup/log`: a snapshot of one database or all, and the commits after it. See docs/operating/backups.md.
 
 use super::accept::ResponseMediaType;
 use super::response::{Refusal, respond, retry_after};

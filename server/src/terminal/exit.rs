@@ -1,4 +1,4 @@
-//! Exit codes, and a failure that carries one. Scripts depend on the numbers: docs/cli.md lists them.
+//! Exit codes, and a failure that carries one. Scripts depend on the numbers: docs/reference/cli.md lists them.
 
 use std::fmt;
 use std::path::Path;

@@ -139,7 +139,7 @@ impl Cluster {
     /// Damages the disk of a node that is up, if the others can bear it. While members come or go they may not.
     fn rot(&mut self, index: usize, damage: Damage, down: Duration) {
         let bearable = self.slots[index].handle().is_some() && self.is_membership_stable();
-        // A founder without `peers` and `started` cannot be told from a new one, see docs/format.md.
+        // A founder without `peers` and `started` cannot be told from a new one, see docs/internals/format.md.
         let detectable = damage != Damage::NoLogStoreAndMarker || self.slots[index].machine.knows_others();
         if bearable && detectable && self.atlas.admits(index, &self.members) {
             if damage != Damage::ListOfTables {

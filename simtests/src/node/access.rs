@@ -14,7 +14,7 @@ use vivarium_storage::{DatabaseId, Version};
 
 /// For all transactions of one task together.
 const TASK_TIME_MAX: Duration = Duration::from_secs(35);
-/// Added to a database's id, this names its revocation marker (docs/format.md, "Credentials").
+/// Added to a database's id, this names its revocation marker (docs/internals/format.md, "Credentials").
 const REVOCATION_MARKER: u32 = 1 << 30;
 /// How a caller without the right is refused: its token is invalid, or its API has no entries.
 const DENIALS: [&str; 2] = ["UNAUTHENTICATED", "GRAPHQL_VALIDATION_FAILED"];

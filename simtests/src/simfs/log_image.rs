@@ -1,4 +1,4 @@
-//! A parser of the log format of docs/format.md, independent of the product's.
+//! A parser of the log format of docs/internals/format.md, independent of the product's.
 
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;

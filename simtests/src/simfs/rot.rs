@@ -38,7 +38,7 @@ pub enum Damage {
     NoLogStoreAndMarker,
 }
 
-/// A deletion that the node cannot repair by itself. See "What a folder that is not whole means" in docs/format.md.
+/// A deletion that the node cannot repair by itself. See "What a folder that is not whole means" in docs/internals/format.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Wipe {

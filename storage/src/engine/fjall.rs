@@ -140,7 +140,7 @@ impl Table {
             Table::Past => "past",
         }
     }
-    /// The table's tag in checkpoints. Part of the format: docs/format.md.
+    /// The table's tag in checkpoints. Part of the format: docs/internals/format.md.
     pub fn tag(self) -> u8 {
         self as u8 + 1
     }

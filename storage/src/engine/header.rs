@@ -1,4 +1,4 @@
-//! The store's own rows in `meta`, whose keys begin with 0: docs/format.md, "Store".
+//! The store's own rows in `meta`, whose keys begin with 0: docs/internals/format.md, "Store".
 //!
 //! The format number follows the feature level that the data requires, so a release that would misread it refuses it.
 

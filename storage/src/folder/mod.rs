@@ -2,7 +2,7 @@
 //!
 //! `FORMAT` marks a data folder and `lock` guards it; `identity`, `secret`, `peers` and `card` hold membership;
 //! `founding`, `started` and `replacement` are lifecycle markers; `log/`, `store/` and `incoming/` hold data. See
-//! docs/format.md.
+//! docs/internals/format.md.
 
 use crate::disk::{io, sync_parent, write_atomically};
 use crate::{Error, Result};
@@ -25,7 +25,7 @@ pub use membership::{Epoch, Identity};
 pub use replacement::Replacement;
 pub use restoring::RestoreMarker;
 
-/// The version of the folder layout: docs/format.md.
+/// The version of the folder layout: docs/internals/format.md.
 const FORMAT_VERSION: u32 = 1;
 const FORMAT_FILE: &str = "FORMAT";
 const LOCK_FILE: &str = "lock";

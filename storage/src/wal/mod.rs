@@ -36,7 +36,7 @@ pub const GROUP: GroupId = GroupId(1);
 /// The node's own sequence of the values that it has stored for two-phase commits. It is not replicated.
 pub const PARTS: GroupId = GroupId(2);
 
-/// A log record. Tags are never reused: docs/format.md.
+/// A log record. Tags are never reused: docs/internals/format.md.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
     /// An entry of the group's log.

@@ -16,7 +16,7 @@ pub(super) const BATCH_HEADER: usize = 40;
 pub(super) const RECORD_HEADER: usize = 29;
 const BATCH_MAGIC: [u8; 4] = *b"VLBT";
 
-/// Record tags. Never reused: docs/format.md.
+/// Record tags. Never reused: docs/internals/format.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Entry = 1,

@@ -1,4 +1,4 @@
-//! The probe that asks a seed whether it is new or a member, and both sides that answer it: docs/wire.md.
+//! The probe that asks a seed whether it is new or a member, and both sides that answer it: docs/internals/wire.md.
 
 use crate::membership::changes::read_table;
 use crate::membership::join::JoinClient;

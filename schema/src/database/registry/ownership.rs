@@ -6,7 +6,7 @@ use vivarium_consensus::{tombstone_marker, tombstones};
 use vivarium_storage::engine::{RETENTION_PREFIX, catalog_key};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
-/// The prefixes in the meta space that a database's id follows (docs/format.md): pending schema change, its resume
+/// The prefixes in the meta space that a database's id follows (docs/internals/format.md): pending schema change, its resume
 /// point, catalog, sequences, schema history, import sources, unfinished imports, credentials, audit log, retention,
 /// expiry and catalog history. They come before the records, so that a purge first stops what would write or retain those.
 const META_PREFIXES: [u8; 12] =

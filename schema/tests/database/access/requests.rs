@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use std::ops::Range;
 use vivarium_schema::{Code, Explain, Request};
 
-/// Where a cursor holds its version: see docs/format.md.
+/// Where a cursor holds its version: see docs/internals/format.md.
 const CURSOR_VERSION: Range<usize> = 9..17;
 
 #[test]

@@ -1,4 +1,4 @@
-//! The bytes of index entries, links and sequences, on record: what `docs/format.md` draws.
+//! The bytes of index entries, links and sequences, on record: what `docs/internals/format.md` draws.
 
 use crate::fixtures::node::{DATABASE, TestNode, input, run};
 use insta::assert_snapshot;

@@ -1,7 +1,7 @@
 //! The backup file format: a text header, then a checkpoint's chunks, each compressed separately.
 //!
 //! Invariant: chained checksums cover every byte, so corruption is located precisely and a length is verified before it
-//! is used. See docs/format.md.
+//! is used. See docs/internals/format.md.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -230,7 +230,7 @@ pub fn log_of(disk: &Disk) -> Log {
     Log::of(&files.iter().map(|file| file.now.bytes()).collect::<Vec<_>>())
 }
 
-/// The version in the payload of an entry, if there is one: after two bytes, see docs/format.md.
+/// The version in the payload of an entry, if there is one: after two bytes, see docs/internals/format.md.
 fn version_of(payload: &[u8]) -> Option<u64> {
     let bytes = payload.get(2..10).filter(|_| payload[0] == COMMAND)?;
     Some(u64::from_le_bytes(bytes.try_into().expect("eight bytes")))

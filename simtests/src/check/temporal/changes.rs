@@ -1,4 +1,4 @@
-//! The changes between the model's states, by the table of kinds in docs/live.md.
+//! The changes between the model's states, by the table of kinds in docs/guide/live.md.
 
 use crate::check::certificate::Replay;
 use crate::check::note_model::NoteState;

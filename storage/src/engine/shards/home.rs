@@ -1,4 +1,4 @@
-//! The shard of a key, by way of its 16-bit home. Part of the format: docs/format.md, "Shards".
+//! The shard of a key, by way of its 16-bit home. Part of the format: docs/internals/format.md, "Shards".
 //!
 //! It is a function of the key alone, so it needs no catalog and is the same for a key's history and on every node.
 

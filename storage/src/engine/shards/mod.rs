@@ -1,4 +1,4 @@
-//! Shards: which shard a key belongs to, and a store that has only some of them. docs/format.md, "Shards".
+//! Shards: which shard a key belongs to, and a store that has only some of them. docs/internals/format.md, "Shards".
 //!
 //! Invariant: for each shard that a store holds, it has the same rows as a store with all shards at the same position.
 
