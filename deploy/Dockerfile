@@ -5,7 +5,7 @@ WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
-    cargo build --locked --profile dist --package vivarium-server --features sql \
+    cargo build --locked --profile dist --package vivarium-server \
     && install -D target/dist/vivarium /out/vivarium \
     && python3 deploy/notices.py /out/doc \
     && mkdir /out/data

@@ -35,7 +35,7 @@ def output(*command: str) -> str:
 
 
 def crates() -> Iterator[Package]:
-    options = ["--quiet", "--locked", "--features=vivarium-server/sql"]
+    options = ["--quiet", "--locked"]
     # `cargo metadata` alone would add what the features of tests and of other members bring.
     edges = ["--package=vivarium-server", "--edges=normal,no-proc-macro", "--prefix=none"]
     linked = {tuple(line.split()[:2]) for line in output("cargo", "tree", *options, *edges).splitlines()}

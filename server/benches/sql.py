@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures SQL beside a PostgreSQL of its own, the import from it, and REST beside GraphQL. Linux only.
 
-Needs PostgreSQL's programs in POSTGRES_BIN, and a binary with the feature `sql`. The two databases are measured in turns.
+Needs PostgreSQL's programs in POSTGRES_BIN. The two databases are measured in turns.
 """
 
 import argparse

@@ -24,7 +24,6 @@ mod schema_file;
 mod serve;
 mod shard_metrics;
 mod shutdown;
-#[cfg(feature = "sql")]
 mod sql_port;
 mod startup_keys;
 mod state;

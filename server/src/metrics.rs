@@ -35,7 +35,6 @@ pub struct Metrics {
     /// Subscriptions.
     pub live: LiveGauges,
     /// The SQL port.
-    #[cfg(feature = "sql")]
     pub sql: SqlMetrics,
     node: NodeGauges,
     raft: RaftGauges,
@@ -43,7 +42,6 @@ pub struct Metrics {
 }
 
 /// The metrics with the prefix `vivarium_sql`.
-#[cfg(feature = "sql")]
 pub struct SqlMetrics {
     /// Connections that are open.
     pub connections: Gauge,
@@ -53,7 +51,6 @@ pub struct SqlMetrics {
     pub errors: Family<[(&'static str, &'static str); 1], Counter>,
 }
 
-#[cfg(feature = "sql")]
 impl SqlMetrics {
     fn registered(registry: &mut Registry) -> SqlMetrics {
         let statements = Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS));
@@ -166,7 +163,6 @@ impl Default for Metrics {
         let shards = ShardGauges::default();
         shards.register(&mut registry);
         Metrics {
-            #[cfg(feature = "sql")]
             sql: SqlMetrics::registered(registry.sub_registry_with_prefix("sql")),
             registry,
             requests,

@@ -11,7 +11,6 @@ use crate::local_servers::{self, Registration};
 use crate::resources::Resources;
 use crate::schema_file::{self, SchemaFile, StartError};
 use crate::shutdown::ShutdownSignal;
-#[cfg(feature = "sql")]
 use crate::sql_port::SqlListener;
 use crate::startup_keys;
 use crate::state::AppState;
@@ -105,7 +104,6 @@ async fn serve(
         reloading.spawn(verifier.clone().keep_fresh());
     }
     let socket = listen(settings.listen, "--listen").await?;
-    #[cfg(feature = "sql")]
     let sql = match settings.sql.address()? {
         Some(address) => Some(SqlListener::new(listen(address, "--sql-listen").await?, &settings, tls.clone())),
         None => None,
@@ -127,12 +125,10 @@ async fn serve(
     let metrics = listener.metrics();
     let admin = admin::schema(state.clone(), Arc::clone(&metrics.operations));
     let service = HttpService::new(state, admin, metrics, providers, ServiceOptions::of(&settings));
-    #[cfg(feature = "sql")]
     let sql = sql.map(|listener| tokio::spawn(listener.serve(service.clone())));
     let ended = serve_node(&settings, schema, after_start, listener, service.clone(), signals).await;
     // Serving may have failed before a stop was requested.
     service.stop();
-    #[cfg(feature = "sql")]
     if let Some(sql) = sql {
         sql.await.expect("the SQL listener does not panic");
     }

@@ -99,7 +99,6 @@ impl Import {
         Err(Failure::new(Exit::Refused, message))
     }
 
-    #[cfg(feature = "sql")]
     fn import_postgres(&self, client: &Client, tell: Tell<'_>) -> Result<(), Failure> {
         use crate::import::postgres::{Settings, import_database, import_files};
         let Import { keep_going, dry_run, strict, follow, restart, .. } = *self;
@@ -109,13 +108,6 @@ impl Import {
             Some(url) => import_database(client, url, &settings, tell),
             None => import_files(client, &self.files, &settings, tell),
         }
-    }
-
-    #[cfg(not(feature = "sql"))]
-    fn import_postgres(&self, _: &Client, _: Tell<'_>) -> Result<(), Failure> {
-        let message = "This program was built without SQL, which an import from PostgreSQL needs. Install a release package, or \
-                       build it with `cargo build --release --features sql`.";
-        Err(Failure::new(Exit::Usage, message))
     }
 
     fn import_files(&self, client: Client, tell: Tell<'_>) -> Result<(), Failure> {

@@ -137,16 +137,8 @@ impl Print {
         output::data(&declared.schema.sdl)
     }
 
-    #[cfg(feature = "sql")]
     fn print_sql(&self) -> Result<(), Failure> {
         output::data(&vivarium_sql::ddl::print(&super::import::fetch_catalog(&self.server.client()?)?))
-    }
-
-    #[cfg(not(feature = "sql"))]
-    fn print_sql(&self) -> Result<(), Failure> {
-        let message = "This program was built without SQL, which --sql needs. Install a release package, or build it \
-                       with `cargo build --release --features sql`.";
-        Err(Failure::new(Exit::Usage, message))
     }
 }
 

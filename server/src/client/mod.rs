@@ -228,7 +228,6 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::import`].
-    #[cfg(feature = "sql")]
     pub fn import_changes(&self, body: &[u8]) -> Result<Response, Failure> {
         self.post("/admin/import/changes", body, None)
     }

@@ -1,4 +1,4 @@
-//! The settings of the SQL port. They are read in every build, so that one without SQL can say what it lacks.
+//! The settings of the SQL port.
 
 use super::{Settings, parse_address};
 use crate::terminal::{Exit, Failure};
@@ -67,11 +67,7 @@ impl Settings {
     pub(super) fn check_sql(&self) -> Result<(), Failure> {
         let Some(address) = self.sql.address()? else { return Ok(()) };
         let is_encrypted = self.http.tls.certificate.is_some() || self.sql.behind_proxy;
-        let message = if !cfg!(feature = "sql") {
-            "This program was built without SQL, which --sql-listen (sql.listen) needs. Install a release package, or build it \
-             with `cargo build --release --features sql`."
-                .to_owned()
-        } else if self.sql.is_exposed() && self.auth.dev {
+        let message = if self.sql.is_exposed() && self.auth.dev {
             format!("Refusing to serve SQL to other machines on {address}: --dev and the demo ask for no key.")
         } else if self.sql.is_exposed() && !is_encrypted {
             format!(

@@ -169,13 +169,8 @@ fn a_join_token_needs_a_list_and_a_fixed_port() {
 }
 
 #[test]
-fn the_sql_port_needs_a_build_that_has_it() {
+fn the_option_for_the_sql_port_overrides_the_file() {
     let flags = Flags { sql_listen: Some("localhost:5432".into()), ..Flags::default() };
     let resolved = with_file("sql.listen = \"127.0.0.1:1\"", flags);
-    if cfg!(feature = "sql") {
-        assert_eq!(resolved.unwrap().sql.address().unwrap(), Some("127.0.0.1:5432".parse().unwrap()));
-    } else {
-        let failure = resolved.unwrap_err();
-        assert!(failure.exit == Exit::Usage && failure.message.contains("--features sql"), "{failure}");
-    }
+    assert_eq!(resolved.unwrap().sql.address().unwrap(), Some("127.0.0.1:5432".parse().unwrap()));
 }

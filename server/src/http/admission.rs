@@ -172,7 +172,6 @@ impl Drop for QueueEntry<'_> {
 }
 
 /// The slots of SQL statements, which run on threads of their own and cannot be restarted in another lane.
-#[cfg(feature = "sql")]
 mod held {
     use super::{Admission, Arc, Duration, Lane, Refusal, Semaphore};
 

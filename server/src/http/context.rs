@@ -73,7 +73,6 @@ impl<'a> RequestContext<'a> {
     }
 
     /// The context of a connection of the SQL port, which is limited as `/graphql` is.
-    #[cfg(feature = "sql")]
     pub fn of_sql(
         service: &'a HttpService,
         database_name: Arc<str>,

@@ -34,7 +34,6 @@ mod rest;
 mod route;
 mod schema;
 mod service;
-#[cfg(feature = "sql")]
 mod sql_guard;
 mod stream;
 mod tls;
@@ -43,7 +42,6 @@ mod websocket;
 pub use connection::{BindError, bind};
 pub use listener::Listener;
 pub use service::{HttpService, ServiceOptions};
-#[cfg(feature = "sql")]
 pub use sql_guard::SqlGuard;
 pub use tls::Tls;
 

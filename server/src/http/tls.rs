@@ -58,7 +58,6 @@ impl Tls {
     }
 
     /// A copy of the current configuration, for the SQL port.
-    #[cfg(feature = "sql")]
     pub fn config(&self) -> ServerConfig {
         ServerConfig::clone(&self.config.load())
     }

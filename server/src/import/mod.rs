@@ -3,7 +3,6 @@
 mod batch;
 mod deferred;
 pub mod infer;
-#[cfg(feature = "sql")]
 pub mod postgres;
 pub mod preview;
 mod progress;

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # psql, psycopg, SQLAlchemy, pandas, JDBC, postgres_fdw and Grafana's statements against a real server, and against PostgreSQL
 # for comparison. Needs Python 3.11 with venv, PostgreSQL 15, a JDK and Debian's JDBC driver.
-# The optional argument is a server binary with the feature `sql`; by default it is built. Further ones go to pytest.
+# The optional argument is a server binary; by default it is built. Further ones go to pytest.
 set -euo pipefail
 binary="${1:+$(realpath "$1")}"
 cd "$(dirname "$0")"
@@ -20,7 +20,7 @@ ruff check --quiet
 mypy --no-error-summary
 
 if [ -z "$binary" ]; then
-    cargo build --quiet --locked --package vivarium-server --features sql
+    cargo build --quiet --locked --package vivarium-server
     binary="$(realpath "${CARGO_TARGET_DIR:-../../../target}/debug/vivarium")"
 fi
 # The tests must not reach a developer's own servers, or take their settings.

@@ -19,7 +19,6 @@ mod tests;
 
 pub use columns::collection;
 pub use open::{format, is_dump, stem};
-#[cfg(feature = "sql")]
 pub use open::{peek, text};
 pub use options::{Format, InputError, ReadOptions};
 pub use table::{Column, ColumnMapping, NULL};

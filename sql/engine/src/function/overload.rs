@@ -243,7 +243,8 @@ mod tests {
     #[test]
     fn the_reference_lists_every_function() {
         let reference =
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/sql-reference.md")).unwrap();
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/sql-reference.md"))
+                .unwrap();
         let listed: Vec<&str> = reference.split([' ', '`']).collect();
         for name in OVERLOADS.keys().filter(|name| name.contains(char::is_alphabetic)) {
             assert!(listed.contains(name) || listed.contains(&name.replace("json_", "jsonb_").as_str()), "{name}");
