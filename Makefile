@@ -3,7 +3,7 @@
 .PHONY: help check format lint test test-privileged test-postgres sim reality upgrade worlds fuzz bench serve deny playground packages
 
 # One set of features for all tests, so that they share one build.
-ALL = --workspace --locked --features vivarium-server/sql
+ALL = --workspace --locked
 
 help: ## List the commands
 	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
@@ -25,10 +25,10 @@ test: ## The Rust tests that any user can run
 	cargo test $(ALL)
 
 test-privileged: ## As root: the tests that fill real disks and cut real networks
-	cargo test $(ALL) --test backup --test crash --test reality -- --ignored privileged_
+	cargo test $(ALL) --test it --test reality -- --ignored privileged_
 
 test-postgres: ## With PostgreSQL 15 installed: SQL clients, answers compared with PostgreSQL's, and imports from it
-	cargo test $(ALL) --test postgres -- --ignored
+	cargo test $(ALL) --test it -- --ignored postgres::
 	sql/engine/tests/postgres.sh compare $(ALL)
 	sql/tests/clients/run.sh $${CARGO_TARGET_DIR:-target}/debug/vivarium
 
@@ -72,7 +72,7 @@ playground: ## Builds the page into playground/dist, which is committed; needs N
 	cd playground && npm ci --silent --no-audit --no-fund --ignore-scripts && npm run --silent build
 
 packages: ## The .deb and the archive, in target/packages
-	cargo build --locked --profile dist --features sql
+	cargo build --locked --profile dist
 	deploy/package.sh target/dist/vivarium target/packages
 
 deny: ## Licences, bans and sources of all dependencies

@@ -1,6 +1,5 @@
 //! A node under the simulator's clock: what takes minutes is seen in moments.
 #![cfg(madsim)]
-#![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
 use tempfile::TempDir;

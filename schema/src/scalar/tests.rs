@@ -45,7 +45,10 @@ fn strings(scalar: Scalar, texts: &[&str]) -> String {
 fn the_docs_and_the_playground_list_exactly_the_scalars_of_the_table() {
     let mut names = Scalar::ALL.map(Scalar::name);
     let list = names.join(" ");
-    assert!(include_str!("../../../docs/guide/schema.md").contains(&format!("`{list}`")), "docs/guide/schema.md must list: {list}");
+    assert!(
+        include_str!("../../../docs/guide/schema.md").contains(&format!("`{list}`")),
+        "docs/guide/schema.md must list: {list}"
+    );
     let editor = include_str!("../../../playground/src/editor/sdl.ts");
     assert!(editor.contains(&format!("'{list}'")), "SCALARS in playground/src/editor/sdl.ts must list: {list}");
     let rows = include_str!("../../../docs/reference/scalars.md").lines().filter_map(|line| line.strip_prefix("| `"));

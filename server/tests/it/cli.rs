@@ -1,10 +1,6 @@
 //! Every command of the binary against a real server: what it prints where, and with which code it ends.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::{NOTES, Server, TestDir, fail, run, succeed, vivarium};
+use crate::harness::{NOTES, Server, TestDir, fail, run, succeed, vivarium};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::process::Stdio;
@@ -172,7 +168,7 @@ fn failures_have_their_documented_exit_codes() {
         assert_eq!(run(arguments).status.code(), Some(2), "{arguments:?}");
     }
     fail(2, &["status", "--url", "ftp://127.0.0.1:1"]);
-    let words = fail(3, &["status", "--url", &harness::cluster::free_address()]);
+    let words = fail(3, &["status", "--url", &crate::harness::cluster::free_address()]);
     assert!(words.contains("Is the server running?"), "{words}");
     fail(8, &["schema", "apply", &test_dir.text("missing.graphql")]);
     fail(8, &["serve", "--schema", &test_dir.text("missing.graphql"), "--data", &test_dir.text("d")]);

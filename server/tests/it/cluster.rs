@@ -1,12 +1,8 @@
 //! Three real processes on this machine: killed, paused, stopped, replaced. Nothing acknowledged is lost, and work goes on.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::cluster::{Cluster, Load, free_address, member, post, until};
-use harness::network::Endpoint;
-use harness::{Server, TestDir, fail, succeed};
+use crate::harness::cluster::{Cluster, Load, free_address, member, post, until};
+use crate::harness::network::Endpoint;
+use crate::harness::{Server, TestDir, fail, succeed};
 use serde_json::json;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -269,7 +265,7 @@ fn recovery_from_a_lost_majority_needs_force_and_names_the_loss() {
         cluster.take(number).kill();
     }
     let data = cluster.data(survivor);
-    let asked = harness::run(&["cluster", "recover", "--data", &data]);
+    let asked = crate::harness::run(&["cluster", "recover", "--data", &data]);
     let words = String::from_utf8(asked.stderr).unwrap();
     assert!(asked.status.success(), "{words}");
     for text in ["Nothing was changed", "1, 2, 3", "What may be lost", "moved aside"] {
@@ -302,10 +298,10 @@ fn start_without_log(cluster: &Cluster, node: usize) -> String {
     std::fs::create_dir(&log).unwrap();
     let address = free_address();
     let arguments = ["serve", "--data", &data, "--listen", &address, "--cluster-listen", &cluster.listen(node)];
-    let mut child = harness::vivarium().args(arguments).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = crate::harness::vivarium().args(arguments).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
     let waiting = lines.find(|line| line.contains("it waits")).unwrap_or_default();
-    let status = harness::run(&["status", "--url", &format!("http://{address}")]);
+    let status = crate::harness::run(&["status", "--url", &format!("http://{address}")]);
     child.kill().unwrap();
     child.wait().unwrap();
     assert!(waiting.contains("not mounted") && waiting.contains("compare ALL folders"), "{waiting}");
@@ -361,7 +357,7 @@ fn a_member_that_lost_its_secret_or_its_folder_gets_the_remedy() {
     assert!(cluster.take(3).stop().0.success());
     let data = cluster.data(3);
     std::fs::remove_file(format!("{data}/secret")).unwrap();
-    let checked = harness::run(&["check", "--data", &data]);
+    let checked = crate::harness::run(&["check", "--data", &data]);
     let words = String::from_utf8_lossy(&checked.stderr);
     assert!(checked.status.code() == Some(1) && words.contains("Copy the file `secret`"), "{words}");
     std::fs::copy(format!("{}/secret", cluster.data(1)), format!("{data}/secret")).unwrap();
@@ -484,7 +480,7 @@ fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let test_dir = TestDir::new();
     let base = free_ports();
-    let mut demo = harness::vivarium()
+    let mut demo = crate::harness::vivarium()
         .args(["demo", "--nodes", "3", "--data", &test_dir.text("demo"), "--listen", &format!("127.0.0.1:{base}")])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())

@@ -1,11 +1,7 @@
 //! What was acknowledged is there after SIGKILL and after a full disk; what was not is there whole or not at all.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::disk::SmallDisk;
-use harness::{NOTES, Server, TestDir, succeed};
+use crate::harness::disk::SmallDisk;
+use crate::harness::{NOTES, Server, TestDir, succeed};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Mutex;

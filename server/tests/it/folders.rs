@@ -1,11 +1,7 @@
 //! Folders and ports that a server must not take, and damage that it must not serve.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::cluster::{free_address, until};
-use harness::{NOTES, Server, TestDir, fail, files, request, run, succeed};
+use crate::harness::cluster::{free_address, until};
+use crate::harness::{NOTES, Server, TestDir, fail, files, request, run, succeed};
 use serde_json::json;
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::net::TcpListener;

@@ -1,12 +1,8 @@
 //! `serve --join` with a join token, in real processes: founding, joining, and what a lost volume must not become.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::certificates::Authority;
-use harness::cluster::{free_address, until};
-use harness::{NOTES, Server, TestDir, fail, request, succeed, vivarium};
+use crate::harness::certificates::Authority;
+use crate::harness::cluster::{free_address, until};
+use crate::harness::{NOTES, Server, TestDir, fail, request, succeed, vivarium};
 use serde_json::json;
 use std::process::ExitStatus;
 

@@ -1,10 +1,6 @@
 //! Every endpoint over real sockets: what is answered, with which status and headers, to good input and bad.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::{Server, TestDir, request};
+use crate::harness::{Server, TestDir, request};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
@@ -263,7 +259,7 @@ fn responses_are_compressed_when_accepted() {
     for encoding in ["identity", "gzip", "br"] {
         let accepts = ("accept-encoding", encoding);
         let expected = Some(encoding).filter(|name| *name != "identity");
-        let plain = |reply: &harness::Reply| {
+        let plain = |reply: &crate::harness::Reply| {
             assert_eq!(reply.header("content-encoding"), expected);
             let mut text = String::new();
             match encoding {
@@ -532,7 +528,7 @@ fn long_reads_hold_up_neither_a_short_one_nor_health() {
     // There are more long readers than slots of any kind.
     let config =
         test_dir.write("v.toml", "[http]\nrequests_max = 4\nlong_queries_max = 4\n[limits]\ntimeout_ms = 110000\n");
-    let schema = test_dir.write("schema.graphql", harness::NOTES);
+    let schema = test_dir.write("schema.graphql", crate::harness::NOTES);
     let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
     let create = "mutation($notes: [NoteCreate!]!) { createNotes(data: $notes) { affectedCount } }";
     for first in (0..10_000).step_by(1_000) {

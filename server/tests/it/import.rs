@@ -1,10 +1,6 @@
 //! Import and export over a real server: everything arrives once, and what does not fit is named.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::{Server, TestDir, fail, succeed, vivarium};
+use crate::harness::{Server, TestDir, fail, succeed, vivarium};
 use serde_json::{Value, json};
 use std::process::Stdio;
 
@@ -151,7 +147,7 @@ fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_
 fn batches_shrink_to_the_server_limit() {
     let test_dir = TestDir::new();
     let config = test_dir.write("vivarium.toml", "[http]\nbody_bytes_max = 8192\n[limits]\npage_max = 100\n");
-    let schema = test_dir.write("schema.graphql", harness::NOTES);
+    let schema = test_dir.write("schema.graphql", crate::harness::NOTES);
     let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
     let [writers, tags, notes] = files(&test_dir);
     for _ in 0..2 {

@@ -1,10 +1,6 @@
 //! A server on a machine that gives it little.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::{Server, TestDir, vivarium, with_file_limit};
+use crate::harness::{Server, TestDir, vivarium, with_file_limit};
 use serde_json::json;
 
 /// Files that the server may open: what some systems give a service.

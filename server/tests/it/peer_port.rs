@@ -1,12 +1,8 @@
 //! What comes to the port where real nodes meet and does not belong there: refused in words on both sides, and work goes on.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::certificates::Authority;
-use harness::cluster::{Cluster, Deployment, Load, until};
-use harness::{NOTES, Server, TestDir, succeed};
+use crate::harness::certificates::Authority;
+use crate::harness::cluster::{Cluster, Deployment, Load, until};
+use crate::harness::{NOTES, Server, TestDir, succeed};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;

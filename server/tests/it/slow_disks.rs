@@ -1,12 +1,8 @@
 //! Real processes on disks that stall, or are slower than the network: no node stops, no leader falls, and the process says that it lives.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::cluster::{Cluster, Deployment, Load, post, until};
-use harness::slow::{FsyncDelay, SlowDisks};
-use harness::{NOTES, pause};
+use crate::harness::cluster::{Cluster, Deployment, Load, post, until};
+use crate::harness::slow::{FsyncDelay, SlowDisks};
+use crate::harness::{NOTES, pause};
 use serde_json::json;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};

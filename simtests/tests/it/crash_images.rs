@@ -1,8 +1,6 @@
 //! Crash images of a node with real threads: fjall's workers, its journal rotation, the log's writer.
 //!
 //! The simulator has none of these. Each image is opened by the real recovery and compared with what was acknowledged.
-#![cfg(not(madsim))]
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,6 @@
 //! Crash images of a node that takes a checkpoint: from the first chunk until the store that came serves.
 //!
 //! Every image opens, on the old contents or on the new ones; from the decision on, on the new ones.
-#![cfg(not(madsim))]
-#![allow(clippy::unwrap_used)]
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;

@@ -1,8 +1,6 @@
 //! Crash images of a backup that is restored: the power goes at any change of the disk.
 //!
 //! Every image either holds the whole backup or is no data folder and accepts the restore again; after the restore, the former.
-#![cfg(not(madsim))]
-#![allow(clippy::unwrap_used)]
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! The agreed time under wrong clocks.
 
-use crate::fixture::{Cluster, until};
+use super::fixture::{Cluster, until};
 
 const HOUR: i64 = 3_600_000_000;
 

@@ -1,6 +1,6 @@
 //! A log that is damaged in the middle: its node comes back by itself, with all data, under another id.
 
-use crate::fixture::{Cluster, free_address, read, until, write};
+use super::fixture::{Cluster, free_address, read, until, write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_consensus::{ClusterOptions, Error, MemberState, Node, NodeOptions, recover};
@@ -240,7 +240,7 @@ async fn a_node_that_was_removed_meanwhile_is_not_replaced() {
     cluster.close(3).await;
     damage(&cluster.path(3));
     let leader = cluster.leader(None).await;
-    cluster.nodes[&leader].remove_member(3, crate::fixture::soon()).await.unwrap();
+    cluster.nodes[&leader].remove_member(3, super::fixture::soon()).await.unwrap();
     let Err(Error::Refused(reason)) = Node::open(cluster.options(3)).await else { panic!("it comes back") };
     assert!(reason.contains("was removed"), "{reason}");
     assert_eq!(voters(&cluster).await, [1, 2]);
@@ -396,7 +396,7 @@ async fn comes(options: NodeOptions) -> Result<Comes, String> {
         let node = Node::open(options).await.map_err(|error| error.to_string())?;
         node.close().await.map_err(|error| error.to_string())
     });
-    let deadline = crate::fixture::soon();
+    let deadline = super::fixture::soon();
     loop {
         if let Ok(opened) = runtime::timeout(Duration::from_millis(20), &mut opening).await {
             return opened.map(|()| Comes::Back);

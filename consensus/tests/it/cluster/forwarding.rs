@@ -1,6 +1,6 @@
 //! Every node takes every request.
 
-use crate::fixture::{Cluster, key, read, soon, until, write};
+use super::fixture::{Cluster, key, read, soon, until, write};
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey};
 use vivarium_storage::{Space, runtime};

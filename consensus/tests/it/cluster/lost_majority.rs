@@ -1,6 +1,6 @@
 //! After a forced recovery, former members that kept their data are refused with an explanation.
 
-use crate::fixture::{Cluster, read, until, write};
+use super::fixture::{Cluster, read, until, write};
 use vivarium_consensus::{MemberState, Node, recover};
 use vivarium_storage::Version;
 

@@ -1,6 +1,6 @@
 //! Adding, removing and moving members.
 
-use crate::fixture::{Cluster, read, soon, until, write};
+use super::fixture::{Cluster, read, soon, until, write};
 use std::time::Duration;
 use vivarium_consensus::{ClusterOptions, Error, MemberState, Node, Token, initialise, join};
 use vivarium_storage::runtime::{self, Runtime};

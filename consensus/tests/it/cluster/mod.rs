@@ -1,5 +1,4 @@
 //! Several nodes in one process, over real sockets and real folders.
-#![allow(clippy::unwrap_used)]
 
 mod clock;
 mod damage;

@@ -1,6 +1,6 @@
 //! More nodes than replicas: what the guards around the last copy of a shard do, and commits in two phases.
 
-use crate::fixture::{Cluster, read, soon, until, write};
+use super::fixture::{Cluster, read, soon, until, write};
 use vivarium_consensus::shards::Replicas;
 use vivarium_consensus::{CommitOptions, Consistency, Error, LogHolder, Moves, Node, recover};
 use vivarium_storage::engine::{Scan, Shard, ShardSet};
@@ -261,6 +261,6 @@ fn planted_bugs_are_detected() {
         ("prepare-02", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
         ("prepare-04", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
     ] {
-        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("shards::{test}"));
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("cluster::shards::{test}"));
     }
 }

@@ -1,6 +1,6 @@
 //! Snapshot transfer over the network, to late joiners and to nodes that lost their store.
 
-use crate::fixture::{Cluster, read, until, write};
+use super::fixture::{Cluster, read, until, write};
 use std::path::Path;
 use std::time::Duration;
 use vivarium_consensus::Node;
@@ -175,7 +175,7 @@ async fn measure_write_latency_during_a_transfer() {
         let busy = latencies(&node, || opened.lock().unwrap().is_none()).await;
         println!("{name}: quiet {quiet}; while it is sent, for {:?}: {busy}", began.elapsed());
         let newcomer = opened.lock().unwrap().take().unwrap();
-        node.remove_member(number, crate::fixture::soon()).await.ok();
+        node.remove_member(number, super::fixture::soon()).await.ok();
         newcomer.close().await.ok();
     }
 }

@@ -1,6 +1,6 @@
 //! The CPU time of updating a record and one of its index entries: in the store alone, and through a whole node.
 
-use crate::fixture::*;
+use super::fixture::*;
 use std::time::Duration;
 use vivarium_storage::engine::Apply;
 use vivarium_storage::{
@@ -77,5 +77,5 @@ async fn report(label: &str, prepare: impl AsyncFn(&vivarium_consensus::Node)) {
 #[ignore = "a measurement"]
 async fn commit_costs() {
     report("commit", async |_| {}).await;
-    report("commit with retention", async |node| crate::history::retain(node, &[INDEX]).await).await;
+    report("commit with retention", async |node| super::history::retain(node, &[INDEX]).await).await;
 }

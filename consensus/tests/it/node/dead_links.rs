@@ -1,6 +1,6 @@
 //! Links that a tombstone hides: from later readers, not from earlier snapshots, and not from a count that has to conflict.
 
-use crate::fixture::*;
+use super::fixture::*;
 use vivarium_consensus::{Consistency, Error, Node, TombstoneId, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{DatabaseId, DocumentId, IndexId, Key, KeyRange, Space, Version};

@@ -1,6 +1,6 @@
 //! A node that cannot guarantee durability stops, reports why, and fails all waiters.
 
-use crate::fixture::*;
+use super::fixture::*;
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, NodeOptions};
 use vivarium_storage::runtime::now;

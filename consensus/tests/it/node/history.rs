@@ -1,6 +1,6 @@
 //! Transactions on the past: forks, retention, and change tokens across rebuilds, restores and forced recoveries.
 
-use crate::fixture::*;
+use super::fixture::*;
 use futures_util::FutureExt;
 use tempfile::TempDir;
 use vivarium_consensus::{Error, FeatureLevel, Node, ReadLimit, Result, Retention, TombstoneId, recover, restore};

@@ -1,6 +1,6 @@
 //! Idempotency keys: the first outcome is the only one, across retries, races and restarts.
 
-use crate::fixture::*;
+use super::fixture::*;
 use tempfile::TempDir;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,6 +1,6 @@
 //! What things cost. Ignored in ordinary runs: figures mean something only side by side, on a quiet machine.
 
-use crate::fixture::*;
+use super::fixture::*;
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
 use vivarium_consensus::Consistency;

@@ -1,6 +1,6 @@
 //! Long reads are complete, bounded, and yield between pieces.
 
-use crate::fixture::*;
+use super::fixture::*;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use vivarium_consensus::{Error, Node, ReadLimit, Transaction};

@@ -1,7 +1,7 @@
 //! What is there after a restart: everything that was acknowledged, in the same order.
 
-use crate::fixture::*;
-use crate::idempotency::run;
+use super::fixture::*;
+use super::idempotency::run;
 use std::path::Path;
 use tempfile::TempDir;
 use vivarium_consensus::{Error, Node, NodeOptions};

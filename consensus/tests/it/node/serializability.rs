@@ -1,7 +1,7 @@
 //! Checks strict serializability: replayed in version order, each transaction must have seen exactly the state left by
 //! its predecessors, and one that ended before another began must come first.
 
-use crate::fixture::*;
+use super::fixture::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

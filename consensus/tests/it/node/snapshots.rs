@@ -1,6 +1,6 @@
 //! Which version a transaction reads, and that its own writes lie over it as if they had been made.
 
-use crate::fixture::*;
+use super::fixture::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -91,7 +91,7 @@ async fn the_watermark_refuses_older_reads() {
 #[test]
 fn the_leader_moves_the_watermark_and_leaves_the_newest_version_readable() {
     let dir = tempfile::TempDir::new().unwrap();
-    let (first, second) = crate::idempotency::run(async {
+    let (first, second) = super::idempotency::run(async {
         let node = open(dir.path()).await;
         (write(&node, "a", "1").await, write(&node, "a", "2").await)
     });
@@ -112,8 +112,8 @@ fn the_leader_moves_the_watermark_and_leaves_the_newest_version_readable() {
             assert_eq!(read(&node, "a").await.as_deref(), Some("2"));
         }
     };
-    crate::idempotency::run(check());
-    crate::idempotency::run(check());
+    super::idempotency::run(check());
+    super::idempotency::run(check());
 }
 
 type Model = BTreeMap<String, String>;

@@ -1,6 +1,6 @@
 //! Conflicts: what aborts, what must not, and that nothing is lost between.
 
-use crate::fixture::*;
+use super::fixture::*;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::{DatabaseId, Space};

@@ -1,6 +1,6 @@
 //! `Node::changed` on a running node.
 
-use crate::fixture::*;
+use super::fixture::*;
 use futures_util::FutureExt;
 use futures_util::future::join;
 use std::pin::pin;

@@ -52,7 +52,7 @@ fn a_stranger_with_only_the_url_gets_nothing() {
 fn an_open_export_is_detected() {
     vivarium_storage::runtime::mutation_testing::assert_killed(
         "acc-31",
-        "routes::a_stranger_with_only_the_url_gets_nothing",
+        "auth::routes::a_stranger_with_only_the_url_gets_nothing",
     );
 }
 

@@ -1,20 +1,12 @@
 //! A restored backup answers like its source database, regardless of concurrent activity.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-#[path = "../harness/mod.rs"]
-mod harness;
-#[expect(dead_code, reason = "these tests use a part of it")]
-#[path = "../administration/instance.rs"]
-mod instance;
-
 mod continuous;
 mod revocation;
 mod shards;
 
-use harness::cluster::{Cluster, Load, free_address, until};
-use harness::disk::SmallDisk;
-use harness::{Server, TestDir, fail, files, request, run, succeed, vivarium};
+use crate::harness::cluster::{Cluster, Load, free_address, until};
+use crate::harness::disk::SmallDisk;
+use crate::harness::{Server, TestDir, fail, files, request, run, succeed, vivarium};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener};

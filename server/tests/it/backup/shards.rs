@@ -1,6 +1,6 @@
 //! Backups of a cluster whose nodes each lack some shards.
 
-use crate::continuous::{Follower, await_coverage, put, restore};
+use super::continuous::{Follower, await_coverage, put, restore};
 use crate::harness::cluster::{Cluster, Load};
 use crate::harness::{NOTES, Server, files};
 use crate::instance::cli;

@@ -1,7 +1,7 @@
 //! Slow, silent and greedy subscribers, and unusable tokens: each gets a clear code, and others are still served.
 
-use crate::clients::*;
-use crate::fixture::*;
+use super::clients::*;
+use super::fixture::*;
 use crate::harness::{Server, TestDir};
 use serde_json::json;
 
@@ -124,7 +124,7 @@ fn unusable_tokens_and_times_are_refused() {
 /// The folder of an earlier release has commits without change rows, so no history has to age first.
 #[test]
 fn a_token_that_is_too_old_gets_the_oldest_usable_one() {
-    let (dir, archive) = (TestDir::new(), include_bytes!("../released/format-1/one.tar.zst"));
+    let (dir, archive) = (TestDir::new(), include_bytes!("../../released/format-1/one.tar.zst"));
     tar::Archive::new(zstd::Decoder::new(&archive[..]).unwrap()).unpack(dir.path("")).unwrap();
     let server = Server::start(&["--data", &dir.text("one")]);
     let after = |token| format!("subscription {{ customerChanges(after: {token}) {{ id }} }}");

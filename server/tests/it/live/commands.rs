@@ -67,7 +67,7 @@ fn watch_prints_every_change_once_across_a_crash_and_a_schema_change() {
     let options =
         ["Note", "--after", after, "--where={ number: { ne: 2 } }", "--kinds=created", "--fields=number", "--previous"];
     assert_eq!(next(&mut watch(&server, &options).1)["record"], json!({ "number": 3 }));
-    assert_eq!(next(&mut watch(&server, &[crate::fixture::LIVE]).1)["data"]["notes"]["totalCount"], 5);
+    assert_eq!(next(&mut watch(&server, &[super::fixture::LIVE]).1)["data"]["notes"]["totalCount"], 5);
 }
 
 #[test]

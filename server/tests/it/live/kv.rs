@@ -1,6 +1,6 @@
 //! `/kv`.
 
-use crate::fixture::*;
+use super::fixture::*;
 use crate::harness::cluster::until;
 use crate::harness::{Reply, TestDir};
 use serde_json::json;

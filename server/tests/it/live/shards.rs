@@ -1,8 +1,8 @@
 //! Accounts, rules, databases, buckets and subscriptions through nodes that each hold a third of the data.
 
+use super::clients::*;
+use super::fixture::*;
 use crate::app;
-use crate::clients::*;
-use crate::fixture::*;
 use crate::harness::cluster::{Cluster, Deployment, until};
 use serde_json::json;
 
@@ -63,7 +63,7 @@ fn accounts_rules_buckets_and_quotas_work_through_every_node() {
 
 #[test]
 fn live_queries_and_change_streams_see_every_shard_through_every_node() {
-    let (cluster, admin) = spread(crate::fixture::SCHEMA);
+    let (cluster, admin) = spread(super::fixture::SCHEMA);
     let open = |query| NODES.map(|node| cluster.with(node, |server| Stream::open(server, query, &[NDJSON])));
     let (mut counts, mut changes) = (open(LIVE), open(CHANGES));
     for stream in counts.iter_mut().chain(&mut changes) {

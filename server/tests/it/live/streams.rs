@@ -1,7 +1,7 @@
 //! Server-sent events and newline-delimited JSON.
 
-use crate::clients::*;
-use crate::fixture::*;
+use super::clients::*;
+use super::fixture::*;
 
 #[test]
 fn an_event_stream_resumes_after_its_last_event_id() {

@@ -1,7 +1,7 @@
 //! `graphql-transport-ws`: operations, credentials and close codes.
 
-use crate::clients::*;
-use crate::fixture::*;
+use super::clients::*;
+use super::fixture::*;
 use crate::harness::TestDir;
 use serde_json::json;
 use tokio_tungstenite::tungstenite::Message;

@@ -34,6 +34,6 @@ fn a_batch_is_applied_once_and_whole_or_not_at_all() {
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn a_batch_that_is_applied_again_is_detected() {
-    let test = "changes::a_batch_is_applied_once_and_whole_or_not_at_all";
+    let test = "postgres::changes::a_batch_is_applied_once_and_whole_or_not_at_all";
     vivarium_storage::runtime::mutation_testing::assert_killed("imp-01", test);
 }

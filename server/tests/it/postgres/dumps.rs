@@ -1,7 +1,7 @@
 //! Imports of a dump, and of a database once.
 
-use crate::source::{PASSWORD, Postgres};
-use crate::target::Target;
+use super::source::{PASSWORD, Postgres};
+use super::target::Target;
 use serde_json::json;
 use std::io::Write;
 

@@ -1,8 +1,8 @@
 //! `--follow`: the same rows after any changes and any end of the follower, or a refusal that says what to do.
 
+use super::source::{Postgres, interrupt};
+use super::target::Target;
 use crate::harness::{pause, succeed};
-use crate::source::{Postgres, interrupt};
-use crate::target::Target;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};

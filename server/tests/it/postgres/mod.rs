@@ -1,11 +1,7 @@
-//! Imports from PostgreSQL. The ignored tests start one of their own: `cargo test --features sql --test postgres -- --ignored`.
-
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
+//! Imports from PostgreSQL. The ignored tests start one of their own: `make test-postgres`.
 
 mod changes;
 mod dumps;
 mod follow;
-#[path = "../harness/mod.rs"]
-mod harness;
 mod source;
 mod target;

@@ -1,7 +1,7 @@
 //! The Vivarium server that is imported into, and the comparison of its rows with PostgreSQL's.
 
+use super::source::{PASSWORD, Postgres, psql};
 use crate::harness::{Server, TestDir, succeed, vivarium};
-use crate::source::{PASSWORD, Postgres, psql};
 use std::process::{Command, Stdio};
 
 /// Every value of the shop, and some reports. A collection holds no schema's name, and no hours beyond a day.

@@ -3,12 +3,8 @@
 //! Data folders open whole and are undamaged, an export has all that the export of then had, and every type, field, argument
 //! and option is still there. What was wrong may be corrected: then the fixture changes in the same commit, and it says why.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic")]
-
-mod harness;
-
-use harness::cluster::{free_address, until};
-use harness::{Server, TestDir, run, succeed};
+use crate::harness::cluster::{free_address, until};
+use crate::harness::{Server, TestDir, run, succeed};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, read_to_string};

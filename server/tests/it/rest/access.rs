@@ -1,7 +1,7 @@
 //! Access rules over REST: what a role may not see is not there, in answers, errors and the OpenAPI document.
 
+use super::client::*;
 use crate::app::{create_key, sign_up};
-use crate::client::*;
 use crate::harness::Reply;
 use serde_json::{Value, json};
 

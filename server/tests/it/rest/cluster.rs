@@ -1,6 +1,6 @@
 //! REST on a node whose catalog is behind.
 
-use crate::client::*;
+use super::client::*;
 use crate::harness::cluster::{Cluster, Deployment};
 use crate::harness::{Reply, request};
 use serde_json::json;

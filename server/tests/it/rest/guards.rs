@@ -1,7 +1,7 @@
 //! What guards `/graphql` guards REST: hosts, origins, rate limits and quotas; and metrics count it.
 
+use super::client::*;
 use crate::app::App;
-use crate::client::*;
 use crate::harness::{Server, TestDir};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Records named by the value of `@table(key:)`.
 
-use crate::client::*;
+use super::client::*;
 use serde_json::json;
 
 const SCHEMA: &str = r#"

@@ -1,7 +1,7 @@
 //! `/collections` and `/db`.
 
+use super::client::*;
 use crate::app::{App, create_key};
-use crate::client::*;
 use serde_json::json;
 
 const WRITTEN: &str = "# Kept as it is.\n\"About tags\"\ntype Tag @collection {   id: ID!, slug: String! @unique }\n\n# Of enums.\nenum Kind { A }\n";

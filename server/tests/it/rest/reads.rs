@@ -1,6 +1,6 @@
 //! Lists, filters, pages, `fields`, and conditional reads.
 
-use crate::client::*;
+use super::client::*;
 use serde_json::{Value, json};
 
 fn without_ids(mut value: Value) -> Value {

@@ -1,6 +1,6 @@
 //! Creates, patches, replacements and deletes, with their conditions and errors.
 
-use crate::client::*;
+use super::client::*;
 use serde_json::{Value, json};
 
 fn path_of(admin: &Client<'_>, plural: &str, filter: &str) -> String {

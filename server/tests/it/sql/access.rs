@@ -1,8 +1,8 @@
 //! Access rules, databases and quotas hold over SQL.
 
+use super::client::{Client, bind, execute, parse};
+use super::fixture::SqlServer;
 use crate::app::{create_key, data, first_key, query};
-use crate::client::{Client, bind, execute, parse};
-use crate::fixture::SqlServer;
 
 const SCHEMA: &str = r#"
 type Team @collection @table(key: "code") @access(to: [READ], role: "clerk", where: { open: { eq: true } }) {

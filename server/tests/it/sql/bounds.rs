@@ -1,7 +1,7 @@
 //! Bad input gets a code that says what to do, and harms no other session.
 
-use crate::client::*;
-use crate::fixture::{ACCOUNTS, SqlServer};
+use super::client::*;
+use super::fixture::{ACCOUNTS, SqlServer};
 
 #[test]
 fn broken_startup_packets_and_messages_end_only_their_connection() {

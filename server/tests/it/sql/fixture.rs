@@ -1,6 +1,6 @@
 //! A server with an SQL port.
 
-use crate::client::Client;
+use super::client::Client;
 use crate::harness::{Server, TestDir};
 use std::ops::Deref;
 

@@ -1,6 +1,6 @@
 //! `ALTER TABLE` on tables with rows: a statement gives PostgreSQL's values, or changes nothing.
 
-use crate::fixture::SqlServer;
+use super::fixture::SqlServer;
 
 #[test]
 fn a_refused_statement_drops_nothing() {

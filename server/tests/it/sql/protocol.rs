@@ -1,7 +1,7 @@
 //! The extended protocol, settings, cancel requests and shutdown.
 
-use crate::client::*;
-use crate::fixture::{ACCOUNTS, SqlServer};
+use super::client::*;
+use super::fixture::{ACCOUNTS, SqlServer};
 
 #[test]
 fn prepared_statements_are_described_and_take_text_and_binary() {

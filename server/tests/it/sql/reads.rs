@@ -1,6 +1,6 @@
 //! Scans: what is pushed down finds the same rows as the engine alone, and uses the indexes.
 
-use crate::fixture::SqlServer;
+use super::fixture::SqlServer;
 
 const TABLES: &str = "
     CREATE TYPE colour AS ENUM ('red', 'green', 'blue');

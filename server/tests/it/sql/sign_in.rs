@@ -1,8 +1,8 @@
 //! TLS, SCRAM, and the conditions of a port that other machines reach.
 
+use super::client::{Client, TLS_REQUEST};
+use super::fixture::SqlServer;
 use crate::app::{create_key, data, first_key, query, unknown_token};
-use crate::client::{Client, TLS_REQUEST};
-use crate::fixture::SqlServer;
 use crate::harness::certificates::Authority;
 use crate::harness::{TestDir, fail};
 use tokio_rustls::rustls::pki_types::CertificateDer;

@@ -1,7 +1,7 @@
 //! Blocks, conflicts, savepoints, and the server's own retries.
 
-use crate::client::{Client, statement};
-use crate::fixture::{ACCOUNTS, SqlServer, sql_address};
+use super::client::{Client, statement};
+use super::fixture::{ACCOUNTS, SqlServer, sql_address};
 use crate::harness::cluster::{Cluster, Deployment};
 use std::collections::BTreeSet;
 use std::thread::scope;
@@ -114,7 +114,7 @@ fn a_conflict_after_rows_were_sent_is_the_clients_to_retry() {
     let server = SqlServer::start();
     let (mut one, mut other) = (server.session(ACCOUNTS), server.session(""));
     let increment = statement("UPDATE accounts SET balance = balance + 1 WHERE id = 1 RETURNING balance", &[]);
-    one.send_raw(&[increment, crate::client::message(b'H', &[])].concat());
+    one.send_raw(&[increment, super::client::message(b'H', &[])].concat());
     assert_eq!([(); 4].map(|()| one.receive().unwrap().0), *b"12DC");
     other.run("UPDATE accounts SET balance = 7 WHERE id = 1");
     let answer = one.extended(&[]);

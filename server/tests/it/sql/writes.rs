@@ -1,6 +1,6 @@
 //! `INSERT`, `UPDATE`, `DELETE`, `TRUNCATE` and `COPY`.
 
-use crate::fixture::{ACCOUNTS, SqlServer};
+use super::fixture::{ACCOUNTS, SqlServer};
 use serde_json::json;
 
 const BLOG: &str = "

@@ -1,0 +1,27 @@
+//! The binary as users meet it: real processes, sockets and folders. One executable, so that the harness is compiled once.
+
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+#[path = "../harness/mod.rs"]
+mod harness;
+
+mod administration;
+mod app;
+mod auth;
+mod backup;
+mod cli;
+mod cluster;
+mod crash;
+mod folders;
+mod founding;
+mod http;
+mod import;
+mod instance;
+mod live;
+mod machine;
+mod peer_port;
+mod postgres;
+mod released;
+mod rest;
+mod slow_disks;
+mod sql;

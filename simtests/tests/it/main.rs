@@ -1,0 +1,8 @@
+//! Crash images of real runs, opened by the real recovery.
+
+#![cfg(not(madsim))]
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+mod crash_images;
+mod installation_images;
+mod restore_images;
