@@ -26,15 +26,15 @@ class NoticesTest(unittest.TestCase):
             (self.crates / name / path).write_text(text)
         return f'{name} = {{ path = "../{name}" }}\n'
 
-    def generate(self, dependencies: str, sql: str = "") -> subprocess.CompletedProcess[str]:
-        manifest = f"[features]\nsql = [{sql}]\n[dependencies]\n{dependencies}"
+    def generate(self, dependencies: str) -> subprocess.CompletedProcess[str]:
+        manifest = f"[dependencies]\n{dependencies}"
         self.add_crate("vivarium-server", manifest, {"playground/dist/LICENSES.md": self.page})
         run("cargo", "generate-lockfile", "--offline", "--manifest-path", self.root / "Cargo.toml")
         command = [self.root / "deploy/notices.py", self.out]
         return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
 
-    def notices(self, dependencies: str, sql: str = "") -> str:
-        done = self.generate(dependencies, sql)
+    def notices(self, dependencies: str) -> str:
+        done = self.generate(dependencies)
         self.assertEqual(done.returncode, 0, done.stderr)
         return (self.out / "third-party-notices.txt").read_text()
 
@@ -49,13 +49,13 @@ class NoticesTest(unittest.TestCase):
         # Those without a licence would be refused if they counted.
         dependencies = [
             self.add_crate("linked", 'license = "MIT"', files),
-            'engine = { path = "../engine", optional = true }\n',
+            'engine = { path = "../engine" }\n',
             self.add_crate("derive", "[lib]\nproc-macro = true"),
             "[dev-dependencies]\n" + self.add_crate("tester"),
             "[build-dependencies]\n" + self.add_crate("builder"),
             "[target.'cfg(windows)'.dependencies]\n" + self.add_crate("elsewhere"),
         ]
-        notices = self.notices("".join(dependencies), sql='"dep:engine"')
+        notices = self.notices("".join(dependencies))
         titles = "engine 1.0.0 (crate, see its text)\nlinked 1.0.0 (crate, MIT)\n@page/part 2.0.0 (npm, MIT)\n"
         self.assertIn(f"=\n{titles}-", notices)
         self.assertEqual(notices.count("These are the terms."), 30)
