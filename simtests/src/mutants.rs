@@ -14,9 +14,6 @@ pub struct Mutant {
     pub what: String,
     /// The profile in which it must be caught.
     pub profile: Profile,
-    /// Profiles in which it must be caught besides.
-    #[serde(default)]
-    pub also: Vec<Profile>,
     /// The workload in which it must be caught.
     #[serde(default)]
     pub workload: Workload,
@@ -32,6 +29,9 @@ pub struct Mutant {
     /// The only checker that may detect it.
     #[serde(default)]
     pub only: Option<String>,
+    /// The seed that last killed it.
+    #[serde(default)]
+    pub seed: Option<u64>,
 }
 
 impl Mutant {
@@ -56,21 +56,27 @@ struct File {
     mutant: Vec<Mutant>,
 }
 
-/// All planted bugs, each once for every profile in which it must be caught.
+/// The line that opens each entry of the file.
+const HEADER: &str = "[[mutant]]\n";
+const FILE: &str = include_str!("../mutants.toml");
+
+/// All planted bugs. A bug has one entry for each profile and workload in which it must be caught.
 pub fn all() -> Vec<Mutant> {
-    let in_each = |mutant: Mutant| {
-        let also = mutant.also.clone().into_iter().map({
-            let mutant = mutant.clone();
-            move |profile| Mutant { profile, ..mutant.clone() }
-        });
-        std::iter::once(mutant).chain(also)
-    };
-    listed().into_iter().flat_map(in_each).collect()
+    toml::from_str::<File>(FILE).expect("the file is part of this program").mutant
 }
 
-fn listed() -> Vec<Mutant> {
-    let file: File = toml::from_str(include_str!("../mutants.toml")).expect("the file is part of this program");
-    file.mutant
+/// Returns the text of the file with these bugs' seeds replaced. Comments and other entries are kept.
+pub fn with_seeds(text: &str, killed: &[(&Mutant, u64)]) -> String {
+    let update = |entry: &str| {
+        let label = toml::from_str::<Mutant>(entry).ok()?.label();
+        let (_, seed) = killed.iter().find(|(mutant, _)| mutant.label() == label)?;
+        let mut lines: Vec<&str> = entry.split_inclusive('\n').filter(|line| !line.starts_with("seed = ")).collect();
+        let last_key = lines.iter().rposition(|line| !line.trim().is_empty() && !line.starts_with('#'))?;
+        let seed = format!("seed = {seed}\n");
+        lines.insert(last_key + 1, &seed);
+        Some(lines.concat())
+    };
+    text.split(HEADER).map(|entry| update(entry).unwrap_or_else(|| entry.to_owned())).collect::<Vec<_>>().join(HEADER)
 }
 
 #[cfg(test)]
@@ -94,6 +100,17 @@ mod tests {
         proved.sort_unstable();
         proved.dedup();
         assert_eq!(proved, CHECKERS);
+    }
+
+    #[test]
+    fn recording_a_seed_changes_only_that_bug() {
+        let mut expected = all();
+        let once = with_seeds(FILE, &[(&expected[2], 1234)]);
+        let twice = with_seeds(&once, &[(&expected[2], 77)]);
+        expected[2].seed = Some(77);
+        assert_eq!(toml::from_str::<File>(&twice).unwrap().mutant, expected);
+        assert_eq!(twice, once.replace("seed = 1234", "seed = 77"));
+        assert_eq!(with_seeds(FILE, &[]), FILE);
     }
 
     #[test]

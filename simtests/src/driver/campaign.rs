@@ -1,12 +1,11 @@
-//! Commands that run many plans: seeds, regressions, determinism, planted bugs, coverage marks.
+//! Commands that run many plans: seeds, regressions, determinism, coverage marks.
 
-use super::command::{Check, Determinism, Mutants, Regress, Replay, Run, Source};
+use super::command::{Check, Determinism, Regress, Replay, Run, Source};
 use super::process::Outputs;
-use super::{html_report, marks, matrix, print_failure, print_info, process};
+use super::{html_report, marks, print_failure, print_info, process};
 use crate::check::oracles;
 use crate::history::History;
-use crate::mutants::{self, Mutant};
-use crate::plan::{Plan, RunOptions};
+use crate::plan::Plan;
 use crate::verdict::{Report, RunStats, Verdict};
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -17,7 +16,7 @@ use std::time::{Duration, Instant};
 /// The wall-clock limit of a replay, which is interactive and may print a full trace.
 pub(super) const REPLAY_LIMIT: Duration = Duration::from_secs(3600);
 /// How a run of the other commands is limited.
-const RUN_LIMIT: Duration = Duration::from_secs(120);
+pub(super) const RUN_LIMIT: Duration = Duration::from_secs(120);
 
 fn seeds(run: &Run) -> std::ops::Range<u64> {
     match run.seed {
@@ -301,93 +300,9 @@ fn run_twice(
 }
 
 /// True when two processes did the same.
-fn is_same(one: &Report, other: &Report) -> bool {
+pub(super) fn is_same(one: &Report, other: &Report) -> bool {
     let same = one.trace == other.trace && one.events == other.events && one.verdict == other.verdict;
     same && !one.trace.is_empty()
-}
-
-/// Plants each bug, and runs seeds until one fails.
-pub fn mutants(arguments: &Mutants) -> Result<bool, String> {
-    let began = Instant::now();
-    let all = mutants::all();
-    if let Some(unknown) = arguments.only.iter().find(|id| !all.iter().any(|mutant| mutant.id == **id)) {
-        return Err(format!("no planted bug is called {unknown}"));
-    }
-    let mut alive = 0;
-    let chosen = all.iter().filter(|mutant| arguments.only.is_empty() || arguments.only.contains(&mutant.id));
-    let chosen: Vec<&Mutant> = chosen.collect();
-    if arguments.matrix {
-        return Ok(matrix::print(&chosen, arguments, RUN_LIMIT));
-    }
-    for mutant in chosen {
-        alive += u64::from(!is_caught(mutant, arguments));
-    }
-    print_info(&format!("{alive} alive, {} s", began.elapsed().as_secs()));
-    Ok(alive == 0)
-}
-
-/// Runs seeds with a planted bug until a checker detects it. A bug that proves a checker must be detected by that one
-/// alone, so its runs mute all checkers.
-fn is_caught(mutant: &Mutant, arguments: &Mutants) -> bool {
-    let options = mutant.options(arguments.time, arguments.images);
-    if mutant.twice {
-        return is_nondeterministic(mutant, arguments, &options);
-    }
-    let proves = mutant.only.is_some();
-    let draw = move |seed| if proves { matrix::muted_plan(seed, &options) } else { Plan::draw(seed, &options) };
-    let plans = (1..=arguments.max_seeds).map(draw);
-    let (mut runs, mut reached, mut killer) = (0, 0, None);
-    process::run_all(plans, arguments.jobs, RUN_LIMIT, |_, report| {
-        runs += 1;
-        reached += report.mutants.values().sum::<u64>();
-        let seen = match (&mutant.only, &report.verdict) {
-            (Some(_), _) => matrix::detecting_checkers(&report).into_iter().map(str::to_owned).collect(),
-            (None, Verdict::Fail { violation }) => vec![format!("{} ({})", violation.checker, violation.class)],
-            (None, _) => Vec::new(),
-        };
-        if !seen.is_empty() {
-            killer.get_or_insert((report.seed, seen));
-        }
-        killer.is_none()
-    });
-    let (label, what) = (mutant.label(), &mutant.what);
-    let Some((seed, seen)) = killer else {
-        let reached = if reached == 0 { "; its site was never reached" } else { "" };
-        print_info(&format!("{label:<10} ALIVE after {runs} runs{reached}: {what}"));
-        return false;
-    };
-    let (seen_by, alone) = (seen.join(", "), if proves { " alone" } else { "" });
-    match &mutant.only {
-        Some(only) if seen != [only.as_str()] => {
-            print_info(&format!("{label:<10} is for {only} ALONE, and seed {seed} is seen by {seen_by}: {what}"));
-            false
-        }
-        _ => {
-            print_info(&format!("{label:<10} caught after {runs} runs: seed {seed} by {seen_by}{alone}: {what}"));
-            true
-        }
-    }
-}
-
-/// Runs seeds with a planted bug in two processes each until two differ.
-fn is_nondeterministic(mutant: &Mutant, arguments: &Mutants, options: &RunOptions) -> bool {
-    let plans = (1..=arguments.max_seeds).map(|seed| Plan::draw(seed, options));
-    let (mut pairs, mut different) = (0, None);
-    run_twice(plans, arguments.jobs, |plan, one, other| {
-        pairs += 1;
-        if !is_same(&one, &other) {
-            different.get_or_insert(plan.seed);
-        }
-        different.is_none()
-    });
-    let (label, what) = (mutant.label(), &mutant.what);
-    match different {
-        Some(seed) => {
-            print_info(&format!("{label:<10} caught after {pairs} pairs: seed {seed} by determinism: {what}"))
-        }
-        None => print_info(&format!("{label:<10} ALIVE after {pairs} pairs: {what}")),
-    }
-    different.is_some()
 }
 
 /// Prints a plan.

@@ -271,6 +271,9 @@ pub struct Mutants {
     /// A bug that survives this many seeds counts as not caught.
     #[arg(long, default_value_t = 100)]
     pub max_seeds: u64,
+    /// Write the killing seeds into this file, usually simtests/mutants.toml. Later builds try them first.
+    #[arg(long, value_name = "FILE", conflicts_with = "matrix")]
+    pub record: Option<PathBuf>,
     /// Runs at the same time.
     #[arg(long, short, default_value_t = 2)]
     pub jobs: usize,

@@ -7,6 +7,7 @@ mod command;
 mod html_report;
 mod marks;
 mod matrix;
+mod mutation;
 mod process;
 mod shrink;
 mod strace;
@@ -41,7 +42,7 @@ pub fn main() -> ExitCode {
         Command::Strace(strace) => strace::strace(&strace),
         Command::Regress(regress) => campaign::regress(&regress),
         Command::Determinism(determinism) => campaign::determinism(&determinism),
-        Command::Mutants(mutants) => campaign::mutants(&mutants),
+        Command::Mutants(mutants) => mutation::run(&mutants),
         Command::Marks(marks) => campaign::marks(&marks),
         Command::Plan(plan) => campaign::print_plan(&plan),
     };
