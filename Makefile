@@ -1,52 +1,121 @@
 # Every command that a contributor needs. `make help` lists them.
 .DEFAULT_GOAL := help
-.PHONY: help check format lint test test-privileged test-postgres sim reality upgrade worlds fuzz bench serve deny playground packages
-
-# One set of features for all tests, so that they share one build.
-ALL = --workspace --locked
+.PHONY: $(shell sed -nE 's/^([a-z-]+):( .*)?$$/\1/p' Makefile)
+export PATH := $(CURDIR)/target/tools/bin:$(PATH)
 
 help: ## List the commands
-	@grep -E '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
+	@grep -E '^[a-z-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
 
-check: ## Everything that CI runs: format, lint, test, sim, deny
+serve: ## A database in ./vivarium-data on 127.0.0.1:4000
+	cargo run -- serve
+
+quick: ## Before a commit: format, clippy, and the tests that start no server
+	cargo fmt --all --check
+	@$(MAKE) --no-print-directory clippy nextest
+	$(NEXTEST) --workspace --filterset 'not ($(SLOW))'
+
+check: ## Everything that CI runs
 	@./.ci/check
+
+long: sim-long worlds fuzz reality upgrade packages budgets ## As root, for hours: everything that is too long for CI
+
+# Lints
+
+SIM_ENV = RUSTFLAGS="--cfg madsim" CARGO_TARGET_DIR=$${SIM_TARGET_DIR:-target-sim}
 
 format: ## Format the code
 	cargo fmt --all
 
-lint: ## Formatting and clippy, warnings denied, also of what only simulations compile
+lint: clippy clippy-sim ## Format and clippy, also of the code that only simulations compile
 	cargo fmt --all --check
-	cargo clippy $(ALL) --all-targets -- -D warnings
-	cargo clippy --workspace --locked -- -D warnings
-	RUSTFLAGS="--cfg madsim" CARGO_TARGET_DIR=$${SIM_TARGET_DIR:-target-sim} cargo clippy --locked --all-targets \
+
+clippy:
+	cargo clippy --workspace --locked --all-targets -- -D warnings
+
+clippy-sim:
+	$(SIM_ENV) cargo clippy --locked --all-targets \
 		-p vivarium-simtests -p vivarium-schema -p vivarium-consensus -p vivarium-storage -- -D warnings
 
-test: ## The Rust tests that any user can run
-	cargo test $(ALL)
+deny: ## Licences, bans and sources of all dependencies
+	@./.ci/install cargo-deny 0.20.2
+	cargo fetch --quiet --locked
+	cargo deny --offline check bans licenses sources
 
-test-privileged: ## As root: the tests that fill real disks and cut real networks
-	cargo test $(ALL) --test it --test reality -- --ignored privileged_
+# Tests
 
-test-postgres: ## With PostgreSQL 15 installed: SQL clients, answers compared with PostgreSQL's, and imports from it
-	cargo test $(ALL) --test it -- --ignored postgres::
-	sql/engine/tests/postgres.sh compare $(ALL)
-	sql/tests/clients/run.sh $${CARGO_TARGET_DIR:-target}/debug/vivarium
+NEXTEST = cargo nextest run --locked
+SLOW = binary(=it) | binary(=reality) | binary(=nodes) | binary(=images) | binary(=worlds)
+# Cargo resolves features over the selected packages. The server depends on all others and has no library, so selecting
+# it keeps the features of --workspace and builds nothing more.
+SELECTION = $(if $(CRATE),-p vivarium-server -p vivarium-$(CRATE) --lib,--workspace $(if $(EXE),--test $(EXE)))
+VIVARIUM_BINARY ?= $(or $(CARGO_TARGET_DIR),target)/debug/vivarium
 
-sim: ## The simulation quick set: determinism, crash points, planted bugs
-	./simtests/quick.sh
+nextest:
+	@./.ci/install cargo-nextest 0.9.143
+
+build-tests:
+	cargo test --workspace --locked --no-run
+
+binary:
+	@$(if $(filter file,$(origin VIVARIUM_BINARY)),cargo build --quiet --locked)
+
+test: nextest ## The Rust tests. T=pattern selects by name; CRATE=schema or EXE=database builds only that executable
+	$(NEXTEST) $(SELECTION) $(T)
+
+test-slow: nextest
+	$(NEXTEST) --workspace --filterset '$(SLOW)'
+
+test-privileged: nextest ## As root: the tests that fill real disks and cut real networks
+	$(NEXTEST) --workspace --run-ignored only privileged_
+
+test-postgres: test-postgres-server binary ## With PostgreSQL 15: imports from it, answers compared with it, SQL clients
+	sql/tests/clients/run.sh $(VIVARIUM_BINARY)
+
+test-postgres-server: nextest
+	$(NEXTEST) --workspace --run-ignored only --filterset 'binary(=it) & test(/^postgres::/)'
+	sql/engine/tests/postgres.sh compare
+
+test-manual: binary ## Run the examples of the README, the tutorial and the guide, and check all links
+	python3 -B docs/check.py $(VIVARIUM_BINARY)
+
+test-released: binary ## Open the data folders and backups of the last release, and compare its answers
+	python3 -B server/tests/released/verify.py $(VIVARIUM_BINARY)
+
+# Simulation
+
+SIMULATED_TESTS = $(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes
+
+build-sim:
+	simtests/sim --help > /dev/null
+	$(SIMULATED_TESTS) --no-run
+
+sim: ## The simulation's quick set: determinism, crash points, planted bugs
+	$(SIMULATED_TESTS) -- transport:: simulated::
+	simtests/quick.sh
+
+# Long runs
+
+SEEDS ?= 500
+sim-long: ## SEEDS=500: the swarm at full length, and shards, from a seed that the commit determines
+	from=$$((0x$$(git rev-parse --short=7 HEAD))) && simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 20 && \
+		simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 5 --profile shards
 
 REALITY_SECONDS ?= 600
 reality: ## As root, for REALITY_SECONDS=600: real processes under kills, partitions, and slow, full, wiped and unmounted disks
-	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test $(ALL) --test reality -- --ignored --nocapture rounds_
+	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test --workspace --locked --test reality -- --ignored --nocapture rounds_
 
-LAST_RELEASE ?= d8eba8a
-LAST_BINARY = target/releases/$(LAST_RELEASE)/bin/vivarium
-upgrade: $(LAST_BINARY) ## The last release, built from history, beside this one in a cluster under load: up and back
-	VIVARIUM_LAST_RELEASE="$(CURDIR)/$<" cargo test $(ALL) --test reality -- --ignored --nocapture --test-threads 1 upgrade::
+FIRST_RELEASE = d8eba8a
+LAST_RELEASE ?= 31a4b1a
+release = target/releases/$(1)/bin/vivarium
+UPGRADE_TESTS = $(NEXTEST) --workspace --test reality --run-ignored only --test-threads 1 upgrade::
 
-$(LAST_BINARY):
-	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target" cargo install --quiet --locked --git "file://$(CURDIR)" --rev $(LAST_RELEASE) \
-		--root target/releases/$(LAST_RELEASE) vivarium-server
+upgrade: nextest $(call release,$(LAST_RELEASE)) $(call release,$(FIRST_RELEASE)) ## Earlier releases beside this one in a cluster under load: up and back
+	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$(LAST_RELEASE))" $(UPGRADE_TESTS) -- --skip first_release::
+	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$(FIRST_RELEASE))" $(UPGRADE_TESTS)
+
+$(call release,%):
+	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target" cargo install --quiet --locked --git "file://$(CURDIR)" --rev $* \
+		--root target/releases/$* vivarium-server
 
 ROUNDS ?= 500
 worlds: ## ROUNDS=500: over 100,000 random operations, without and with access rules, against a model and a twin database
@@ -57,24 +126,22 @@ MINUTES ?= 10
 fuzz: ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure
 	@./.ci/fuzz $(MINUTES)
 
+budgets: ## In a new clone: the time from an edit to its test, and the CPU time of a release build
+	@./.ci/budgets
+
 bench: ## What keys, documents, commits, folds and reads cost in process; reads need CHINOOK=folder
 	cargo test --release -p vivarium-storage --lib -- --ignored --nocapture costs
-	cargo test --release -p vivarium-consensus --lib --test node -- --ignored --nocapture cost
+	cargo test --release -p vivarium-consensus --lib --test nodes -- --ignored --nocapture cost
 	cargo run --release -p vivarium-schema --example aggregate_rates
 ifdef CHINOOK
 	cargo run --release -p vivarium-schema --example read_costs -- $(CHINOOK)
 endif
 
-serve: ## A database in ./vivarium-data on 127.0.0.1:4000
-	cargo run --release -- serve
+# Artifacts
 
-playground: ## Builds the page into playground/dist, which is committed; needs Node
+playground: ## Build the page into playground/dist, which is committed; needs Node
 	cd playground && npm ci --silent --no-audit --no-fund --ignore-scripts && npm run --silent build
 
 packages: ## The .deb and the archive, in target/packages
 	cargo build --locked --profile dist
 	deploy/package.sh target/dist/vivarium target/packages
-
-deny: ## Licences, bans and sources of all dependencies
-	cargo fetch --quiet --locked
-	cargo deny --offline check bans licenses sources

@@ -3,12 +3,8 @@
 # them always the same and 12 that the commit decides. A run that fails leaves its plan and a page in sim-failures/.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export RUSTFLAGS="--cfg madsim" CARGO_TARGET_DIR="${SIM_TARGET_DIR:-target-sim}"
-cargo build --quiet --locked --profile sim -p vivarium-simtests
-cargo test --quiet --locked --profile sim -p vivarium-consensus --lib --no-run
-[ "${1:-}" != --build-only ] || exit 0
-cargo test --quiet --locked --profile sim -p vivarium-consensus --lib transport
-sim="$CARGO_TARGET_DIR/sim/vivarium-sim"
+simtests/sim --help > /dev/null
+sim="${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim"
 commit=$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)
 
 "$sim" regress simtests/regress

@@ -6,11 +6,7 @@ use crate::harness::{Server, TestDir, fail, succeed};
 use serde_json::json;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-
-/// Three nodes and their writers want the machine for themselves: one test at a time.
-static MACHINE: Mutex<()> = Mutex::new(());
 
 /// An election takes 0.5 to 1 s; a machine with other work on it is given more.
 const RESUME_TIME_MAX: Duration = Duration::from_secs(5);
@@ -19,7 +15,6 @@ const WRITERS: i64 = 4;
 
 #[test]
 fn killing_the_leader_loses_nothing_and_writes_resume() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     for (nth, number) in (1_000_000..1_000_009).enumerate() {
@@ -71,7 +66,6 @@ fn killing_the_leader_loses_nothing_and_writes_resume() {
 
 #[test]
 fn a_paused_node_blocks_no_commit_and_catches_up() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     let leader = cluster.leader(&[1, 2, 3]);
@@ -102,7 +96,6 @@ fn a_paused_node_blocks_no_commit_and_catches_up() {
 
 #[test]
 fn leadership_moves_and_a_dead_node_is_replaced() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     let url = |number: usize| cluster.with(number, |server| server.url.clone());
@@ -167,7 +160,6 @@ fn leadership_moves_and_a_dead_node_is_replaced() {
 
 #[test]
 fn a_node_whose_log_is_damaged_comes_back_by_itself() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     for number in 0..40 {
@@ -203,7 +195,6 @@ fn a_node_whose_log_is_damaged_comes_back_by_itself() {
 
 #[test]
 fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     let leader = cluster.leader(&[1, 2, 3]);
@@ -249,7 +240,6 @@ fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it()
 
 #[test]
 fn recovery_from_a_lost_majority_needs_force_and_names_the_loss() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     let load = Load::new(&cluster);
     load.during(WRITERS, || {
@@ -311,7 +301,6 @@ fn start_without_log(cluster: &Cluster, node: usize) -> String {
 
 #[test]
 fn a_folder_that_waits_for_its_replacement_can_be_backed_up_and_recovered() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     Load::new(&cluster).write(1, 0);
     for node in [1, 2] {
@@ -352,7 +341,6 @@ fn a_folder_that_waits_for_its_replacement_can_be_backed_up_and_recovered() {
 
 #[test]
 fn a_member_that_lost_its_secret_or_its_folder_gets_the_remedy() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(3);
     assert!(cluster.take(3).stop().0.success());
     let data = cluster.data(3);
@@ -373,7 +361,6 @@ fn a_member_that_lost_its_secret_or_its_folder_gets_the_remedy() {
 
 #[test]
 fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let cluster = Cluster::start(2);
     let foreign = TestDir::new();
     let stranger = succeed(&["cluster", "init", "--data", &foreign.text("data")]);
@@ -477,7 +464,6 @@ fn free_ports() -> u16 {
 
 #[test]
 fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let test_dir = TestDir::new();
     let base = free_ports();
     let mut demo = crate::harness::vivarium()

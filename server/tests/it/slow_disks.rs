@@ -4,11 +4,7 @@ use crate::harness::cluster::{Cluster, Deployment, Load, post, until};
 use crate::harness::slow::{FsyncDelay, SlowDisks};
 use crate::harness::{NOTES, pause};
 use serde_json::json;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-
-/// Three nodes and their writers want the machine for themselves: one test at a time.
-static MACHINE: Mutex<()> = Mutex::new(());
 
 /// More than a log lets wait for its disk.
 const BYTES_WRITTEN: usize = 80 << 20;
@@ -52,7 +48,6 @@ fn term(cluster: &Cluster, number: usize) -> String {
 
 #[test]
 fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let (cluster, leader) = cluster();
     let follower = if leader == 1 { 2 } else { 1 };
     cluster.delay_fsync(follower, FsyncDelay { log_ms: 600_000, store_ms: 0 });
@@ -69,7 +64,6 @@ fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
 
 #[test]
 fn a_slow_store_delays_neither_heartbeats_nor_the_liveness_probe() {
-    let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let (cluster, leader) = cluster();
     let before = term(&cluster, leader);
     for number in [1, 2, 3] {
