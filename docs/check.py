@@ -1,0 +1,306 @@
+#!/usr/bin/env python3
+"""Tests the manual: runs its examples against a real server, and checks its links.
+
+Usage: docs/check.py BINARY
+
+Each page has its own working folder. Its requests go to the server that it started last, or else to its own
+`vivarium demo`. Its code blocks run in order, according to the words after the fence:
+
+    graphql       an operation; a line `# Variables: {...}` holds its variables.
+                  Or a schema, which is applied to a new, empty server. One that begins with `extend` adds to the last.
+    sh            commands that must succeed. `cargo run -- ...` starts a server.
+    sh stream     a command that keeps printing, as a subscription does.
+    sh ignore     commands that are not run, because they need more than the binary.
+    json, text    directly after one of these: its response. Whitespace is ignored.
+    json stream   the next message of the last subscription.
+
+In a response, `<name>` matches any one value, and later requests can use that value as `<name>`.
+A response may omit `locations`, `path`, and `extensions` or any of its members.
+"""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from shlex import quote
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[1]
+DOCS = ROOT / "docs"
+FILTERS = DOCS / "reference/filters.md"
+PAGES_WITH_EXAMPLES = [
+    ROOT / "README.md",
+    DOCS / "tutorial.md",
+    *sorted(DOCS.glob("guide/*.md")),
+    DOCS / "reference/directives.md",
+    FILTERS,
+]
+FENCE = re.compile(r"^ *```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
+PLACEHOLDER = re.compile(r"<([a-z][a-z-]*)>")
+SCHEMA = re.compile(r"^(type|interface|enum|union|extend) ", re.MULTILINE)
+# Ends a process that hangs, and with it the wait for its output.
+PROCESS_SECONDS_MAX = 120
+
+
+class CheckError(Exception):
+    """The manual differs from the product."""
+
+
+@dataclass
+class Block:
+    """A fenced code block, with the response that is printed directly after it."""
+
+    line: int
+    kind: str
+    text: str
+    response: "Block | None" = None
+
+
+def blocks(page: Path) -> list[Block]:
+    text = page.read_text()
+    found: list[Block] = []
+    end = 0
+    for fence in FENCE.finditer(text):
+        block = Block(text.count("\n", 0, fence.start()) + 1, fence[1], fence[2])
+        if found and block.kind in ("json", "text") and not text[end : fence.start()].strip():
+            found[-1].response = block
+        else:
+            found.append(block)
+        end = fence.end()
+    return found
+
+
+def without_omitted(actual: Any, printed: Any, parent: str = "") -> Any:
+    """Drops the optional members of a response that the manual does not print."""
+    if isinstance(actual, list) and isinstance(printed, list) and len(actual) == len(printed):
+        return [without_omitted(*pair) for pair in zip(actual, printed, strict=True)]
+    if isinstance(actual, dict) and isinstance(printed, dict):
+        optional = actual.keys() if parent == "extensions" else {"extensions", "locations", "path"}
+        kept = [key for key in actual if key in printed or key not in optional]
+        return {key: without_omitted(actual[key], printed.get(key), key) for key in kept}
+    return actual
+
+
+class Reader:
+    """Follows one page as its reader would. Closing `cleanup` stops all that it has started."""
+
+    def __init__(self, binary: Path, cleanup: ExitStack) -> None:
+        self.cleanup = cleanup
+        self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
+        programs = self.folder / "target/debug"
+        programs.mkdir(parents=True)
+        (programs / "vivarium").symlink_to(binary)
+        (self.folder / "examples").symlink_to(ROOT / "examples")
+        self.environment = {"PATH": f"{programs}:{os.environ['PATH']}", "TMPDIR": str(self.folder)}
+        self.url = ""
+        self.sdl = ""
+        self.values: dict[str, str] = {}
+        self.stream: Iterator[str] = iter(())
+
+    def follow(self, block: Block) -> None:
+        text = PLACEHOLDER.sub(lambda name: self.values.get(name[1], name[0]), block.text)
+        match block.kind:
+            case "sh" if text.startswith("cargo run -- "):
+                self.compare(block.response, self.serve(text.replace("cargo run --", "vivarium")))
+            case "graphql" if SCHEMA.search(text):
+                self.declare(text, f"data-{block.line}")
+            case _ if not self.url:
+                self.serve("vivarium demo")
+                self.follow(block)
+            case "graphql" if text.startswith("subscription"):
+                self.subscribe(self.request(text), block.response)
+            case "graphql":
+                if not block.response:
+                    raise CheckError("the operation has no response")
+                self.compare(block.response, self.run(self.request(text)))
+            case "sh":
+                self.compare(block.response, self.run(text))
+            case "sh stream":
+                self.subscribe(text, block.response)
+            case "json stream":
+                self.compare(block, next(self.stream, ""))
+            case _:
+                raise CheckError(f"unknown kind of block: {block.kind!r}")
+
+    def serve(self, command: str) -> str:
+        process = self.start(f"VIVARIUM_LISTEN=127.0.0.1:0 {command}", stderr=subprocess.DEVNULL)
+        line = next(lines(process), "")
+        if "listening on" not in line:
+            raise CheckError(f"the server did not start: {command}")
+        self.url = line.split()[-1]
+        return line.replace(self.url, "http://127.0.0.1:4000")
+
+    def declare(self, sdl: str, folder: str) -> None:
+        if not sdl.startswith("extend "):
+            self.serve(f"vivarium serve --data {folder}")
+            self.sdl = ""
+        self.sdl += sdl
+        self.run(f"echo {quote(self.sdl)} | vivarium schema apply -")
+
+    def request(self, operation: str) -> str:
+        variables = re.search(r"^# Variables: (.*)", operation, re.MULTILINE)
+        body = json.dumps({"query": operation, "variables": json.loads(variables[1]) if variables else None})
+        return f"curl -sSN localhost:4000/graphql -H 'content-type: application/json' -d {quote(body)}"
+
+    def subscribe(self, command: str, first_message: Block | None) -> None:
+        self.stream = lines(self.start(command, stderr=subprocess.STDOUT))
+        self.compare(first_message, next(self.stream, ""))
+
+    def run(self, command: str) -> str:
+        process = self.start(command, stderr=subprocess.STDOUT)
+        output, _ = process.communicate()
+        if process.returncode:
+            raise CheckError(f"exit code {process.returncode}:\n{output}")
+        return output
+
+    def start(self, command: str, stderr: int) -> "subprocess.Popen[str]":
+        command = re.sub(r"(http://)?(localhost|127\.0\.0\.1):4000", self.url, command)
+        process = subprocess.Popen(
+            ["timeout", str(PROCESS_SECONDS_MAX), "bash", "-euo", "pipefail", "-c", command],
+            cwd=self.folder,
+            env=self.environment | ({"VIVARIUM_URL": self.url} if self.url else {}),
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=stderr,
+            text=True,
+        )
+        self.cleanup.enter_context(process)
+        self.cleanup.callback(process.terminate)
+        return process
+
+    def compare(self, response: Block | None, actual: str) -> None:
+        if not response:
+            return
+        printed = response.text
+        if response.kind != "text":
+            try:
+                shown = json.loads(printed)
+                printed, actual = json.dumps(shown), json.dumps(without_omitted(json.loads(actual), shown))
+            except ValueError as error:
+                raise CheckError(f"not JSON ({error}):\n{actual}") from error
+        parts = PLACEHOLDER.split(" ".join(printed.split()))
+        match = re.fullmatch(r'([^"\s]+)'.join(map(re.escape, parts[::2])), " ".join(actual.split()))
+        if not match:
+            raise CheckError(f"the manual has\n{printed}\nbut the response is\n{actual}")
+        self.values.update(zip(parts[1::2], match.groups(), strict=True))
+
+
+def lines(process: "subprocess.Popen[str]") -> Iterator[str]:
+    return (line for line in process.stdout or () if line.strip())
+
+
+def is_example(block: Block) -> bool:
+    """A block without a language counts, and fails, so that no example is skipped by accident."""
+    language = block.kind.partition(" ")[0]
+    return block.kind != "sh ignore" and (language in ("", "graphql", "sh") or block.kind == "json stream")
+
+
+def check_operators(reader: Reader) -> None:
+    """filters.md names every operator and sort direction that is generated for any kind of field."""
+    scalars = re.findall(r"^\| `(\w+)`", (DOCS / "reference/scalars.md").read_text(), re.MULTILINE)
+    fields = " ".join(f"f{kind}: {kind} f{kind}List: [{kind}!]" for kind in [*scalars, "Choice", "Inner"])
+    sdl = f"""type Thing @collection {{ id: ID! {fields} fOne: Thing fMany: [Thing!]! }}
+        type Inner {{ fText: String }} enum Choice {{ A }}"""
+    reader.follow(Block(0, "graphql", sdl))
+    query = "{ __schema { types { name inputFields { name } enumValues { name } } } }"
+    names = {
+        member["name"]
+        for each in json.loads(reader.run(reader.request(query)))["data"]["__schema"]["types"]
+        if each["name"].endswith(("Filter", "Where", "Order", "SortDirection"))
+        for member in each["inputFields"] or each["enumValues"]
+        if not re.match("f[A-Z]", member["name"])
+    }
+    if not names >= {"eq", "some", "ASC"}:
+        raise CheckError(f"introspection found only {sorted(names)}")
+    refuse("not named", [name for name in sorted(names) if f"`{name}`" not in FILTERS.read_text()])
+
+
+def repository_files(pattern: str) -> list[Path]:
+    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", pattern]
+    names = subprocess.check_output(command, cwd=ROOT, text=True).split("\0")
+    return [ROOT / name for name in names if (ROOT / name).is_file()]
+
+
+def links(page: Path) -> list[tuple[Path, str]]:
+    """The relative links of a page, each as a file and an anchor."""
+    prose = re.sub(r"`[^`\n]*`", "", FENCE.sub("", page.read_text()))
+    targets = re.findall(r"\]\((?![a-z]+:)([^)#\s]*)#?([^)\s]*)\)", prose)
+    return [((page.parent / path).resolve() if path else page, anchor) for path, anchor in targets]
+
+
+def resolves(path: Path, anchor: str) -> bool:
+    if not anchor or not path.is_file():
+        return path.exists()
+    headings = re.findall(r"^#+ (.*)", FENCE.sub("", path.read_text()), re.MULTILINE)
+    return anchor in (re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings)
+
+
+def check_links() -> None:
+    found = ((page, *link) for page in repository_files("*.md") for link in links(page))
+    refuse("broken", [describe(page, path, anchor) for page, path, anchor in found if not resolves(path, anchor)])
+
+
+def check_citations() -> None:
+    citation = re.compile(r"\b(docs/[\w/-]+\.md)(?:#([\w-]+))?")
+    found = (
+        (source, ROOT / path, anchor)
+        for source in repository_files(":!*.md")
+        for path, anchor in citation.findall(source.read_text(errors="replace"))
+    )
+    refuse("missing", [describe(source, path, anchor) for source, path, anchor in found if not resolves(path, anchor)])
+
+
+def check_index() -> None:
+    """Decision records have an index of their own."""
+    indexes = [DOCS / "README.md", DOCS / "decisions/README.md"]
+    listed = {indexes[0]} | {path for index in indexes for path, _ in links(index)}
+    refuse("not listed", [str(page.relative_to(ROOT)) for page in repository_files("docs/*.md") if page not in listed])
+
+
+def describe(source: Path, path: Path, anchor: str) -> str:
+    return f"{source.relative_to(ROOT)} -> {os.path.relpath(path, ROOT)}#{anchor}".removesuffix("#")
+
+
+def refuse(reason: str, findings: list[str]) -> None:
+    if findings:
+        raise CheckError("\n  ".join([f"{reason}:", *findings]))
+
+
+def checks(binary: Path) -> Iterator[tuple[str, Callable[[], None]]]:
+    """Every check with its name. A page's servers run until the check after its last example is requested."""
+    for page in PAGES_WITH_EXAMPLES:
+        with ExitStack() as cleanup:
+            reader = Reader(binary, cleanup)
+            for block in filter(is_example, blocks(page)):
+                yield f"{page.relative_to(ROOT)}:{block.line}", partial(reader.follow, block)
+            if page == FILTERS:
+                yield "operators in filters.md", partial(check_operators, reader)
+    yield "links", check_links
+    yield "pages cited in source files", check_citations
+    yield "the index", check_index
+
+
+def main() -> int:
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    passed = failed = 0
+    for name, check in checks(Path(sys.argv[1]).resolve(strict=True)):
+        try:
+            check()
+            passed += 1
+        except CheckError as error:
+            print(f"FAILED {name}: {error}\n", flush=True)
+            failed += 1
+    print(f"{passed} passed, {failed} failed")
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
