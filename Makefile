@@ -9,7 +9,7 @@ help: ## List the commands
 serve: ## A database in ./vivarium-data on 127.0.0.1:4000
 	cargo run -- serve
 
-quick: ## Before a commit: format, clippy, and the tests that start no server
+quick: ## Before a commit: format, clippy, and the tests without servers, clusters or long searches
 	cargo fmt --all --check
 	@$(MAKE) --no-print-directory clippy nextest
 	$(NEXTEST) --workspace --filterset 'not ($(SLOW))'
@@ -44,7 +44,7 @@ deny: ## Licences, bans and sources of all dependencies
 # Tests
 
 NEXTEST = cargo nextest run --locked
-SLOW = binary(=it) | binary(=reality) | binary(=nodes) | binary(=images) | binary(=worlds)
+SLOW = binary(/^(it|reality|nodes|images|worlds)$$/) | binary(=database) & test(/^schema_change::/)
 # Cargo resolves features over the selected packages. The server depends on all others and has no library, so selecting
 # it keeps the features of --workspace and builds nothing more.
 SELECTION = $(if $(CRATE),-p vivarium-server -p vivarium-$(CRATE) --lib,--workspace $(if $(EXE),--test $(EXE)))
