@@ -28,8 +28,7 @@ pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     if !cfg!(madsim) {
         print_info("This vivarium-sim was built without the simulator. Build and run it like this:");
-        print_info("  RUSTFLAGS=\"--cfg madsim\" CARGO_TARGET_DIR=target-sim \\");
-        print_info("  cargo run --profile sim -p vivarium-simtests -- run --seeds 24");
+        print_info("  simtests/sim run --seeds 24");
         return ExitCode::from(MISUSED);
     }
     let ended = match arguments.command {

@@ -1,6 +1,6 @@
 //! Several transports under the simulator, with crashes, partitions and message faults.
 //!
-//! `RUSTFLAGS="--cfg madsim" cargo test -p vivarium-consensus --lib transport`
+//! `make sim` runs these tests.
 
 use super::*;
 use madsim::Config;

@@ -1,6 +1,6 @@
 //! Each bug that is planted in the access rules makes a named test fail. `acc-27` needs a partition: the simulator detects it.
 //!
-//! To see one fail: `PLANTED_BUG=acc-01 cargo test -p vivarium-schema --test database access::reads`.
+//! To see one fail: `PLANTED_BUG=acc-01 make test EXE=database T=access::reads`.
 
 use crate::fixtures::planted_bugs::killed_by;
 

@@ -1,6 +1,6 @@
 //! The generated API: one schema with every kind of field as a golden file, and single features as differences.
 //!
-//! After an intended change: `UPDATE_GOLDEN=1 cargo test -p vivarium-schema --test database api::`, then review the diff.
+//! After an intended change: `UPDATE_GOLDEN=1 make test EXE=database T=api::`, then review the diff.
 
 use apollo_compiler::schema::ExtendedType;
 use insta::assert_snapshot;

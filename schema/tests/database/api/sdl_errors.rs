@@ -1,7 +1,7 @@
 //! Errors in schemas. `tests/golden/errors.txt` holds schemas (lines that begin with `>`), each followed by its errors
 //! with location and rule.
 //!
-//! After a wanted change: `UPDATE_GOLDEN=1 cargo test -p vivarium-schema --test database api::sdl_errors`, then read the difference.
+//! After a wanted change: `UPDATE_GOLDEN=1 make test EXE=database T=api::sdl_errors`, then read the difference.
 
 use std::path::Path;
 use vivarium_schema::sdl::{self, SchemaError};

@@ -1,6 +1,6 @@
 //! Requests against a small shop: each file of `tests/golden/queries` is an operation, its plan and its answer.
 //!
-//! After a wanted change: `UPDATE_GOLDEN=1 cargo test -p vivarium-schema --test database queries::golden`, then read the difference.
+//! After a wanted change: `UPDATE_GOLDEN=1 make test EXE=database T=queries::golden`, then read the difference.
 
 use crate::fixtures::server::run;
 use crate::fixtures::shop;
