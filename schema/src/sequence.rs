@@ -3,12 +3,13 @@
 //! A number that was given out is never given again: the block is durable before its first number is used.
 
 use crate::Abort;
+use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
-use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Result};
+use vivarium_consensus::{Node, Result};
 use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space};
 
@@ -113,37 +114,23 @@ impl Sequences {
         size: i64,
     ) -> BoxFuture<'_, Result<Range<i64>>> {
         Box::pin(async move {
-            let deadline = runtime::now() + RESERVE_TIMEOUT;
-            loop {
-                match self.try_reserve(collection, field, start, size, deadline).await {
-                    // At worst a block was reserved and stays unused, which leaves a gap.
-                    Err(Error::Conflict | Error::UnknownOutcome) if runtime::now() < deadline => {}
-                    other => return other,
-                }
-            }
+            let key = &key(self.database, collection, field);
+            // After an unknown outcome, at worst a block was reserved and stays unused, which leaves a gap.
+            let options = TransactOptions::until(runtime::now() + RESERVE_TIMEOUT)
+                .on_unknown_outcome(OnUnknownOutcome::Retry)
+                .nested()
+                .unqueued();
+            transact_internal(&self.node, options, |InternalAttempt { transaction, .. }| {
+                Box::pin(async move {
+                    let stored = transaction.get_many(Space::Meta, std::slice::from_ref(key)).await?.pop().flatten();
+                    let first = stored.map_or(Ok(start), |cell| decode(&cell.value))?.max(start);
+                    let end = first.saturating_add(size);
+                    transaction.put(Space::Meta, key.clone(), end.to_be_bytes().to_vec());
+                    Ok(first..end)
+                })
+            })
+            .await
         })
-    }
-
-    async fn try_reserve(
-        &self,
-        collection: CollectionId,
-        field: FieldId,
-        start: i64,
-        size: i64,
-        deadline: runtime::Instant,
-    ) -> Result<Range<i64>> {
-        let mut transaction = self.node.begin(Consistency::Strong, deadline).await?;
-        let key = key(self.database, collection, field);
-        let cells = transaction.get_many(Space::Meta, std::slice::from_ref(&key)).await?;
-        let stored = match cells.into_iter().next().flatten() {
-            Some(cell) => decode(&cell.value)?,
-            None => start,
-        };
-        let first = stored.max(start);
-        let end = first.saturating_add(size);
-        transaction.put(Space::Meta, key, end.to_be_bytes().to_vec());
-        transaction.commit(CommitOptions::default(), deadline).await?;
-        Ok(first..end)
     }
 }
 

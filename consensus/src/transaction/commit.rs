@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use vivarium_storage::Space;
 use vivarium_storage::key::KEY_BYTES_MAX;
-use vivarium_storage::runtime::{Instant, mutant, sleep, sometimes, spawn};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, sleep, sometimes, spawn};
 
 /// Delays a conflict that no retry queue delays. Retries fail until the winner is applied, and would spin for as long as its fsync takes.
 const CONFLICT_PAUSE: Duration = Duration::from_millis(1);
@@ -34,12 +34,14 @@ impl Transaction {
     /// `Conflict` and `Reopened` (nothing written: run again), `Unavailable` and `DeadlineExceeded` (nothing written),
     /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
     /// [`crate::Node::outcome`]), `TooLarge`, `Stopped` (nothing written), `Storage` for a key that is too long.
-    pub async fn commit(self, options: CommitOptions, deadline: Instant) -> Result<Outcome> {
-        let outcome = self.commit_as(None, options, deadline).await;
-        if matches!(outcome, Err(Error::Conflict)) {
-            sleep(CONFLICT_PAUSE).await;
-        }
-        outcome
+    pub fn commit(self, options: CommitOptions, deadline: Instant) -> BoxFuture<'static, Result<Outcome>> {
+        Box::pin(async move {
+            let outcome = self.commit_as(None, options, deadline).await;
+            if matches!(outcome, Err(Error::Conflict)) {
+                sleep(CONFLICT_PAUSE).await;
+            }
+            outcome
+        })
     }
 
     /// As [`Transaction::commit`], for an operation that retries until it succeeds. `Conflict` is returned once the
@@ -48,14 +50,16 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::commit`].
-    pub async fn commit_with_ticket(
+    pub fn commit_with_ticket(
         self,
         options: CommitOptions,
         turn: &mut RetryTicket,
         deadline: Instant,
-    ) -> Result<Outcome> {
-        let contender = turn.at(&self.node);
-        self.commit_as(Some(contender), options, deadline).await
+    ) -> BoxFuture<'_, Result<Outcome>> {
+        Box::pin(async move {
+            let contender = turn.at(&self.node);
+            self.commit_as(Some(contender), options, deadline).await
+        })
     }
 
     async fn commit_as(

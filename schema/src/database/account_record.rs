@@ -1,7 +1,7 @@
 //! The writes that sign-up and verification make to a user's record. The caller commits them with the credentials.
 
+use super::Database;
 use super::authorize::Authorization;
-use super::{Database, schema_change};
 use crate::access::{Principal, USER, field_input};
 use crate::catalog::{Collection, Field};
 use crate::error::bad_input;
@@ -34,7 +34,6 @@ impl Database {
         let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Application);
         writer.create_one(users, &Input::Object(data), &[PathItem::Name("data".to_owned())]).await?;
         writer.check_deferred().await?;
-        caller.dual_write(self, transaction).await?;
         Ok(id)
     }
 
@@ -49,8 +48,7 @@ impl Database {
             self.writer(View::new(self.node(), self.id(), &catalog, transaction), &mut deferred, Origin::Copy);
         let now = field_input(&catalog, field, ValueRef::DateTime(writer.now_micros));
         writer.update(users, &[user], &Edit::of(Input::Object(vec![(field.name.clone(), now)]))).await?;
-        writer.check_deferred().await?;
-        schema_change::dual_write(self, transaction, &catalog).await
+        writer.check_deferred().await
     }
 
     /// Validates the data against the Create input of the user's API, and adds the login.

@@ -2,7 +2,7 @@
 
 use super::Database;
 use super::compiled_schema::CompiledSchema;
-use super::control::Retry;
+use super::transact::{self, OpenTransaction};
 
 use crate::auth::user::Directory;
 use crate::auth::{Identity, Refusal};
@@ -56,16 +56,15 @@ impl Database {
         let queue = &self.inner.authenticator.activity;
         let pending = &queue.pending();
         if !pending.is_empty() {
-            Retry::new(self)
-                .run(|attempt| {
-                    Box::pin(async move {
-                        for activity in pending {
-                            activity.write(&mut attempt.transaction, attempt.now).await?;
-                        }
-                        Ok(())
-                    })
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    for activity in pending {
+                        activity.write(&mut attempt.transaction, attempt.now).await?;
+                    }
+                    Ok(())
                 })
-                .await?;
+            })
+            .await?;
             queue.remove(pending);
         }
         Ok(())
@@ -76,9 +75,9 @@ impl Database {
         &self,
         consistency: Consistency,
         deadline: Instant,
-    ) -> Result<(Transaction, Arc<CompiledSchema>), Error> {
+    ) -> Result<(OpenTransaction, Arc<CompiledSchema>), Error> {
         loop {
-            let mut transaction = self.node().begin(consistency, deadline).await?;
+            let mut transaction = transact::begin(self.node(), consistency, deadline).await?;
             match self.compiled_schema(&mut transaction).await {
                 Err(Error::Conflict | Error::Reopened) if runtime::now() < deadline => {
                     runtime::sleep(CATCH_UP_PAUSE).await

@@ -1,16 +1,17 @@
 //! From an authenticated caller to its API and its policy, as of an operation's snapshot.
 
+use super::Database;
 use super::compiled_api::CompiledApi;
 use super::compiled_schema::CompiledSchema;
 use super::fingerprint::{Fingerprint, hash};
-use super::{Database, schema_change};
+use super::transact::OpenTransaction;
 use crate::access::{Arguments, Principal, Roles, all_roles};
 use crate::auth::Identity;
 use crate::migrate::Upgrades;
 use crate::plan::Limits;
 use crate::query::Signature;
 use crate::view::{Policy, Record, View};
-use crate::{Abort, Catalog, Failure, Session, auth};
+use crate::{Abort, Catalog, Session, auth};
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use std::collections::BTreeSet;
@@ -99,7 +100,7 @@ impl Database {
         &self,
         session: &Session,
         deadline: Instant,
-    ) -> Result<(Authorization, Transaction), Abort> {
+    ) -> Result<(Authorization, OpenTransaction), Abort> {
         self.authorize_at(session, Consistency::Strong, deadline).await
     }
 
@@ -108,7 +109,7 @@ impl Database {
         session: &Session,
         consistency: Consistency,
         deadline: Instant,
-    ) -> Result<(Authorization, Transaction), Abort> {
+    ) -> Result<(Authorization, OpenTransaction), Abort> {
         let mut changes = 0;
         loop {
             let (mut transaction, schema) = self.begin_with_schema(consistency, deadline).await?;
@@ -263,18 +264,6 @@ impl Authorization {
         View::new(database.node(), database.id(), &self.schema.catalog, transaction)
             .restricted(self.policy())
             .upgrading(self.upgrades.as_deref())
-    }
-
-    /// Migrates the caller's writes to a pending schema. The reason of a refusal may quote hidden records.
-    pub(super) async fn dual_write(&self, database: &Database, transaction: &mut Transaction) -> Result<(), Abort> {
-        match schema_change::dual_write(database, transaction, &self.schema.catalog).await {
-            Err(Abort::Failed(failure)) if !self.has_diagnostics() => Err(Failure::new(
-                failure.code,
-                "The schema is being changed, and this write does not fit the next one.",
-            )
-            .into()),
-            written => written,
-        }
     }
 
     /// `None` for an admin, which may read any version.

@@ -10,6 +10,7 @@ use super::past::begin_as_of;
 use super::prepared_operation::PreparedOperation;
 use super::request::{Request, Response};
 use super::response;
+use super::transact::{self, OpenTransaction};
 use crate::{Abort, Code, Failure, Session};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
@@ -22,7 +23,7 @@ pub(super) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 const VERSION_WAIT: Duration = Duration::from_millis(100);
 
 type Prepared = Result<PreparedOperation, Vec<Failure>>;
-pub(super) type Begun = Result<(PreparedOperation, Transaction), Vec<Failure>>;
+pub(super) type Begun = Result<(PreparedOperation, OpenTransaction), Vec<Failure>>;
 
 /// Prepares the operation for the catalog and the caller of the snapshot that it will read.
 pub(super) async fn begin(
@@ -30,7 +31,7 @@ pub(super) async fn begin(
     request: &Request,
     session: &Session,
     deadline: Instant,
-) -> Result<(PreparedOperation, Transaction), Response> {
+) -> Result<(PreparedOperation, OpenTransaction), Response> {
     let (start, mut changes) = (Start { database, request, session, deadline }, 0);
     let as_of = request.as_of(database.inner.limits.tokens_max);
     let as_of = as_of.map_err(|failure| response::refused(request, false, vec![failure]))?;
@@ -129,11 +130,11 @@ impl Start<'_> {
         self.session.is_revocable() && !mutant("acc-27")
     }
 
-    async fn transaction(&self, consistency: Consistency) -> Result<Transaction, Error> {
-        self.database.node().begin(consistency, self.deadline).await
+    async fn transaction(&self, consistency: Consistency) -> Result<OpenTransaction, Error> {
+        transact::begin(self.database.node(), consistency, self.deadline).await
     }
 
-    async fn begin_at(&self, consistency: Consistency, drafted: &Prepared) -> Result<Transaction, Abort> {
+    async fn begin_at(&self, consistency: Consistency, drafted: &Prepared) -> Result<OpenTransaction, Abort> {
         let Consistency::AtLeast(version) = consistency else { return Ok(self.transaction(consistency).await?) };
         let is_of_cursor = drafted.as_ref().is_ok_and(|ready| ready.bound.cursors().max() == Some(version));
         if is_of_cursor && self.database.node().store().is_ok_and(|store| store.position().version < version) {
@@ -142,7 +143,7 @@ impl Start<'_> {
         // An admin's cursor is trusted to name a version that this node will get.
         let is_trusted = is_of_cursor && drafted.as_ref().is_ok_and(|ready| ready.caller.policy().is_none());
         let deadline = if is_trusted { self.deadline } else { self.deadline.min(runtime::now() + VERSION_WAIT) };
-        match self.database.node().begin(consistency, deadline).await {
+        match transact::begin(self.database.node(), consistency, deadline).await {
             Ok(_) if self.bounds_staleness() => Ok(self.transaction(Consistency::Within(REVOCATION_LAG_MAX)).await?),
             Err(Error::DeadlineExceeded) if !is_trusted => match self.transaction(Consistency::Strong).await? {
                 newest if newest.version() >= version => Ok(newest),
@@ -170,8 +171,8 @@ impl Start<'_> {
     async fn pin_version(
         &self,
         mut ready: PreparedOperation,
-        mut transaction: Transaction,
-    ) -> Result<(PreparedOperation, Transaction), Abort> {
+        mut transaction: OpenTransaction,
+    ) -> Result<(PreparedOperation, OpenTransaction), Abort> {
         let signer = ready.caller.cursor_signer(self.database, &mut transaction).await?;
         if let Freshness::Snapshot(version) = ready.freshness {
             if version < ready.caller.schema.version {

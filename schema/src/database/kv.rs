@@ -2,12 +2,11 @@
 
 use super::authorize::Authorization;
 use super::fingerprint::{Fingerprint, hash};
+use super::transact::{Attempt, Committed, TransactOptions};
 use super::{Database, mutate};
 use crate::kv::{self, Change, Operation, Outcome, Request, Response, Write, Written};
 use crate::{Abort, Code, Failure, Session};
-use vivarium_consensus::{
-    self as consensus, CommitOptions, Error, IdempotencyKey, ReadLimit, RetryTicket, Transaction,
-};
+use vivarium_consensus::{self as consensus, Error, IdempotencyKey, ReadLimit};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
@@ -24,12 +23,15 @@ impl Database {
             let latest = self.default_deadline();
             let asked = request.timeout.and_then(|timeout| runtime::now().checked_add(timeout));
             let deadline = asked.map_or(latest, |asked| asked.min(latest));
-            let mut call = Call { database: self, request, deadline, ticket: RetryTicket::default() };
-            loop {
-                match call.attempt(session).await {
-                    Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if runtime::now() < deadline => {}
-                    result => return result,
-                }
+            let call = Call { database: self, request, session, deadline };
+            match &request.operation {
+                Operation::Write(write) => Box::pin(call.write(write)).await,
+                _ => loop {
+                    match call.read().await {
+                        Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if runtime::now() < deadline => {}
+                        result => return result,
+                    }
+                },
             }
         })
     }
@@ -38,57 +40,59 @@ impl Database {
 struct Call<'a> {
     database: &'a Database,
     request: &'a Request,
+    session: &'a Session,
     deadline: Instant,
-    ticket: RetryTicket,
 }
 
 impl Call<'_> {
-    async fn attempt(&mut self, session: &Session) -> Result<Response, Abort> {
+    async fn read(&self) -> Result<Response, Abort> {
         let (database, Request { bucket, operation, .. }) = (self.database, self.request);
-        let (caller, mut transaction) = database.authorize_newest(session, self.deadline).await?;
-        if !matches!(operation, Operation::Write(_)) {
-            transaction.read_only();
-        }
-        transaction.limit_reads(ReadLimit { rows_max: database.inner.limits.rows_read_max, deadline: self.deadline });
+        let (caller, mut transaction) = database.authorize_newest(self.session, self.deadline).await?;
+        transaction.read_only();
+        transaction.limit_reads(self.read_limit());
         let mut view = caller.view(database, &mut transaction);
         let outcome = match operation {
             Operation::Get { key } => Outcome::Entry(kv::get(&mut view, bucket, key).await?),
             Operation::List(list) => Outcome::Page(kv::list(&mut view, bucket, list).await?),
-            Operation::Write(write) => return Box::pin(self.write(&caller, transaction, write)).await,
+            Operation::Write(_) => unreachable!("a write is not run as a read"),
         };
         Ok(Response { outcome, version: transaction.version() })
     }
 
-    async fn write(
-        &mut self,
-        caller: &Authorization,
-        mut transaction: Transaction,
-        write: &Write,
-    ) -> Result<Response, Abort> {
-        let (database, key) = (self.database, self.idempotency_key(caller)?);
-        // Looked up after the snapshot was taken: if that has the effects of a duplicate, its outcome is found.
-        if let Some(key) = &key
-            && let Some(earlier) = database.node().local_outcome(key)?
-        {
-            return self.replay(write, &earlier);
+    async fn write(&self, write: &Write) -> Result<Response, Abort> {
+        let options = TransactOptions::until(self.deadline);
+        match self.database.transact_request(options, None, |attempt| Box::pin(self.attempt(attempt, write))).await? {
+            Committed::Now(Some(written), outcome) => Ok(committed(written, outcome.version)),
+            Committed::Now(None, outcome) | Committed::Earlier(outcome) => self.replay(write, &outcome),
         }
-        let now_micros = i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX);
+    }
+
+    /// Returns what was written, or `None` if that is stored under the idempotency key.
+    async fn attempt(&self, attempt: &mut Attempt<'_>, write: &Write) -> Result<Option<Written>, Abort> {
+        let database = self.database;
+        let caller = database.authorize_under(attempt.schema.clone(), self.session, &mut attempt.transaction).await?;
+        attempt.transaction.limit_reads(self.read_limit());
+        if let Some(key) = self.idempotency_key(&caller)? {
+            attempt.use_key(key)?;
+        }
+        let now_micros = i64::try_from(attempt.now).unwrap_or(i64::MAX);
+        let bucket = &self.request.bucket;
         let mut written =
-            kv::write(&mut caller.view(database, &mut transaction), &self.request.bucket, write, now_micros).await?;
-        database.check_write(&mut transaction).await?;
-        if key.is_none() {
-            let outcome =
-                transaction.commit_with_ticket(CommitOptions::default(), &mut self.ticket, self.deadline).await?;
-            return Ok(committed(written, outcome.version));
+            kv::write(&mut caller.view(database, &mut attempt.transaction), bucket, write, now_micros).await?;
+        if self.request.idempotency_key.is_none() {
+            return Ok(Some(written));
         }
         // A repeated request brings the value of a put again, so that is not stored twice.
         if let (Change::Put { .. }, Some(entry)) = (&write.change, &mut written.entry) {
             entry.value.clear();
         }
         let answer = postcard::to_stdvec(&(self.fingerprint(write), written)).expect("plain data can be serialized");
-        let options = CommitOptions { idempotency: key, answer };
-        let outcome = transaction.commit_with_ticket(options, &mut self.ticket, self.deadline).await?;
-        self.replay(write, &outcome)
+        attempt.store_answer(answer);
+        Ok(None)
+    }
+
+    fn read_limit(&self) -> ReadLimit {
+        ReadLimit { rows_max: self.database.inner.limits.rows_read_max, deadline: self.deadline }
     }
 
     fn idempotency_key(&self, caller: &Authorization) -> Result<Option<IdempotencyKey>, Failure> {

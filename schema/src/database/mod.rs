@@ -28,6 +28,7 @@ mod schema_change;
 mod size;
 mod sweep;
 mod syntax;
+pub(crate) mod transact;
 mod verify;
 
 use crate::auth::Authenticator;
@@ -219,7 +220,7 @@ impl Database {
 
     /// What the newest catalog serves.
     async fn newest(&self) -> Result<Arc<CompiledSchema>, Error> {
-        let mut transaction = self.node().begin(Consistency::Strong, self.default_deadline()).await?;
+        let mut transaction = transact::begin(self.node(), Consistency::Strong, self.default_deadline()).await?;
         transaction.read_only();
         Ok(self.compiled_schema(&mut transaction).await?)
     }

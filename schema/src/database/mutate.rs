@@ -8,10 +8,9 @@ use super::past::name_collection;
 use super::prepared_operation::{PreparedOperation, binder};
 use super::request::{Request, Response};
 use super::response::{self, Extensions};
+use super::transact::{Attempt, Committed, OpenTransaction, RetryCause, TransactOptions};
 use crate::error::bad_input;
-use crate::execute::mutation::Attempt;
-use crate::execute::{Placeholder, ResponseData};
-
+use crate::execute::{Placeholder, ResponseData, mutation};
 use crate::plan::bind_write::BoundWrite;
 use crate::plan::tree::Root;
 use crate::plan::{bind_write, index_usage};
@@ -19,17 +18,10 @@ use crate::view::Statistics;
 use crate::write::Deferred;
 use crate::{Abort, Code, Failure, Input, Session};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Error, IdempotencyKey, Outcome, ReadLimit, RetryTicket, Transaction};
+use vivarium_consensus::{IdempotencyKey, Outcome, ReadLimit, Transaction};
 use vivarium_storage::IndexId;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
-/// Attempts without backoff: a conflicting mutation has already waited in the leader's queue.
-const ATTEMPTS_AT_ONCE: u32 = 4;
-/// The longest wait before the first attempt after those; a random part of it is taken. Each further one waits twice as long.
-const BACKOFF_MICROS: u64 = 500;
-/// The longest wait before any attempt.
-const BACKOFF_MICROS_MAX: u64 = 100_000;
 /// Characters of an idempotency key.
 const KEY_CHARS_MAX: usize = 255;
 
@@ -83,7 +75,7 @@ pub(super) async fn run(
     database: &Database,
     (request, session): (&Request, &Session),
     ready: &PreparedOperation,
-    transaction: Transaction,
+    transaction: OpenTransaction,
     deadline: Instant,
 ) -> MutationResult {
     let mutation = match Mutation::new(database, request, session, ready, deadline) {
@@ -149,66 +141,51 @@ impl<'a> Mutation<'a> {
     }
 
     /// The answer; `None` if the operation must be planned again.
-    async fn outcome(&self, first: Transaction) -> Result<Option<Response>, Abort> {
-        let known = match &self.key {
-            Some(key) => self.database.node().local_outcome(key)?,
-            None => None,
+    async fn outcome(&self, first: OpenTransaction) -> Result<Option<Response>, Abort> {
+        let first = Attempt::new(self.database, first, self.ready.caller.schema.clone());
+        let options = TransactOptions::until(self.deadline);
+        let committed = self.database.transact_request(options, Some(first), |attempt| Box::pin(self.attempt(attempt)));
+        let (answer, extensions, outcome) = match committed.await? {
+            Committed::Earlier(outcome) => return self.replayed(&outcome).map(Some),
+            Committed::Now(None, _) => return Ok(None),
+            Committed::Now(Some((answer, extensions)), outcome) => (answer, extensions, outcome),
         };
-        if let Some(earlier) = known {
-            return self.replayed(&earlier).map(Some);
+        self.database.note_use(&self.indexes());
+        if self.key.is_some() {
+            // An earlier commit under the same key may have won: its answer is the answer.
+            return self.replayed(&outcome).map(Some);
         }
-        let mut transaction = Some(first);
-        let mut turn = RetryTicket::default();
-        for attempt in 0.. {
-            let begun = match transaction.take() {
-                Some(transaction) => transaction,
-                None => {
-                    back_off(self.database, attempt).await;
-                    if runtime::now() >= self.deadline {
-                        break;
-                    }
-                    match self.begin().await? {
-                        Some(transaction) => transaction,
-                        None => return Ok(None),
-                    }
-                }
-            };
-            let newest = begun.is_newest();
-            match self.attempt(begun, &mut turn).await {
-                Err(Abort::Consensus(Error::Conflict)) => {}
-                Err(Abort::Consensus(Error::Reopened)) => {
-                    runtime::sometimes("a mutation is run again on a node that was opened again");
-                }
-                // What an older snapshot forbids, the newest may allow.
-                Err(Abort::Failed(_)) if !newest && !runtime::mutant("txn-12") => {
+        Ok(Some(response::executed(self.request, answer, &extensions, outcome.version, true)))
+    }
+
+    /// Runs the operation once; `None` if the catalog or the rights that it was planned with no longer hold.
+    async fn attempt(&self, attempt: &mut Attempt<'_>) -> Result<Option<(ResponseData, Extensions)>, Abort> {
+        if let Some(cause) = attempt.retry_cause {
+            match cause {
+                RetryCause::Reopened => runtime::sometimes("a mutation is run again on a node that was opened again"),
+                RetryCause::StaleRefusal => {
                     runtime::sometimes("a mutation is refused at a snapshot that may be old, and tried again");
                 }
-                // The violation may come from a duplicate of this request that has committed meanwhile.
-                Err(Abort::Failed(failure)) => match self.earlier().await? {
-                    Some(earlier) => return self.replayed(&earlier).map(Some),
-                    None => return Err(Abort::Failed(failure)),
-                },
-                other => return other.map(Some),
+                RetryCause::Conflict | RetryCause::UnknownOutcome => {}
+            }
+            let caller = self.database.authorize_under(attempt.schema.clone(), self.session, &mut attempt.transaction);
+            if !caller.await?.is_equivalent(&self.ready.caller) {
+                return Ok(None);
             }
         }
-        Err(Error::Conflict.into())
-    }
-
-    /// What became of an earlier request under the same key.
-    async fn earlier(&self) -> Result<Option<Outcome>, Abort> {
-        match &self.key {
-            Some(key) => Ok(self.database.node().outcome(key, self.deadline).await?),
-            None => Ok(None),
+        if let Some(key) = &self.key {
+            attempt.use_key(key.clone())?;
         }
+        attempt.has_diagnostics = self.ready.caller.has_diagnostics();
+        let answer = self.execute(&mut attempt.transaction).await?;
+        let extensions = self.ready.extensions(self.request);
+        if self.key.is_some() {
+            attempt.store_answer(self.remembered(&answer, &extensions)?);
+        }
+        Ok(Some((answer, extensions)))
     }
 
-    /// A transaction at the newest snapshot, if the catalog and the rights that the operation was planned with still hold.
-    async fn begin(&self) -> Result<Option<Transaction>, Abort> {
-        let (caller, transaction) = self.database.authorize_newest(self.session, self.deadline).await?;
-        Ok(caller.is_equivalent(&self.ready.caller).then_some(transaction))
-    }
-
-    async fn attempt(&self, mut transaction: Transaction, turn: &mut RetryTicket) -> Result<Response, Abort> {
+    async fn execute(&self, transaction: &mut Transaction) -> Result<ResponseData, Abort> {
         let (database, ready) = (self.database, self.ready);
         if let Some(analysis) = &ready.bound.analysis {
             analysis.clear();
@@ -219,8 +196,8 @@ impl<'a> Mutation<'a> {
         let mut out = new_json_writer(&ready.bound, transaction.version(), &introspection, limits);
         out.shown = Transaction::OWN;
         let runtime = database.node().runtime();
-        let mut attempt = Attempt {
-            view: ready.caller.view(database, &mut transaction),
+        let mut attempt = mutation::Attempt {
+            view: ready.caller.view(database, transaction),
             runtime,
             sequences: &database.inner.sequences,
             now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
@@ -233,33 +210,8 @@ impl<'a> Mutation<'a> {
         if out.too_large {
             return Err(too_large(limits).into());
         }
-        if let Err(abort) = ran {
-            if mutant("txn-09") {
-                let _ = transaction.commit(CommitOptions::default(), self.deadline).await;
-            }
-            return Err(name_collection(&ready.caller.api.catalog, abort));
-        }
-        ready.caller.dual_write(database, &mut transaction).await?;
-        database.check_write(&mut transaction).await?;
-        let extensions = ready.extensions(self.request);
-        let options = CommitOptions {
-            idempotency: self.key.clone(),
-            answer: match &self.key {
-                Some(_) => self.remembered(&out.answer, &extensions)?,
-                None => Vec::new(),
-            },
-        };
-        if !transaction.is_newest() && transaction.is_read_only() && self.key.is_none() {
-            // It wrote nothing, based on a snapshot that may be stale, and an empty commit validates nothing.
-            return Err(Error::Conflict.into());
-        }
-        let outcome = transaction.commit_with_ticket(options, turn, self.deadline).await?;
-        database.note_use(&self.indexes());
-        if self.key.is_some() {
-            // An earlier commit under the same key may have won: its answer is the answer.
-            return self.replayed(&outcome);
-        }
-        Ok(response::executed(self.request, out.answer, &extensions, outcome.version, true))
+        ran.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
+        Ok(out.answer)
     }
 
     /// The indexes that led it to records.
@@ -295,14 +247,6 @@ impl<'a> Mutation<'a> {
     fn replayed(&self, outcome: &Outcome) -> Result<Response, Abort> {
         replayed(self.request, outcome)
     }
-}
-
-/// Waits before the attempt of this number.
-pub(super) async fn back_off(database: &Database, attempt: u32) {
-    let Some(more) = attempt.checked_sub(ATTEMPTS_AT_ONCE) else { return };
-    let longest = BACKOFF_MICROS.saturating_mul(1 << more.min(16)).min(BACKOFF_MICROS_MAX);
-    let chance = database.node().runtime().random() % longest.max(1);
-    runtime::sleep(Duration::from_micros(chance)).await;
 }
 
 /// The answer that was given to the first request under a key.

@@ -26,9 +26,8 @@ impl Database {
         Ok(bytes)
     }
 
-    /// Refuses a transaction's writes in a dropped database, or if they enlarge one that has reached its byte quota.
-    pub(super) async fn check_write(&self, transaction: &mut Transaction) -> Result<(), Abort> {
-        self.inner.registration.check_live(transaction)?;
+    /// Refuses a transaction's writes if they enlarge a database that has reached its byte quota.
+    pub(super) async fn check_quota(&self, transaction: &Transaction) -> Result<(), Abort> {
         let Some(limit) = self.inner.registration.quotas_in(transaction)?.bytes else { return Ok(()) };
         if self.inner.measured_bytes.load(Ordering::Relaxed) < limit || !Box::pin(transaction.grows_data()).await? {
             return Ok(());

@@ -3,11 +3,10 @@
 //! Dead links are already invisible, so a sweep may run on any node at any time, repeat, or crash.
 
 use super::Inner;
+use super::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use std::sync::Weak;
 use std::time::Duration;
-use vivarium_consensus::{
-    CommitOptions, Consistency, Error, Node, RetryTicket, Role, TombstoneId, Transaction, tombstones,
-};
+use vivarium_consensus::{Consistency, Error, Node, Role, TombstoneId, Transaction, tombstones};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
@@ -19,6 +18,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const BATCH: usize = 2_000;
 /// Tombstones that are read at once.
 const TOMBSTONES: usize = 1_000;
+/// Attempts per batch. After the last, the next poll starts over.
+const ATTEMPTS_MAX: u32 = 50;
 /// How long one batch may take, waiting included.
 const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 
@@ -43,7 +44,7 @@ async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
     // Continue after the last row: rescanning from the start would step over all deleted ones.
     let mut range = tombstones(database);
     loop {
-        let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+        let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
         if !transaction.may_have_tombstoned_links(database) {
             return Ok(());
         }
@@ -65,25 +66,26 @@ async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
 /// Deletes a record's links that are older than its tombstone, then the tombstone.
 async fn remove(node: &Node, unlinked: &TombstoneId, tombstone: Version) -> Result<(), Error> {
     let mut rest = KeyRange::prefix(&unlinked.near());
-    let mut turn = RetryTicket::default();
+    let options = TransactOptions::attempts(ATTEMPTS_MAX, BATCH_TIME_MAX).on_unknown_outcome(OnUnknownOutcome::Retry);
     while !rest.is_empty() {
-        let deadline = deadline();
-        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-        transaction.include_tombstoned_links();
-        let stored = transaction.get_many(Space::Index, &[unlinked.key()]).await?.pop().flatten();
-        if stored.is_none_or(|stored| stored.version != tombstone) {
-            // Another sweep finished first, or a newer tombstone replaced this one.
-            return Ok(());
-        }
-        let next = batch(&mut transaction, unlinked, tombstone, &rest).await?;
-        if next.is_empty() {
-            transaction.delete(Space::Index, unlinked.key());
-        }
-        match transaction.commit_with_ticket(CommitOptions::default(), &mut turn, deadline).await {
-            Ok(_) => rest = next,
-            Err(Error::Conflict | Error::Reopened | Error::UnknownOutcome) => {}
-            Err(error) => return Err(error),
-        }
+        let range = &rest;
+        let next = transact_internal(node, options, |InternalAttempt { transaction, .. }| {
+            Box::pin(async move {
+                transaction.include_tombstoned_links();
+                let stored = transaction.get_many(Space::Index, &[unlinked.key()]).await?.pop().flatten();
+                if stored.is_none_or(|stored| stored.version != tombstone) {
+                    // Another sweep finished first, or a newer tombstone replaced this one.
+                    return Ok(None);
+                }
+                let next = batch(transaction, unlinked, tombstone, range).await?;
+                if next.is_empty() {
+                    transaction.delete(Space::Index, unlinked.key());
+                }
+                Ok(Some(next))
+            })
+        });
+        let Some(next) = next.await? else { return Ok(()) };
+        rest = next;
     }
     sometimes("a sweep has removed dead links");
     Ok(())

@@ -2,6 +2,7 @@
 //!
 //! Everything is read at one snapshot, a chunk at a time, so that memory does not grow with the data.
 
+use super::transact::{self, OpenTransaction};
 use super::{Database, Error};
 use crate::catalog::{Catalog, Collection, Index, foreign_keys};
 use crate::field_path::collect;
@@ -133,8 +134,8 @@ pub fn verify(node: &Node, database: DatabaseId) -> BoxFuture<'_, Result<VerifyR
     })
 }
 
-async fn begin(node: &Node, consistency: Consistency) -> Result<Transaction, Error> {
-    let mut transaction = node.begin(consistency, runtime::now() + BEGIN_TIMEOUT).await?;
+async fn begin(node: &Node, consistency: Consistency) -> Result<OpenTransaction, Error> {
+    let mut transaction = transact::begin(node, consistency, runtime::now() + BEGIN_TIMEOUT).await?;
     transaction.read_only();
     Ok(transaction)
 }
@@ -156,7 +157,7 @@ async fn catalog(transaction: &mut Transaction, database: DatabaseId) -> Result<
 struct Verification<'c> {
     catalog: &'c Catalog,
     database: DatabaseId,
-    transaction: Transaction,
+    transaction: OpenTransaction,
     report: VerifyReport,
 }
 

@@ -5,7 +5,8 @@
 use super::change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangesWritten, POSITIONS, Position, Step, duplicate};
 use super::{read, row};
 use crate::catalog::{Collection, Field, FieldKind, foreign_keys};
-use crate::database::{Database, response, schema_change};
+use crate::database::transact::{Attempt, TransactOptions};
+use crate::database::{Database, response};
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, ScanSource, View};
 use crate::write::{Deferred, Edit, Origin, Writer};
@@ -13,8 +14,7 @@ use crate::{Abort, Code, Failure, GlobalId, Input, kv};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, RetryTicket};
-use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DocumentId, key};
 
 type Fields = Map<String, Value>;
@@ -25,44 +25,23 @@ impl Database {
     /// # Errors
     /// The first step that does not fit, or an error of the node. A batch with a position can be sent again.
     pub async fn bulk_change(&self, batch: &ChangeBatch) -> Result<ChangesWritten, Failure> {
-        let (deadline, mut ticket) = (self.default_deadline(), RetryTicket::default());
-        loop {
-            match self.try_bulk_change(batch, &mut ticket, deadline).await {
-                Err(Abort::Consensus(NodeError::Conflict | NodeError::Reopened)) if runtime::now() < deadline => {}
-                written => return written.map_err(response::failure),
-            }
-        }
+        let options = TransactOptions::until(self.default_deadline());
+        self.transact(options, |attempt| Box::pin(self.try_bulk_change(attempt, batch)))
+            .await
+            .map_err(response::failure)
     }
 
-    fn try_bulk_change<'f>(
-        &'f self,
-        batch: &'f ChangeBatch,
-        ticket: &'f mut RetryTicket,
-        deadline: Instant,
-    ) -> BoxFuture<'f, Result<ChangesWritten, Abort>> {
-        Box::pin(async move {
-            let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
-            let catalog = self.compiled_schema(&mut transaction).await?.catalog.clone();
-            let runtime = self.node().runtime();
-            let mut replay = Replay {
-                writer: Writer {
-                    view: View::new(self.node(), self.id(), &catalog, &mut transaction),
-                    runtime,
-                    sequences: &self.inner.sequences,
-                    now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
-                    deferred: &mut Deferred::default(),
-                    origin: Origin::Copy,
-                },
-                after: None,
-            };
-            let written = replay.batch(batch).await?;
-            if !transaction.is_read_only() {
-                schema_change::dual_write(self, &mut transaction, &catalog).await?;
-                self.check_write(&mut transaction).await?;
-                transaction.commit_with_ticket(CommitOptions::default(), ticket, deadline).await?;
-            }
-            Ok(written)
-        })
+    async fn try_bulk_change(&self, attempt: &mut Attempt<'_>, batch: &ChangeBatch) -> Result<ChangesWritten, Abort> {
+        attempt.has_diagnostics = true;
+        let writer = Writer {
+            view: View::new(self.node(), self.id(), &attempt.catalog, &mut attempt.transaction),
+            runtime: self.node().runtime(),
+            sequences: &self.inner.sequences,
+            now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
+            deferred: &mut Deferred::default(),
+            origin: Origin::Copy,
+        };
+        Replay { writer, after: None }.batch(batch).await
     }
 }
 

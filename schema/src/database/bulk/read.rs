@@ -6,6 +6,7 @@
 use super::order::in_import_order;
 use super::row::natural_key;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys};
+use crate::database::transact::{self, OpenTransaction};
 use crate::database::{Database, read_catalog, response};
 use crate::field_path::referenced_ids;
 use crate::view::{View, relation_prefix};
@@ -13,7 +14,7 @@ use crate::{Abort, Code, Failure, GlobalId, scalar};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key;
 use vivarium_storage::{
@@ -48,7 +49,7 @@ pub struct BulkRead {
     database: DatabaseId,
     catalog: Arc<Catalog>,
     collection: CollectionId,
-    transaction: Transaction,
+    transaction: OpenTransaction,
     with_ids: bool,
     links: Vec<Links>,
     /// What is not read yet.
@@ -87,7 +88,7 @@ impl Database {
     /// # Errors
     /// Those of the node.
     pub async fn catalog(&self) -> Result<Arc<Catalog>, Failure> {
-        let begun = self.node().begin(Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
+        let begun = transact::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
         let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
         transaction.read_only();
         let compiled_schema =
@@ -105,7 +106,7 @@ impl Database {
 
     async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Abort> {
         let consistency = options.version.map_or(Consistency::Strong, Consistency::At);
-        let mut transaction = self.node().begin(consistency, runtime::now() + BEGIN_TIMEOUT).await?;
+        let mut transaction = transact::begin(self.node(), consistency, runtime::now() + BEGIN_TIMEOUT).await?;
         transaction.read_only();
         // As of the version that is read, which may be older than what is served.
         let cell = transaction.get_many(Space::Meta, &[catalog_key(self.id())]).await?.pop().flatten();

@@ -8,24 +8,19 @@ use super::matching::{Found, Row, can_wait};
 use super::{read, row, source};
 use crate::catalog::foreign_keys;
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
-use crate::database::{Database, response, schema_change};
+use crate::database::transact::{Attempt, TransactOptions};
+use crate::database::{Database, response};
 use crate::input_path::InputPath;
 use crate::view::View;
 use crate::view::relation_prefix;
 use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
 use crate::{Abort, Code, Failure, Input};
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, Node, Transaction};
+use std::sync::atomic::{AtomicBool, Ordering};
+use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{self, BoxFuture, sometimes};
+use vivarium_storage::runtime::{self, sometimes};
 use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, ValueRef, key};
-
-/// The most attempts at a batch that conflicts, with exponential backoff.
-const ATTEMPTS_MAX: u32 = 12;
-/// The longest wait before the second attempt; a random part of it is taken.
-const BACKOFF_MICROS: u64 = 1_000;
 
 impl Database {
     /// Writes records of a collection through the checks of all writes, but for what applications may not do: read-only fields
@@ -35,20 +30,16 @@ impl Database {
     /// An unknown collection, or an error of the node. Either nothing was written or the outcome is unknown; the batch
     /// can be sent again.
     pub async fn bulk_write(&self, batch: &BulkBatch) -> Result<BulkWritten, Failure> {
-        let deadline = runtime::now() + Duration::from_millis(self.inner.limits.timeout_ms);
-        for attempt in 1.. {
-            match self.try_bulk_write(batch, deadline).await {
-                Ok(Err(failure)) => return self.bisect_batch(batch, &failure).await,
-                Err(Abort::Consensus(NodeError::Conflict | NodeError::Reopened)) if attempt < ATTEMPTS_MAX => {
-                    sometimes("a bulk write is run again");
-                    let longest = BACKOFF_MICROS << attempt;
-                    runtime::sleep(Duration::from_micros(self.node().runtime().random() % longest)).await;
-                }
-                Ok(Ok(written)) => return Ok(written),
-                Err(abort) => return Err(response::failure(abort)),
-            }
+        let is_unfit = &AtomicBool::new(false);
+        let written = self.transact(TransactOptions::until(self.default_deadline()), |attempt| {
+            attempt.has_diagnostics = true;
+            attempt.dual_write_refused = Some(is_unfit);
+            Box::pin(self.try_bulk_write(attempt, batch))
+        });
+        match written.await {
+            Err(Abort::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => self.bisect_batch(batch, &failure).await,
+            written => written.map_err(response::failure),
         }
-        unreachable!("the attempts are counted above")
     }
 
     /// Bisects a batch to find the rows that violate the schema that is being applied.
@@ -63,7 +54,7 @@ impl Database {
         let (first, second) = batch.rows.split_at(batch.rows.len() / 2);
         for (rows, offset) in [(first, 0), (second, first.len())] {
             let half = BulkBatch { rows: rows.to_vec(), collection: batch.collection.clone(), ..*batch };
-            let half = Box::pin(self.bulk_write(&half)).await?;
+            let half = self.bulk_write(&half).await?;
             let moved = |refusal: BulkRefusal| BulkRefusal { row: refusal.row + offset, ..refusal };
             written.created += half.created;
             written.there += half.there;
@@ -75,44 +66,31 @@ impl Database {
         Ok(written)
     }
 
-    /// One attempt at a batch. The inner error is a violation of the schema that is being applied.
-    fn try_bulk_write<'f>(
-        &'f self,
-        batch: &'f BulkBatch,
-        deadline: runtime::Instant,
-    ) -> BoxFuture<'f, Result<Result<BulkWritten, Box<Failure>>, Abort>> {
-        Box::pin(async move {
-            let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
-            let catalog: Arc<Catalog> = self.compiled_schema(&mut transaction).await?.catalog.clone();
-            let Some(collection) = catalog.collection_named(&batch.collection) else {
-                let message = format!("There is no collection {}.", batch.collection);
-                return Err(Failure::new(Code::BadUserInput, message).into());
-            };
-            let runtime = self.node().runtime();
-            let mut load = BatchImport {
-                catalog: &catalog,
-                collection,
-                database: self.id(),
-                transaction: &mut transaction,
-                node: self.node(),
-                sequences: &self.inner.sequences,
-                now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
-                batch,
-                written: BulkWritten::default(),
-                resumed: BTreeSet::new(),
-            };
-            load.run().await?;
-            let mut written = load.written;
-            match schema_change::dual_write(self, &mut transaction, &catalog).await {
-                Err(Abort::Failed(failure)) => return Ok(Err(failure)),
-                followed => followed?,
-            }
-            self.check_write(&mut transaction).await?;
-            transaction.commit(CommitOptions::default(), deadline).await?;
-            written.refused.sort_by_key(|refusal| refusal.row);
-            written.waiting.sort_by_key(|refusal| refusal.row);
-            Ok(Ok(written))
-        })
+    async fn try_bulk_write(&self, attempt: &mut Attempt<'_>, batch: &BulkBatch) -> Result<BulkWritten, Abort> {
+        if attempt.retry_cause.is_some() {
+            sometimes("a bulk write is run again");
+        }
+        let Some(collection) = attempt.catalog.collection_named(&batch.collection) else {
+            let message = format!("There is no collection {}.", batch.collection);
+            return Err(Failure::new(Code::BadUserInput, message).into());
+        };
+        let mut load = BatchImport {
+            catalog: &attempt.catalog,
+            collection,
+            database: self.id(),
+            transaction: &mut attempt.transaction,
+            node: self.node(),
+            sequences: &self.inner.sequences,
+            now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
+            batch,
+            written: BulkWritten::default(),
+            resumed: BTreeSet::new(),
+        };
+        load.run().await?;
+        let mut written = load.written;
+        written.refused.sort_by_key(|refusal| refusal.row);
+        written.waiting.sort_by_key(|refusal| refusal.row);
+        Ok(written)
     }
 }
 

@@ -1,11 +1,11 @@
 //! Sign-in, refresh, sign-out and password changes. The server hashes and compares passwords between two calls, so the
 //! second call checks that the hash is still the stored one.
 
-use super::{Attempt, Retry};
 use crate::auth::account::{Account, SessionToken};
 use crate::auth::{
     Claim, Secret, SignedIn, StoredPassword, Token, TokenKind, credential, invalid_token, wrong_password,
 };
+use crate::database::transact::Attempt;
 use crate::{Abort, Code, Database, Failure, GlobalId, Session};
 
 impl Database {
@@ -14,7 +14,7 @@ impl Database {
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
     pub async fn password_of_login(&self, login: &str) -> Result<Option<StoredPassword>, Abort> {
-        Ok(Retry::new(self).begin().await?.account_by_login(login).await?.and_then(Account::stored_password))
+        Ok(self.begin_read().await?.account_by_login(login).await?.and_then(Account::stored_password))
     }
 
     /// The password hash of a signed-in user.
@@ -22,7 +22,7 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` without a valid session token; those of the node.
     pub async fn password_of_session(&self, session: &Session) -> Result<Option<StoredPassword>, Abort> {
-        Ok(Retry::new(self).begin().await?.own_session(session).await?.1.stored_password())
+        Ok(self.begin_read().await?.own_session(session).await?.1.stored_password())
     }
 
     /// Starts a session, after the server has found the password to match.
@@ -30,27 +30,24 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` if the password has changed; `FORBIDDEN` if the user is blocked or unverified; those of the node.
     pub async fn sign_in(&self, matched: &StoredPassword) -> Result<SignedIn, Abort> {
-        Retry::new(self)
-            .run(|attempt| {
-                Box::pin(async move {
-                    let account = attempt.account_by_id(matched.user).await?;
-                    let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
-                    if account.state.blocked {
-                        return Err(Failure::new(
-                            Code::Forbidden,
-                            "This account is blocked: contact the administrator.",
-                        )
-                        .into());
-                    }
-                    if account.user.verified(&attempt.catalog) == Some(false) {
-                        let message =
-                            "This address is not verified yet: follow the link in the mail, or request a new one.";
-                        return Err(Failure::new(Code::Forbidden, message).into());
-                    }
-                    attempt.start_session(account)
-                })
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                let account = attempt.account_by_id(matched.user).await?;
+                let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
+                if account.state.blocked {
+                    return Err(
+                        Failure::new(Code::Forbidden, "This account is blocked: contact the administrator.").into()
+                    );
+                }
+                if account.user.verified(&attempt.catalog) == Some(false) {
+                    let message =
+                        "This address is not verified yet: follow the link in the mail, or request a new one.";
+                    return Err(Failure::new(Code::Forbidden, message).into());
+                }
+                attempt.start_session(account)
             })
-            .await
+        })
+        .await
     }
 
     /// Replaces a session's token. The old one works for another 30 seconds; any later use of it ends the session.
@@ -58,16 +55,15 @@ impl Database {
     /// # Errors
     /// As [`Database::password_of_session`].
     pub async fn refresh(&self, session: &Session) -> Result<SignedIn, Abort> {
-        Retry::new(self)
-            .run(|attempt| {
-                Box::pin(async move {
-                    let (id, mut account) = attempt.own_session(session).await?;
-                    let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
-                    account.save(&mut attempt.transaction);
-                    Ok(refreshed)
-                })
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                let (id, mut account) = attempt.own_session(session).await?;
+                let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
+                account.save(&mut attempt.transaction);
+                Ok(refreshed)
             })
-            .await
+        })
+        .await
     }
 
     /// Ends a session. With a JWT, invalidates all tokens that its subject was issued so far.
@@ -75,27 +71,21 @@ impl Database {
     /// # Errors
     /// As [`Database::password_of_session`].
     pub async fn sign_out(&self, session: &Session) -> Result<(), Abort> {
-        Retry::new(self)
-            .run(|attempt| {
-                Box::pin(async move {
-                    if let Claim::Jwt(jwt) = &session.claim {
-                        attempt.identify(session).await?;
-                        // The issuer's clock may be ahead.
-                        let time = attempt.now.max(jwt.issued_at.unwrap_or(0));
-                        return Ok(credential::sign_out_subject(
-                            &mut attempt.transaction,
-                            self.id(),
-                            &jwt.subject,
-                            time,
-                        )?);
-                    }
-                    let (own, mut account) = attempt.own_session(session).await?;
-                    account.end_sessions(&mut attempt.transaction, |id| id == own);
-                    account.save(&mut attempt.transaction);
-                    Ok(())
-                })
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                if let Claim::Jwt(jwt) = &session.claim {
+                    attempt.identify(session).await?;
+                    // The issuer's clock may be ahead.
+                    let time = attempt.now.max(jwt.issued_at.unwrap_or(0));
+                    return Ok(credential::sign_out_subject(&mut attempt.transaction, self.id(), &jwt.subject, time)?);
+                }
+                let (own, mut account) = attempt.own_session(session).await?;
+                account.end_sessions(&mut attempt.transaction, |id| id == own);
+                account.save(&mut attempt.transaction);
+                Ok(())
             })
-            .await
+        })
+        .await
     }
 
     /// Sets the password, after the server has found the old one to match. Ends the user's other sessions.
@@ -108,20 +98,19 @@ impl Database {
         old: &StoredPassword,
         new_hash: &Secret,
     ) -> Result<(), Abort> {
-        Retry::new(self)
-            .run(|attempt| {
-                Box::pin(async move {
-                    let (own, mut account) = attempt.own_session(session).await?;
-                    if !account.has_password(old) {
-                        return Err(wrong_password().into());
-                    }
-                    account.set_password(new_hash);
-                    account.end_sessions(&mut attempt.transaction, |id| id != own);
-                    account.save(&mut attempt.transaction);
-                    Ok(())
-                })
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                let (own, mut account) = attempt.own_session(session).await?;
+                if !account.has_password(old) {
+                    return Err(wrong_password().into());
+                }
+                account.set_password(new_hash);
+                account.end_sessions(&mut attempt.transaction, |id| id != own);
+                account.save(&mut attempt.transaction);
+                Ok(())
             })
-            .await
+        })
+        .await
     }
 }
 

@@ -1,6 +1,5 @@
 //! Reading and checking the audit log.
 
-use super::Retry;
 use crate::auth::{AuditEntry, AuditReport, Scope, audit};
 use crate::{Abort, Database, Session};
 
@@ -16,7 +15,7 @@ impl Database {
         before: Option<u64>,
         limit: usize,
     ) -> Result<Vec<AuditEntry>, Abort> {
-        let mut attempt = Retry::new(self).begin_as_admin(session, scope).await?;
+        let mut attempt = self.begin_admin_read(session, scope).await?;
         Ok(audit::page(&mut attempt.transaction, attempt.owner, before, limit).await?)
     }
 
@@ -25,7 +24,7 @@ impl Database {
     /// # Errors
     /// As [`Database::audit_log`].
     pub async fn verify_audit_log(&self, session: &Session, scope: Scope) -> Result<AuditReport, Abort> {
-        let mut attempt = Retry::new(self).begin_as_admin(session, scope).await?;
+        let mut attempt = self.begin_admin_read(session, scope).await?;
         attempt.transaction.read_only();
         Ok(audit::verify(&mut attempt.transaction, attempt.owner).await?)
     }
@@ -35,13 +34,13 @@ impl Database {
     /// # Errors
     /// As [`Database::audit_log`].
     pub async fn record_audit(&self, session: &Session, scope: Scope, action: &str, detail: &str) -> Result<(), Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, scope).await?;
-            attempt.audit(action, detail)?;
-            if retry.commit(attempt).await? {
-                return Ok(());
-            }
-        }
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, scope).await?;
+                attempt.audit(action, detail)?;
+                Ok(())
+            })
+        })
+        .await
     }
 }

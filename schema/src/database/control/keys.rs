@@ -2,13 +2,13 @@
 //!
 //! A token that rotation has replaced cannot change keys (`FORBIDDEN`): it could otherwise outlive its grace period.
 
-use super::{Attempt, Retry};
 use crate::access::ADMIN;
 use crate::auth::api_key::{ApiKey, KeyRing, RevokedKey, Verifiers};
 use crate::auth::cells::CellKind;
 use crate::auth::scram::Challenge;
 use crate::auth::{self, Claim, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Scope, Secret, Token, TokenKind};
 use crate::database::registry;
+use crate::database::transact::{self, Attempt};
 use crate::meta::{self, CLUSTER, Marker};
 use crate::{Abort, Code, Database, Failure, Session};
 use std::time::Duration;
@@ -21,7 +21,7 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; those of the node.
     pub async fn keys(&self, session: &Session, scope: Scope) -> Result<Vec<KeyInfo>, Abort> {
-        let mut attempt = Retry::new(self).begin_as_admin(session, scope).await?;
+        let mut attempt = self.begin_admin_read(session, scope).await?;
         Ok(attempt.key_ring().await?.describe(&attempt.transaction)?)
     }
 
@@ -32,23 +32,24 @@ impl Database {
     /// upgrade, at the limit of keys, and for a first key that is not a cluster admin's.
     pub async fn create_key(&self, session: &Session, scope: Scope, new: NewKey) -> Result<IssuedKey, Abort> {
         let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
-        let verifiers = Verifiers::of(&new.name, &token);
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, scope).await?;
-            attempt.refuse_rotated_token(session)?;
-            let key = ApiKey::new(attempt.owner, verifiers, new.clone(), attempt.now)?;
-            let ring = attempt.key_ring().await?;
-            if ring.named(&key.name).is_ok() {
-                let message = format!("A key named {} exists: rotate it, revoke it, or choose another name.", key.name);
-                return Err(Failure::new(Code::UniqueViolation, message).into());
-            }
-            ring.check_room()?;
-            let first = attempt.add_key(&key, "key.create").await?;
-            if retry.commit(attempt).await? {
-                return Ok(IssuedKey { token, info: key.info(), first });
-            }
-        }
+        let (verifiers, new, token) = (Verifiers::of(&new.name, &token), &new, &token);
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, scope).await?;
+                attempt.refuse_rotated_token(session)?;
+                let key = ApiKey::new(attempt.owner, verifiers, new.clone(), attempt.now)?;
+                let ring = attempt.key_ring().await?;
+                if ring.named(&key.name).is_ok() {
+                    let message =
+                        format!("A key named {} exists: rotate it, revoke it, or choose another name.", key.name);
+                    return Err(Failure::new(Code::UniqueViolation, message).into());
+                }
+                ring.check_room()?;
+                let first = attempt.add_key(&key, "key.create").await?;
+                Ok(IssuedKey { token: token.clone(), info: key.info(), first })
+            })
+        })
+        .await
     }
 
     /// Gives a key a new token and restarts its lifetime. The old token stays valid for `grace`; zero also
@@ -64,23 +65,23 @@ impl Database {
         grace: Duration,
     ) -> Result<IssuedKey, Abort> {
         let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
-        let verifiers = Verifiers::of(name, &token);
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, scope).await?;
-            attempt.refuse_rotated_token(session)?;
-            let ring = attempt.key_ring().await?;
-            if grace.is_zero() {
-                ring.revoke(&mut attempt.transaction, name, attempt.now);
-            } else {
-                ring.check_room()?;
-            }
-            let key = ring.named(name)?.rotate(&mut attempt.transaction, verifiers, grace, attempt.now);
-            attempt.audit("key.rotate", name)?;
-            if retry.commit(attempt).await? {
-                return Ok(IssuedKey { token, info: key.info(), first: false });
-            }
-        }
+        let (verifiers, token) = (Verifiers::of(name, &token), &token);
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, scope).await?;
+                attempt.refuse_rotated_token(session)?;
+                let ring = attempt.key_ring().await?;
+                if grace.is_zero() {
+                    ring.revoke(&mut attempt.transaction, name, attempt.now);
+                } else {
+                    ring.check_room()?;
+                }
+                let key = ring.named(name)?.rotate(&mut attempt.transaction, verifiers, grace, attempt.now);
+                attempt.audit("key.rotate", name)?;
+                Ok(IssuedKey { token: token.clone(), info: key.info(), first: false })
+            })
+        })
+        .await
     }
 
     /// Revokes a key, with its rotated tokens.
@@ -88,18 +89,18 @@ impl Database {
     /// # Errors
     /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` for a cluster admin key that outlives all others.
     pub async fn revoke_key(&self, session: &Session, scope: Scope, name: &str) -> Result<(), Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, scope).await?;
-            attempt.refuse_rotated_token(session)?;
-            let (ring, now) = (attempt.key_ring().await?, attempt.now);
-            ring.check_revocable(name, now)?;
-            ring.revoke(&mut attempt.transaction, name, now);
-            attempt.audit("key.revoke", name)?;
-            if retry.commit(attempt).await? {
-                return Ok(());
-            }
-        }
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, scope).await?;
+                attempt.refuse_rotated_token(session)?;
+                let (ring, now) = (attempt.key_ring().await?, attempt.now);
+                ring.check_revocable(name, now)?;
+                ring.revoke(&mut attempt.transaction, name, now);
+                attempt.audit("key.revoke", name)?;
+                Ok(())
+            })
+        })
+        .await
     }
 
     /// How a client proves that it has the token of the key `name`, of this database or of the cluster.
@@ -107,7 +108,7 @@ impl Database {
     /// # Errors
     /// Those of the node.
     pub async fn challenge(&self, name: &str, consistency: Consistency) -> Result<Challenge, Abort> {
-        let mut transaction = self.node().begin(consistency, self.default_deadline()).await?;
+        let mut transaction = transact::begin(self.node(), consistency, self.default_deadline()).await?;
         transaction.read_only();
         let mut keys = KeyRing::read(&mut transaction, self.id()).await?.0;
         keys.extend(KeyRing::read(&mut transaction, CLUSTER).await?.0);
@@ -122,26 +123,26 @@ impl Database {
             || Failure::new(Code::BadUserInput, "This token cannot be an admin key: use a new vivk_ token.");
         let token =
             Token::parse(secret.expose()).filter(|token| token.kind == TokenKind::Key).ok_or_else(unsuitable)?;
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(&Session::admin(), Scope::Cluster).await?;
-            let ring = attempt.key_ring().await?;
-            let revoked: Option<RevokedKey> =
-                meta::get(&mut attempt.transaction, &CellKind::RevokedKey.key(CLUSTER, &token.digest.0))?;
-            match ring.0.iter().find(|key| key.digest == token.digest) {
-                Some(key) if !key.is_cluster_admin() => return Err(unsuitable().into()),
-                Some(key) if key.is_current(attempt.now) => return Ok(Installed::Unchanged),
-                None if revoked.is_none() => {}
-                _ => return Ok(Installed::Revoked),
-            }
-            let new = NewKey { name: name.to_owned(), roles: [ADMIN.to_owned()].into(), expiry: Expiry::Never };
-            let key = ApiKey::new(CLUSTER, Verifiers::of(name, secret), new, attempt.now)?;
-            ring.revoke(&mut attempt.transaction, name, attempt.now);
-            attempt.add_key(&key, "key.install").await?;
-            if retry.commit(attempt).await? {
-                return Ok(Installed::Created);
-            }
-        }
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(&Session::admin(), Scope::Cluster).await?;
+                let ring = attempt.key_ring().await?;
+                let revoked: Option<RevokedKey> =
+                    meta::get(&mut attempt.transaction, &CellKind::RevokedKey.key(CLUSTER, &token.digest.0))?;
+                match ring.0.iter().find(|key| key.digest == token.digest) {
+                    Some(key) if !key.is_cluster_admin() => return Err(unsuitable().into()),
+                    Some(key) if key.is_current(attempt.now) => return Ok(Installed::Unchanged),
+                    None if revoked.is_none() => {}
+                    _ => return Ok(Installed::Revoked),
+                }
+                let new = NewKey { name: name.to_owned(), roles: [ADMIN.to_owned()].into(), expiry: Expiry::Never };
+                let key = ApiKey::new(CLUSTER, Verifiers::of(name, secret), new, attempt.now)?;
+                ring.revoke(&mut attempt.transaction, name, attempt.now);
+                attempt.add_key(&key, "key.install").await?;
+                Ok(Installed::Created)
+            })
+        })
+        .await
     }
 }
 

@@ -3,9 +3,9 @@
 //! Verification starts no session, because a stranger may have registered the address and chosen its password. The
 //! owner then gets in only by a reset, which replaces that password and ends all sessions.
 
-use super::{Attempt, Retry};
 use crate::auth::account::Account;
 use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, Token, normalize_login};
+use crate::database::transact::Attempt;
 use crate::{Abort, Code, Database, Failure, GlobalId};
 use vivarium_storage::Space;
 
@@ -19,34 +19,29 @@ impl Database {
     /// `NOT_FOUND` if the schema has no `@account(login:)`; `UNIQUE_VIOLATION` for a taken login, unless the schema
     /// verifies logins; those of creating a record.
     pub async fn sign_up(&self, login: &str, hash: &Secret, data_json: Option<&str>) -> Result<SignedUp, Abort> {
-        let normalized = normalize_login(login);
+        let normalized = &normalize_login(login);
         if !(1..=LOGIN_BYTES_MAX).contains(&normalized.len()) || normalized.contains(char::is_control) {
             let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
             return Err(Failure::new(Code::BadUserInput, message).into());
         }
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin().await?;
-            let signed_up = match attempt.account_by_login(login).await? {
-                None => {
-                    let mut account = attempt.create_user(&normalized, data_json).await?;
-                    account.set_password(hash);
-                    attempt.welcome(account)?
-                }
-                Some(account) => {
-                    // Rehearse the sign-up as if the login were free, so that its errors reveal nothing about the login.
-                    let mut rehearsal = retry.begin().await?;
-                    if let Some(entry) = rehearsal.directory().0.login_entry(&normalized) {
-                        rehearsal.transaction.delete(Space::Index, entry);
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                let signed_up = match attempt.account_by_login(login).await? {
+                    None => {
+                        let mut account = attempt.create_user(normalized, data_json).await?;
+                        account.set_password(hash);
+                        attempt.welcome(account)?
                     }
-                    rehearsal.create_user(&normalized, data_json).await?;
-                    attempt.offer_reset(account)?
-                }
-            };
-            if retry.commit(attempt).await? {
-                return Ok(signed_up);
-            }
-        }
+                    Some(account) => {
+                        // Rehearse the sign-up as if the login were free, so that its errors reveal nothing about the login.
+                        self.rehearse_sign_up(normalized, data_json).await?;
+                        attempt.offer_reset(account)?
+                    }
+                };
+                Ok(signed_up)
+            })
+        })
+        .await
     }
 
     /// Issues a token to mail to a user. `None` if there is nothing to send, which the client must not learn.
@@ -54,16 +49,15 @@ impl Database {
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
     pub async fn request_mail(&self, login: &str, kind: MailKind) -> Result<Option<Mail>, Abort> {
-        Retry::new(self)
-            .run(|attempt| {
-                Box::pin(async move {
-                    Ok(attempt
-                        .account_by_login(login)
-                        .await?
-                        .and_then(|mut account| attempt.issue_mail(&mut account, kind)))
-                })
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                Ok(attempt
+                    .account_by_login(login)
+                    .await?
+                    .and_then(|mut account| attempt.issue_mail(&mut account, kind)))
             })
-            .await
+        })
+        .await
     }
 
     /// Marks a login as verified.
@@ -72,15 +66,15 @@ impl Database {
     /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address; as
     /// [`Database::request_mail`].
     pub async fn verify_login(&self, token: Token) -> Result<GlobalId, Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin().await?;
-            let account = attempt.redeem(token, MailKind::Verify).await?;
-            account.save(&mut attempt.transaction);
-            if retry.commit(attempt).await? {
-                return Ok(account.user.id);
-            }
-        }
+        // Marking the login enlarges the record, but a full database must not lock its users out.
+        self.transact(self.control_options().without_quota(), |attempt| {
+            Box::pin(async move {
+                let account = attempt.redeem(token, MailKind::Verify).await?;
+                account.save(&mut attempt.transaction);
+                Ok(account.user.id)
+            })
+        })
+        .await
     }
 
     /// Sets the password, marks the login as verified, and replaces all of the user's sessions by a new one.
@@ -88,24 +82,36 @@ impl Database {
     /// # Errors
     /// As [`Database::verify_login`].
     pub async fn reset_password(&self, token: Token, new_hash: &Secret) -> Result<SignedIn, Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin().await?;
-            let mut account = attempt.redeem(token, MailKind::Reset).await?;
-            account.set_password(new_hash);
-            account.end_sessions(&mut attempt.transaction, |_| true);
-            let signed_in = attempt.start_session(account)?;
-            if retry.commit(attempt).await? {
-                return Ok(signed_in);
-            }
-        }
+        // Marking the login enlarges the record, but a full database must not lock its users out.
+        self.transact(self.control_options().without_quota(), |attempt| {
+            Box::pin(async move {
+                let mut account = attempt.redeem(token, MailKind::Reset).await?;
+                account.set_password(new_hash);
+                account.end_sessions(&mut attempt.transaction, |_| true);
+                let signed_in = attempt.start_session(account)?;
+                Ok(signed_in)
+            })
+        })
+        .await
+    }
+
+    /// Fails if a sign-up would fail even with a free login. Writes nothing.
+    async fn rehearse_sign_up(&self, login: &str, data_json: Option<&str>) -> Result<(), Abort> {
+        self.transact(self.control_options().nested().dry_run(), |attempt| {
+            Box::pin(async move {
+                if let Some(entry) = attempt.directory().0.login_entry(login) {
+                    attempt.transaction.delete(Space::Index, entry);
+                }
+                attempt.create_user(login, data_json).await.map(drop)
+            })
+        })
+        .await
     }
 }
 
 impl Attempt<'_> {
     async fn create_user(&mut self, login: &str, data_json: Option<&str>) -> Result<Account, Abort> {
         let document = self.database.create_account(&mut self.transaction, login, data_json).await?;
-        self.database.check_write(&mut self.transaction).await?;
         let collection = self.catalog.account.expect("a user was created").collection;
         let deleted = || Failure::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
         Ok(self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?)

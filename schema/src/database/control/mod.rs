@@ -6,5 +6,3 @@ mod audit_log;
 mod keys;
 mod mail;
 mod users;
-
-pub(super) use attempt::{Attempt, Retry};

@@ -1,9 +1,9 @@
 //! What admins do with users: list, block, unblock and sign out.
 
-use super::{Attempt, Retry};
 use crate::auth::account::Account;
 use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, UserInfo, credential};
+use crate::database::transact::Attempt;
 use crate::{Abort, Database, GlobalId, Session};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{Document, Space, key};
@@ -28,7 +28,7 @@ impl Database {
         after: Option<GlobalId>,
         limit: usize,
     ) -> Result<Vec<UserInfo>, Abort> {
-        let mut attempt = Retry::new(self).begin_as_admin(session, Scope::Database).await?;
+        let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
         attempt.transaction.read_only();
         let Some(collection) = attempt.catalog.account.map(|account| account.collection) else { return Ok(Vec::new()) };
         let mut range = key::documents(self.id(), collection);
@@ -74,27 +74,27 @@ impl Database {
     /// # Errors
     /// As [`Database::users`]; `PRECONDITION_FAILED` during an upgrade.
     pub async fn sign_out_subject(&self, session: &Session, subject: &str) -> Result<(), Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
-            auth::require_level(self.node(), &mut attempt.transaction).await?;
-            credential::sign_out_subject(&mut attempt.transaction, self.id(), subject, attempt.now)?;
-            attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
-            if retry.commit(attempt).await? {
-                return Ok(());
-            }
-        }
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, Scope::Database).await?;
+                auth::require_level(self.node(), &mut attempt.transaction).await?;
+                credential::sign_out_subject(&mut attempt.transaction, self.id(), subject, attempt.now)?;
+                attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
+                Ok(())
+            })
+        })
+        .await
     }
 
     async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
-            attempt.manage_user(name, action).await?;
-            if retry.commit(attempt).await? {
-                return Ok(());
-            }
-        }
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, Scope::Database).await?;
+                attempt.manage_user(name, action).await?;
+                Ok(())
+            })
+        })
+        .await
     }
 }
 

@@ -2,8 +2,8 @@
 
 use super::Databases;
 use crate::auth::{self, Scope};
-use crate::database::control::{Attempt, Retry};
 use crate::database::registry::{self, DatabaseInfo, MAIN, Quotas};
+use crate::database::transact::Attempt;
 use crate::meta::{DATABASE_ID_END, Marker};
 use crate::{Abort, Code, Failure, Session};
 use vivarium_storage::{DatabaseId, Space};
@@ -93,24 +93,26 @@ impl Databases {
         &self,
         session: &Session,
         action: &str,
-        decide: impl Fn(&mut Attempt<'_>, &[DatabaseInfo]) -> Result<DatabaseInfo, Abort>,
+        decide: impl Fn(&mut Attempt<'_>, &[DatabaseInfo]) -> Result<DatabaseInfo, Abort> + Sync,
     ) -> Result<DatabaseInfo, Abort> {
-        let mut retry = Retry::new(self.main());
-        loop {
-            let mut attempt = retry.begin_as_admin(session, Scope::Cluster).await?;
-            auth::require_level(self.main().node(), &mut attempt.transaction).await?;
-            let all = registry::all(&mut attempt.transaction).await?;
-            let info = decide(&mut attempt, &all)?;
-            info.save(&mut attempt.transaction)?;
-            if info.quotas == Quotas::default() {
-                attempt.audit(action, &info.name)?;
-            } else {
-                attempt.audit(action, &format!("{} {}", info.name, serde_json::json!(info.quotas)))?;
-            }
-            if retry.commit(attempt).await? {
-                return Ok(info);
-            }
-        }
+        let decide = &decide;
+        self.main()
+            .transact(self.main().control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Cluster).await?;
+                    auth::require_level(self.main().node(), &mut attempt.transaction).await?;
+                    let all = registry::all(&mut attempt.transaction).await?;
+                    let info = decide(attempt, &all)?;
+                    info.save(&mut attempt.transaction)?;
+                    if info.quotas == Quotas::default() {
+                        attempt.audit(action, &info.name)?;
+                    } else {
+                        attempt.audit(action, &format!("{} {}", info.name, serde_json::json!(info.quotas)))?;
+                    }
+                    Ok(info)
+                })
+            })
+            .await
     }
 }
 

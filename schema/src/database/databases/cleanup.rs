@@ -2,11 +2,11 @@
 
 use super::Hosted;
 use crate::auth::{Scope, garbage};
-use crate::database::control::Retry;
 use crate::database::registry::{self, DatabaseInfo};
+use crate::database::transact::{InternalAttempt, TransactOptions, transact_internal};
 use crate::meta::CREDENTIALS;
 use crate::{Abort, Session};
-use vivarium_consensus::{CommitOptions, Consistency};
+use vivarium_consensus::Consistency;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::successor;
 use vivarium_storage::{Key, KeyRange, Space};
@@ -34,8 +34,8 @@ impl Hosted {
             drop(search);
             let obsolete = &obsolete;
             if !obsolete.is_empty() {
-                Retry::new(&self.main)
-                    .run(|attempt| {
+                self.main
+                    .transact(self.main.control_options(), |attempt| {
                         Box::pin(async move {
                             for key in obsolete {
                                 garbage::remove(&mut attempt.transaction, key, time).await?;
@@ -58,8 +58,8 @@ impl Hosted {
             for (space, range) in registry::ranges(info.id) {
                 self.delete_range(space, range).await?;
             }
-            Retry::new(&self.main)
-                .run(|attempt| {
+            self.main
+                .transact(self.main.control_options(), |attempt| {
                     Box::pin(async move {
                         info.delete(&mut attempt.transaction);
                         Ok(())
@@ -72,31 +72,34 @@ impl Hosted {
     }
 
     async fn mark_due_databases(&self, time: u64) -> Result<(), Abort> {
-        let mut retry = Retry::new(&self.main);
-        loop {
-            let mut attempt = retry.begin_as_admin(&Session::admin(), Scope::Cluster).await?;
-            for info in registry::all(&mut attempt.transaction).await? {
-                if !info.purging && info.purge_at().is_some_and(|due| due <= time) {
-                    attempt.audit("database.purge", &info.name)?;
-                    DatabaseInfo { purging: true, ..info }.save(&mut attempt.transaction)?;
-                }
-            }
-            if retry.commit(attempt).await? {
-                return Ok(());
-            }
-        }
+        self.main
+            .transact(self.main.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(&Session::admin(), Scope::Cluster).await?;
+                    for info in registry::all(&mut attempt.transaction).await? {
+                        if !info.purging && info.purge_at().is_some_and(|due| due <= time) {
+                            attempt.audit("database.purge", &info.name)?;
+                            DatabaseInfo { purging: true, ..info }.save(&mut attempt.transaction)?;
+                        }
+                    }
+                    Ok(())
+                })
+            })
+            .await
     }
 
     async fn delete_range(&self, space: Space, range: KeyRange) -> Result<(), Abort> {
         let (node, mut scan) = (self.main.node(), Scan { range, reverse: false, limit: BATCH });
         loop {
-            let deadline = self.main.default_deadline();
-            let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-            // Blind writes: they cannot conflict, and they include tombstoned links.
-            let snapshot = node.cluster_snapshot()?;
-            let last = snapshot.visit_keys(space, &scan, &mut |key| transaction.delete(space, Key::from(key))).await?;
-            drop(snapshot);
-            transaction.commit(CommitOptions::default(), deadline).await?;
+            let (options, batch) = (TransactOptions::until(self.main.default_deadline()).unqueued(), &scan);
+            let last = transact_internal(node, options, |InternalAttempt { node, transaction }| {
+                Box::pin(async move {
+                    // Blind writes: they cannot conflict, and they include tombstoned links.
+                    let snapshot = node.cluster_snapshot()?;
+                    snapshot.visit_keys(space, batch, &mut |key| transaction.delete(space, Key::from(key))).await
+                })
+            })
+            .await?;
             let Some(last) = last else { return Ok(()) };
             scan.range.start = successor(&last);
         }

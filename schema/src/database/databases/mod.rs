@@ -4,19 +4,19 @@ mod changes;
 mod cleanup;
 mod maintenance;
 
-use super::control::Retry;
 use super::registry::{self, DatabaseInfo, MAIN, MAIN_NAME};
 use super::{Database, Error};
 use crate::auth::api_key::KeyRing;
 use crate::auth::time::DAY;
 use crate::auth::{Installed, KeyInfo, Scope, Secret};
+use crate::database::transact::{self, OpenTransaction};
 use crate::meta::{CLUSTER, Marker};
 use crate::plan::Limits;
 use crate::{Abort, Session};
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
-use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::runtime::Task;
 use vivarium_storage::{DatabaseId, Version};
 
@@ -102,7 +102,7 @@ impl Databases {
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is a cluster admin; those of the node.
     pub async fn list(&self, session: &Session) -> Result<Vec<DatabaseInfo>, Abort> {
-        let mut attempt = Retry::new(self.main()).begin_as_admin(session, Scope::Cluster).await?;
+        let mut attempt = self.main().begin_admin_read(session, Scope::Cluster).await?;
         Ok(registry::all(&mut attempt.transaction).await?)
     }
 
@@ -148,8 +148,8 @@ impl Hosted {
         self.main.node().runtime().now_micros()
     }
 
-    async fn read(&self, consistency: Consistency) -> Result<Transaction, Abort> {
-        let mut transaction = self.main.node().begin(consistency, self.main.default_deadline()).await?;
+    async fn read(&self, consistency: Consistency) -> Result<OpenTransaction, Abort> {
+        let mut transaction = transact::begin(self.main.node(), consistency, self.main.default_deadline()).await?;
         transaction.read_only();
         Ok(transaction)
     }

@@ -3,18 +3,19 @@
 use super::clock::Clock;
 use super::queue::{Item, Queue};
 use crate::database::Database;
-use crate::database::schema_change::dual_write;
+use crate::database::transact::TransactOptions;
 use crate::kv::layout;
 use crate::view::{Expiring, Horizons, View};
 use crate::write::{Deferred, Dependents, Origin, Writer};
 use crate::{Abort, Catalog};
 use std::sync::atomic::Ordering;
-use vivarium_consensus::{CommitOptions, Consistency, Error, RetryTicket, Transaction};
+use std::time::Duration;
+use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, Key, Space, Version};
 
 /// Attempts of one transaction. The leader's retry queue usually lets the second succeed.
-const ATTEMPTS_MAX: usize = 5;
+const ATTEMPTS_MAX: u32 = 5;
 /// The dependents of one record that a commit deletes or detaches.
 const DEPENDENTS_MAX: usize = 2_000;
 
@@ -64,43 +65,45 @@ impl Committer<'_> {
     /// # Errors
     /// `Conflict` also if the catalog, or the value that the action replaces, has changed.
     pub(super) async fn commit(&self, action: Action<'_>) -> Result<Effect, Abort> {
-        let (database, deadline, mut ticket) =
-            (self.database, self.database.default_deadline(), RetryTicket::default());
-        for _ in 0..ATTEMPTS_MAX {
-            let (mut transaction, schema) = database.begin_with_schema(Consistency::Strong, deadline).await?;
-            database.inner.registration.check_live(&mut transaction)?;
-            if schema.version != self.catalog_version {
-                break;
-            }
-            let effect = Box::pin(self.apply(&schema.catalog, &mut transaction, action)).await?;
-            Box::pin(dual_write(database, &mut transaction, &schema.catalog)).await?;
-            match transaction.commit_with_ticket(CommitOptions::default(), &mut ticket, deadline).await {
-                Ok(_) => {
-                    database.inner.expiry.deleted.fetch_add(effect.deleted as u64, Ordering::Relaxed);
-                    return Ok(effect);
+        let timeout = Duration::from_millis(self.database.limits().timeout_ms);
+        // The round holds its snapshot. Expiry must also work in a full database, where it frees space.
+        let options = TransactOptions::attempts(ATTEMPTS_MAX, timeout).nested().without_quota();
+        let effect = self.database.transact(options, |attempt| {
+            Box::pin(async move {
+                if attempt.schema.version != self.catalog_version {
+                    return Ok(None);
                 }
-                Err(Error::Conflict) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Err(Error::Conflict.into())
+                attempt.has_diagnostics = true;
+                self.apply(&attempt.catalog, &mut attempt.transaction, action).await
+            })
+        });
+        let effect = effect.await?.ok_or(Error::Conflict)?;
+        self.database.inner.expiry.deleted.fetch_add(effect.deleted as u64, Ordering::Relaxed);
+        Ok(effect)
     }
 
+    /// `None`, with nothing written, if the value that the action replaces has changed.
     async fn apply(
         &self,
         catalog: &Catalog,
         transaction: &mut Transaction,
         action: Action<'_>,
-    ) -> Result<Effect, Abort> {
+    ) -> Result<Option<Effect>, Abort> {
         let (database, mut effect) = (self.database, Effect::default());
         match action {
             Action::SetClock { old, new } => {
                 if Clock::read(transaction, database.id())? != old {
-                    return Err(Error::Conflict.into());
+                    return Ok(None);
                 }
                 Clock::write(new, transaction, database.id());
             }
-            Action::SetHorizon { data, old, new } => self.set_horizon(catalog, transaction, data, (old, new)).await?,
+            Action::SetHorizon { data, old, new } => {
+                let horizons = Horizons::read(transaction, database.id()).await?;
+                if horizons.get(data) != old {
+                    return Ok(None);
+                }
+                self.set_horizon(catalog, transaction, horizons, (data, new)).await?;
+            }
             Action::DeleteEntries(items) => effect.deleted = delete_entries(transaction, items).await?,
             Action::DeleteRecords(candidates) | Action::Detach(candidates) => {
                 let mut view = self.view(catalog, transaction);
@@ -122,7 +125,7 @@ impl Committer<'_> {
                 writer.check_deferred().await?;
             }
         }
-        Ok(effect)
+        Ok(Some(effect))
     }
 
     /// Replaces a horizon. It is removed only if it hides nothing.
@@ -130,14 +133,10 @@ impl Committer<'_> {
         &self,
         catalog: &Catalog,
         transaction: &mut Transaction,
-        data: Expiring,
-        (old, new): (Option<i64>, Option<i64>),
+        mut horizons: Horizons,
+        (data, new): (Expiring, Option<i64>),
     ) -> Result<(), Abort> {
-        let database = self.database.id();
-        let mut horizons = Horizons::read(transaction, database).await?;
-        if horizons.get(data) != old {
-            return Err(Error::Conflict.into());
-        }
+        let (database, old) = (self.database.id(), horizons.get(data));
         let queue = Queue::all(catalog).into_iter().find(|queue| queue.data() == data);
         if let (Some(queue), Some(old), None) = (queue, old, new)
             && !queue.items(&mut self.view(catalog, transaction), queue.start(database), old, 1).await?.is_empty()

@@ -8,9 +8,9 @@ mod commit;
 mod queue;
 mod sweeper;
 
-use super::control::Retry;
 use super::{Database, Inner};
 use crate::auth::Scope;
+use crate::database::transact;
 use crate::view::{Horizons, View};
 use crate::{Abort, Session};
 use clock::Clock;
@@ -54,7 +54,7 @@ impl Database {
     /// # Errors
     /// Those of the node, also when a shard is unavailable: the sweeper then fails in the same way, and nothing expires.
     pub async fn expiry_status(&self) -> Result<ExpiryStatus, Abort> {
-        let mut transaction = self.node().begin(Consistency::Stale, self.default_deadline()).await?;
+        let mut transaction = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
         transaction.read_only();
         let has_backlog = Horizons::read(&mut transaction, self.id()).await?.backlogs().next().is_some();
         let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);
@@ -70,18 +70,18 @@ impl Database {
     /// # Errors
     /// `FORBIDDEN` unless the caller is an admin; those of the node.
     pub async fn confirm_clock(&self, session: &Session) -> Result<bool, Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
-            let Some(jump) = Clock::read(&mut attempt.transaction, self.id())?.and_then(Clock::jump) else {
-                return Ok(false);
-            };
-            Clock::write(Some(Clock::trusted(jump.to)), &mut attempt.transaction, self.id());
-            attempt.audit("clock.confirm", &format!("a jump from {} to {}", jump.from, jump.to))?;
-            if retry.commit(attempt).await? {
-                return Ok(true);
-            }
-        }
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, Scope::Database).await?;
+                let Some(jump) = Clock::read(&mut attempt.transaction, self.id())?.and_then(Clock::jump) else {
+                    return Ok(false);
+                };
+                Clock::write(Some(Clock::trusted(jump.to)), &mut attempt.transaction, self.id());
+                attempt.audit("clock.confirm", &format!("a jump from {} to {}", jump.from, jump.to))?;
+                Ok(true)
+            })
+        })
+        .await
     }
 
     /// Sweeps until nothing that is due can be deleted. The leader also does this by itself.

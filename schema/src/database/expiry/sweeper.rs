@@ -5,6 +5,7 @@ use super::commit::{Action, Candidates, Committer};
 use super::queue::{Item, Queue};
 use crate::Abort;
 use crate::database::Database;
+use crate::database::transact;
 use crate::view::{Horizons, View};
 use crate::write::Dependents;
 use std::time::Duration;
@@ -58,7 +59,7 @@ struct Pass<'a> {
 impl Sweeper {
     /// Runs a round, and returns the time until the next: zero if more work may be waiting.
     pub(super) async fn round(&mut self, database: &Database) -> Result<Duration, Abort> {
-        let mut snapshot = database.node().begin(Consistency::Stale, database.default_deadline()).await?;
+        let mut snapshot = transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         snapshot.read_only();
         if snapshot.required_level()? < FeatureLevel::LIVE_DATA {
             return Ok(POLL_INTERVAL);

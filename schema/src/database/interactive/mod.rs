@@ -6,19 +6,20 @@
 mod scan;
 mod write;
 
+pub use super::transact::Attempts;
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
 
 use super::Database;
 use super::authorize::Authorization;
 use super::begin::REVOCATION_LAG_MAX;
-use super::mutate::back_off;
+use super::transact::{OpenTransaction, WriteChecks};
 use crate::catalog::Collection;
 use crate::plan::Limits;
 use crate::view::View;
 use crate::{Abort, Catalog, Code, Failure, Session};
 use std::sync::Arc;
-use vivarium_consensus::{CommitOptions, Consistency, Error, ReadLimit, RetryTicket, Savepoint, Transaction};
+use vivarium_consensus::{Consistency, Error, ReadLimit, Savepoint};
 use vivarium_storage::runtime::{Instant, mutant};
 use vivarium_storage::{CollectionId, Version};
 
@@ -36,20 +37,13 @@ pub struct Interactive {
     database: Database,
     session: Session,
     caller: Authorization,
-    transaction: Transaction,
+    transaction: OpenTransaction,
     mode: Mode,
     now_micros: i64,
     deadline: Instant,
     savepoints: Vec<Savepoint>,
     /// The end of the undo log when its size was last checked.
     checked: Savepoint,
-}
-
-/// The attempts of one piece of work that runs again when it conflicts. They keep their place in the leader's queue.
-#[derive(Default)]
-pub struct Attempts {
-    ticket: RetryTicket,
-    count: u32,
 }
 
 impl Database {
@@ -79,14 +73,6 @@ impl Database {
     /// The limits of its operations.
     pub fn limits(&self) -> &Limits {
         &self.inner.limits
-    }
-}
-
-impl Attempts {
-    /// Waits before the next attempt.
-    pub async fn back_off(&mut self, database: &Database) {
-        self.count += 1;
-        back_off(database, self.count).await;
     }
 }
 
@@ -168,21 +154,20 @@ impl Interactive {
     ///
     /// # Errors
     /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
-    /// [`Transaction::commit`].
+    /// [`vivarium_consensus::Transaction::commit`].
     pub async fn commit(self, attempts: Option<&mut Attempts>, deadline: Instant) -> Result<Version, Abort> {
         let Interactive { database, caller, mut transaction, .. } = self;
         if transaction.is_read_only() {
             return Ok(transaction.version());
         }
         transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
-        caller.dual_write(&database, &mut transaction).await?;
-        database.check_write(&mut transaction).await?;
-        let options = CommitOptions::default();
-        let outcome = match attempts {
-            Some(attempts) => transaction.commit_with_ticket(options, &mut attempts.ticket, deadline).await?,
-            None => transaction.commit(options, deadline).await?,
+        let checks = WriteChecks {
+            catalog: &caller.schema.catalog,
+            has_diagnostics: caller.has_diagnostics(),
+            has_quota: true,
+            dual_write_refused: None,
         };
-        Ok(outcome.version)
+        database.commit(transaction, checks, attempts, deadline).await
     }
 
     fn view(&mut self) -> View<'_> {

@@ -8,6 +8,7 @@ use crate::database::operation::{new_json_writer, too_large};
 use crate::database::past::{describe, name_collection, too_old};
 use crate::database::prepared_operation::PreparedOperation;
 use crate::database::response;
+use crate::database::transact::OpenTransaction;
 use crate::execute::{Resolver, ResponseData, write_changes};
 use crate::query::Reader;
 use crate::{Abort, Code, Database, Failure};
@@ -41,7 +42,7 @@ impl Batch {
     /// Reads the changes after a version, in the transaction in which `caller` was authorized.
     pub(super) async fn read(
         subscriber: &Subscriber,
-        (caller, mut transaction): (Authorization, Transaction),
+        (caller, mut transaction): (Authorization, OpenTransaction),
         after: Version,
     ) -> Result<Batch, Interruption> {
         let (Subscriber { database, request, .. }, began) = (subscriber, runtime::now());

@@ -10,10 +10,10 @@ use super::subscriber::{Subscriber, retrying};
 use crate::database::authorize::Rights;
 use crate::database::fingerprint::Fingerprint;
 use crate::database::prepared_operation::PreparedOperation;
+use crate::database::transact::OpenTransaction;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::Transaction;
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, mutant, sometimes};
 
@@ -40,7 +40,7 @@ impl LiveQuery {
         subscriber: &Subscriber,
         ready: PreparedOperation,
         at_least: Version,
-        transaction: Transaction,
+        transaction: OpenTransaction,
     ) -> Result<(LiveQuery, Message), Interruption> {
         let rights = ready.caller.rights();
         let (source, answer) =

@@ -2,6 +2,7 @@
 
 use super::hub::Counter;
 use super::message::Interruption;
+use crate::database::transact;
 use crate::{Code, Failure};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -48,7 +49,7 @@ async fn probe(node: &Node, cut_offs: &Counter) -> Interruption {
     loop {
         runtime::sleep(pause).await;
         let asked = runtime::now();
-        match node.begin(Consistency::Strong, asked + PROBE_TIMEOUT).await {
+        match transact::begin(node, Consistency::Strong, asked + PROBE_TIMEOUT).await {
             Ok(_) => (confirmed, pause) = (asked, PROBE_INTERVAL),
             Err(stopped @ Error::Stopped(_)) => return stopped.into(),
             Err(_) if runtime::now() - confirmed < CUT_OFF_AFTER => pause = RETRY_PAUSE,

@@ -8,13 +8,14 @@ use super::subscriber::{begin_recent, retrying};
 use crate::database::authorize::{Authorization, Rights};
 use crate::database::fingerprint::{self, Fingerprint, hash};
 use crate::database::prepared_operation::PreparedOperation;
+use crate::database::transact::OpenTransaction;
 use crate::database::{operation, response};
 use crate::{Database, Failure, Request};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
-use vivarium_consensus::{ReadSet, Transaction};
+use vivarium_consensus::ReadSet;
 use vivarium_storage::runtime::{self, Task, mutant, sometimes};
 use vivarium_storage::{DatabaseId, Version};
 
@@ -82,7 +83,7 @@ impl Source {
         database: &Database,
         (request, ready): (&Request, PreparedOperation),
         at_least: Version,
-        transaction: Transaction,
+        transaction: OpenTransaction,
     ) -> Result<(Arc<Source>, Answer), Interruption> {
         let (key, sources) = (SourceKey::new(database, request, &ready.caller), &database.inner.hub.sources);
         let known = sources.lock().get(&key).and_then(Weak::upgrade);
@@ -215,7 +216,7 @@ impl Query {
     async fn evaluate(
         &self,
         ready: PreparedOperation,
-        mut transaction: Transaction,
+        mut transaction: OpenTransaction,
     ) -> Result<(Answer, ReadSet), Interruption> {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());
         database.inner.hub.evaluations.increment();

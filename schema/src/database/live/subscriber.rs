@@ -4,10 +4,11 @@ use super::message::Interruption;
 use crate::database::authorize::{Authorization, Rights};
 use crate::database::begin::REVOCATION_LAG_MAX;
 use crate::database::compiled_schema::CompiledSchema;
+use crate::database::transact::OpenTransaction;
 use crate::{Database, Request, Session};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_consensus::{Consistency, Error};
 use vivarium_storage::{Version, runtime};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -37,7 +38,7 @@ impl Subscriber {
     }
 
     /// Authorizes the subscriber in a recent snapshot that includes `at_least`.
-    pub(super) async fn authorize(&self, at_least: Version) -> Result<(Authorization, Transaction), Interruption> {
+    pub(super) async fn authorize(&self, at_least: Version) -> Result<(Authorization, OpenTransaction), Interruption> {
         let (mut transaction, schema) = begin_recent(&self.database, at_least).await?;
         Ok((self.database.authorize_under(schema, &self.session, &mut transaction).await?, transaction))
     }
@@ -71,7 +72,7 @@ impl Subscriber {
 pub(super) async fn begin_recent(
     database: &Database,
     at_least: Version,
-) -> Result<(Transaction, Arc<CompiledSchema>), Error> {
+) -> Result<(OpenTransaction, Arc<CompiledSchema>), Error> {
     let mut consistency = Consistency::Within(REVOCATION_LAG_MAX);
     loop {
         match database.begin_with_schema(consistency, database.default_deadline()).await {

@@ -7,6 +7,7 @@ use crate::database::begin::Begun;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::prepared_operation::PreparedOperation;
 use crate::database::schema_change::Archived;
+use crate::database::transact::OpenTransaction;
 use crate::plan::tree::{Root, Slot};
 use crate::{Abort, Code, Database, Failure, Request, Session};
 use std::sync::Arc;
@@ -58,7 +59,7 @@ async fn authorize(
     session: &Session,
     version: Version,
     deadline: Instant,
-) -> Result<(Authorization, Transaction), Abort> {
+) -> Result<(Authorization, OpenTransaction), Abort> {
     let (mut caller, mut transaction) = database.authorize_newest(session, deadline).await?;
     if caller.policy().is_some() && !caller.schema.catalog.collections.iter().any(|each| has_history(&caller, each)) {
         return Err(Failure::new(Code::Forbidden, "@asOf needs an access rule that allows HISTORY.").into());

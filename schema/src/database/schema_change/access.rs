@@ -35,7 +35,7 @@ pub(super) fn audit_changes(
     transaction: &mut Transaction,
     (previous, target): (&Catalog, &Catalog),
     actor: &str,
-) -> Result<(), Error> {
+) -> vivarium_consensus::Result<()> {
     for (coordinate, sentence) in diff::access::changes(previous, target) {
         let detail = format!("Version {}, {coordinate}: {sentence}", target.version);
         let event = audit::Event { time: node.runtime().now_micros(), actor, action: "access.change", detail: &detail };

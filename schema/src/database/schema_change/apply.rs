@@ -10,10 +10,11 @@ use super::runner::{Finished, TRIES_MAX, finish, resume};
 use super::transition;
 use super::validate::{self, Validator};
 use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff};
+use crate::database::transact;
 use crate::migrate::Migration;
 use crate::{Catalog, sdl};
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Node};
+use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::{self, BoxFuture};
 
@@ -62,7 +63,7 @@ async fn try_apply(
     unconfirmed: &mut Option<Vec<Change>>,
 ) -> Result<Attempt, Error> {
     let deadline = deadline();
-    let mut transaction = node.begin(Consistency::Strong, deadline).await?;
+    let mut transaction = transact::begin(node, Consistency::Strong, deadline).await?;
     let stored = catalog_store::catalog(&mut transaction, database).await?;
     if catalog_store::pending(&mut transaction, database).await?.is_some() {
         return Ok(Attempt::Retry);
@@ -140,8 +141,8 @@ async fn try_apply(
         catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros());
     }
     catalog_store::put_pending(&mut transaction, database, &pending);
-    match transaction.commit(CommitOptions::default(), deadline).await {
-        Ok(_) => {}
+    match transact::commit_internal(transaction, deadline).await {
+        Ok(()) => {}
         Err(vivarium_consensus::Error::Conflict) => return Ok(Attempt::Retry),
         Err(vivarium_consensus::Error::UnknownOutcome) => {
             *unconfirmed = Some(changes);
@@ -161,7 +162,7 @@ async fn try_apply(
 
 /// Whether `target` was applied. Checks the history, because later changes may have replaced it.
 async fn is_applied(node: &Node, database: DatabaseId, target: &Catalog) -> Result<bool, Error> {
-    let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+    let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
     Ok(catalog_store::applied_sdl(&mut transaction, database, target.version)
         .await?

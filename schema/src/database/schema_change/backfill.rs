@@ -11,10 +11,11 @@ use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use super::throttle::{TINY_BATCH_ROWS, Throttle};
 use crate::catalog::{Collection, Conversion, Pairs};
 use crate::database::size;
+use crate::database::transact::{self, OpenTransaction};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
+use vivarium_consensus::{Consistency, Error, Node, Transaction};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version, key};
@@ -26,7 +27,7 @@ const BATCH_BYTES: usize = 1 << 20;
 /// Attempts per batch. Each conflict halves the batch, down to a single document.
 const BATCH_TRIES_MAX: u32 = 50;
 /// How long one batch may take.
-const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// Linear backoff: a batch waits n times this after its n-th failure.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -98,7 +99,7 @@ impl Task<'_> {
 
 /// Work on some rows, ready to commit.
 struct Batch {
-    transaction: Transaction,
+    transaction: OpenTransaction,
     rows: u64,
     changed: u64,
     /// The start of the next batch; `None` after the last.
@@ -198,7 +199,7 @@ impl<'a> Backfill<'a> {
             next: rest.start.clone(),
         };
         catalog_store::put_resume_point(&mut transaction, self.database, &resume_point);
-        let commit = transaction.commit(CommitOptions::default(), deadline());
+        let commit = transact::commit_internal(transaction, deadline());
         let (committed, following) = tokio::join!(commit, self.prefetch(task, &rest));
         committed?;
         self.resume_point = resume_point;
@@ -248,7 +249,7 @@ impl<'a> Backfill<'a> {
         rows_max: usize,
     ) -> BoxFuture<'f, Result<Batch, BackfillError>> {
         Box::pin(async move {
-            let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
+            let mut transaction = transact::begin(self.node, Consistency::Strong, deadline()).await?;
             // Reading the catalog version makes this batch conflict with any catalog change.
             transaction.catalog_version(self.database);
             if catalog_store::pending_version(&mut transaction, self.database).await? != Some(self.pending_version) {
@@ -332,7 +333,7 @@ pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
 /// Cuts a range after its current last row. Writers migrate later rows themselves, so a backfill terminates under any
 /// write load.
 pub(super) async fn occupied_range(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
-    let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+    let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
     let scan = Scan { range: range.clone(), reverse: true, limit: 1 };
     let rows = transaction.scan_many(space, &[scan]).await?.pop().unwrap_or_default();

@@ -25,6 +25,7 @@ pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
 pub(super) use transition::{index_ids, tightened};
 
 use super::{Database, Error};
+use crate::database::transact;
 use crate::{Catalog, sdl};
 use serde::Serialize;
 use std::fmt;
@@ -149,7 +150,7 @@ impl Database {
     /// # Errors
     /// Node errors.
     pub async fn schema_history(&self, limit: usize) -> Result<Vec<SchemaVersion>, Error> {
-        let mut transaction = self.node().begin(Consistency::Strong, backfill::deadline()).await?;
+        let mut transaction = transact::begin(self.node(), Consistency::Strong, backfill::deadline()).await?;
         transaction.read_only();
         Ok(catalog_store::history(&mut transaction, self.id(), limit).await?)
     }
@@ -157,7 +158,7 @@ impl Database {
 
 /// The catalog that is applied; the empty one before the first.
 async fn applied(node: &Node, database: DatabaseId) -> Result<Catalog, Error> {
-    let mut transaction = node.begin(Consistency::Strong, backfill::deadline()).await?;
+    let mut transaction = transact::begin(node, Consistency::Strong, backfill::deadline()).await?;
     transaction.read_only();
     Ok(catalog_store::catalog(&mut transaction, database).await?.unwrap_or_default())
 }

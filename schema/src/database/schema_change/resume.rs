@@ -6,12 +6,13 @@
 use super::progress::ProgressReport;
 use super::{backfill, catalog_store, runner};
 use crate::catalog::{Catalog, PendingCatalog};
+use crate::database::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::database::{Error, Inner};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
-use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, Node, Role};
+use vivarium_consensus::{Consistency, Error as NodeError, Node, Role};
 use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
 use vivarium_storage::{DatabaseId, Version};
 
@@ -147,7 +148,7 @@ struct PendingStatus {
 
 /// The pending change, by a stale local read.
 async fn read_pending(node: &Node, database: DatabaseId) -> Result<Option<PendingStatus>, Error> {
-    let mut transaction = node.begin(Consistency::Stale, backfill::deadline()).await?;
+    let mut transaction = transact::begin(node, Consistency::Stale, backfill::deadline()).await?;
     transaction.read_only();
     let Some((work, version)) = catalog_store::pending(&mut transaction, database).await? else { return Ok(None) };
     let resume_point = catalog_store::resume_point(&mut transaction, database, version).await?;
@@ -161,32 +162,28 @@ async fn read_pending(node: &Node, database: DatabaseId) -> Result<Option<Pendin
 /// # Errors
 /// Node errors.
 pub(in crate::database) async fn adopt(node: &Node, database: DatabaseId) -> Result<(), Error> {
-    let deadline = backfill::deadline();
-    loop {
-        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-        let work = catalog_store::pending(&mut transaction, database).await?;
-        let Some(build) = work.and_then(|(work, _)| work.build).filter(|build| !build.dual_writes) else {
-            return Ok(());
-        };
-        let served = catalog_store::catalog(&mut transaction, database).await?.unwrap_or_default();
-        if served.pending.is_some() {
-            return Ok(());
-        }
-        let pending = PendingCatalog { target: build.target, lossy: build.lossy };
-        catalog_store::put_catalog(&mut transaction, database, &Catalog { pending: Some(Box::new(pending)), ..served })
-            .await?;
-        match transaction.commit(CommitOptions::default(), deadline).await {
-            // Another node was first, or this commit succeeded unconfirmed: read again.
-            Err(NodeError::Conflict | NodeError::UnknownOutcome) => {}
-            committed => return Ok(committed.map(|_| ())?),
-        }
-    }
+    let options = TransactOptions::until(backfill::deadline()).on_unknown_outcome(OnUnknownOutcome::Retry);
+    let adopted = transact_internal(node, options, |InternalAttempt { transaction, .. }| {
+        Box::pin(async move {
+            let work = catalog_store::pending(transaction, database).await?;
+            let Some(build) = work.and_then(|(work, _)| work.build).filter(|build| !build.dual_writes) else {
+                return Ok(());
+            };
+            let served = catalog_store::catalog(transaction, database).await?.unwrap_or_default();
+            if served.pending.is_some() {
+                return Ok(());
+            }
+            let pending = Some(Box::new(PendingCatalog { target: build.target, lossy: build.lossy }));
+            catalog_store::put_catalog(transaction, database, &Catalog { pending, ..served }).await
+        })
+    });
+    Ok(adopted.await?)
 }
 
 /// Makes this node the runner, keeping the resume point. Conflicts if the old runner commits a batch concurrently.
 async fn take_over(node: &Node, database: DatabaseId, pending: PendingStatus) -> Result<(), Error> {
     let deadline = backfill::deadline();
-    let mut transaction = node.begin(Consistency::Strong, deadline).await?;
+    let mut transaction = transact::begin(node, Consistency::Strong, deadline).await?;
     let found = catalog_store::pending(&mut transaction, database).await?.filter(|(_, found)| *found == pending.work);
     let Some((work, version)) = found else { return Ok(()) };
     let resume_point = catalog_store::resume_point(&mut transaction, database, version).await?;
@@ -198,6 +195,6 @@ async fn take_over(node: &Node, database: DatabaseId, pending: PendingStatus) ->
     if let Some((resume_point, _)) = resume_point {
         catalog_store::put_resume_point(&mut transaction, database, &resume_point);
     }
-    transaction.commit(CommitOptions::default(), deadline).await?;
+    transact::commit_internal(transaction, deadline).await?;
     Ok(())
 }

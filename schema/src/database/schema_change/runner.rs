@@ -3,19 +3,20 @@
 //! Every step is an idempotent transaction, so any node can take over at any point.
 
 use super::access;
-use super::backfill::{Backfill, BackfillError, Task, deadline};
+use super::backfill::{BATCH_TIMEOUT, Backfill, BackfillError, Task, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
 use super::{Error, compatibility, transition, validate};
 use crate::catalog::{Catalog, Conversion};
+use crate::database::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::migrate::Migration;
-use vivarium_consensus::{CommitOptions, Consistency, Node, RetryTicket};
+use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
 
 /// Attempts per step, for conflicts with concurrent schema changes.
-pub(super) const TRIES_MAX: usize = 8;
+pub(super) const TRIES_MAX: u32 = 8;
 
 /// The outcome of a change.
 pub(super) enum Finished {
@@ -49,7 +50,7 @@ pub(super) fn finish<'f>(
         let mut backfilled = 0;
         let mut invalid = None;
         loop {
-            let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+            let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
             let Some((pending, version)) = catalog_store::pending(&mut transaction, database).await? else {
                 return Ok(invalid.map_or(Finished::Built(backfilled), Finished::RolledBack));
             };
@@ -106,7 +107,7 @@ async fn run_backfill(
     build: &Build,
 ) -> Result<u64, BackfillError> {
     if !build.must_be_empty.is_empty() {
-        let mut transaction = node.begin(Consistency::Strong, deadline()).await?;
+        let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
         validate::check_empty(&mut transaction, database, &build.previous, &build.must_be_empty).await?;
     }
     let now_micros = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
@@ -187,37 +188,32 @@ async fn switch_catalog(
     history_version: u32,
     switch: &CatalogSwitch,
 ) -> Result<(), Error> {
-    let mut ticket = RetryTicket::default();
-    for _ in 0..TRIES_MAX {
-        let deadline = deadline();
-        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-        let build = match catalog_store::pending(&mut transaction, database).await? {
-            Some((pending, found)) if found == version => pending.build,
-            _ => return Ok(()),
-        };
-        if let Some(build) = build.filter(|_| history_version > 0) {
-            match validate::check_empty(&mut transaction, database, &build.previous, &build.must_be_empty).await {
-                Err(BackfillError::Consensus(error)) => return Err(error.into()),
-                // The next run of the backfill meets the record too, and rolls the change back.
-                Err(_) => return Ok(()),
-                Ok(()) => {}
+    let switched = transact_internal(node, step_options(), |InternalAttempt { transaction, .. }| {
+        Box::pin(async move {
+            let build = match catalog_store::pending(transaction, database).await? {
+                Some((pending, found)) if found == version => pending.build,
+                _ => return Ok(()),
+            };
+            if let Some(build) = build.filter(|_| history_version > 0) {
+                match validate::check_empty(transaction, database, &build.previous, &build.must_be_empty).await {
+                    Err(BackfillError::Consensus(error)) => return Err(error),
+                    // The next run of the backfill meets the record too, and rolls the change back.
+                    Err(_) => return Ok(()),
+                    Ok(()) => {}
+                }
+                access::audit_changes((node, database), transaction, (&build.previous, &build.target), &build.actor)?;
             }
-            access::audit_changes((node, database), &mut transaction, (&build.previous, &build.target), &build.actor)?;
-        }
-        catalog_store::carry_sequences(&mut transaction, database, &switch.catalog).await?;
-        let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };
-        catalog_store::put_catalog(&mut transaction, database, &catalog).await?;
-        if history_version > 0 {
-            catalog_store::put_history(&mut transaction, database, &switch.catalog, node.runtime().now_micros());
-        }
-        catalog_store::put_pending(&mut transaction, database, &switch.pending);
-        match transaction.commit_with_ticket(CommitOptions::default(), &mut ticket, deadline).await {
-            Ok(_) => return Ok(()),
-            Err(vivarium_consensus::Error::Conflict | vivarium_consensus::Error::UnknownOutcome) => {}
-            Err(other) => return Err(other.into()),
-        }
-    }
-    Err(Error::Consensus(vivarium_consensus::Error::Conflict))
+            catalog_store::carry_sequences(transaction, database, &switch.catalog).await?;
+            let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };
+            catalog_store::put_catalog(transaction, database, &catalog).await?;
+            if history_version > 0 {
+                catalog_store::put_history(transaction, database, &switch.catalog, node.runtime().now_micros());
+            }
+            catalog_store::put_pending(transaction, database, &switch.pending);
+            Ok(())
+        })
+    });
+    Ok(switched.await?)
 }
 
 /// Deletes the rows of dropped collections and indexes.
@@ -236,19 +232,20 @@ async fn delete_dropped(
 
 /// Deletes the pending change, unless another node already has.
 async fn mark_done(node: &Node, database: DatabaseId, version: Version) -> Result<(), Error> {
-    for _ in 0..TRIES_MAX {
-        let deadline = deadline();
-        let mut transaction = node.begin(Consistency::Strong, deadline).await?;
-        if catalog_store::pending_version(&mut transaction, database).await? != Some(version) {
-            return Ok(());
-        }
-        let done = PendingChange { build: None, drop_collections: Vec::new(), drop_indexes: Vec::new(), runner: None };
-        catalog_store::put_pending(&mut transaction, database, &done);
-        match transaction.commit(CommitOptions::default(), deadline).await {
-            Ok(_) => return Ok(()),
-            Err(vivarium_consensus::Error::Conflict | vivarium_consensus::Error::UnknownOutcome) => {}
-            Err(other) => return Err(other.into()),
-        }
-    }
-    Err(Error::Consensus(vivarium_consensus::Error::Conflict))
+    let marked = transact_internal(node, step_options(), |InternalAttempt { transaction, .. }| {
+        Box::pin(async move {
+            if catalog_store::pending_version(transaction, database).await? == Some(version) {
+                let done =
+                    PendingChange { build: None, drop_collections: Vec::new(), drop_indexes: Vec::new(), runner: None };
+                catalog_store::put_pending(transaction, database, &done);
+            }
+            Ok(())
+        })
+    });
+    Ok(marked.await?)
+}
+
+/// Each step first checks that it is still due, so it can run again after an unknown outcome.
+fn step_options() -> TransactOptions {
+    TransactOptions::attempts(TRIES_MAX, BATCH_TIMEOUT).on_unknown_outcome(OnUnknownOutcome::Retry)
 }

@@ -6,6 +6,7 @@ use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_
 use super::throttle::Throttle;
 use crate::catalog::{Catalog, Collection};
 use crate::database::size;
+use crate::database::transact;
 use crate::migrate::{LostValues, Migration};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -82,7 +83,7 @@ impl Validator<'_> {
         };
         let mut throttle = Throttle::new(self.node);
         loop {
-            let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
+            let mut transaction = transact::begin(self.node, Consistency::Strong, deadline()).await?;
             transaction.read_only();
             let scan = Scan { range: range.clone(), reverse: false, limit: BATCH_DOCUMENTS };
             let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();

@@ -1,0 +1,121 @@
+//! The only file of this crate that owns a [`Transaction`] and commits it, and the steps before every commit.
+//!
+//! `Transaction::commit` takes `self`, and an [`OpenTransaction`] only lends its transaction. `schema/clippy.toml`
+//! forbids beginning or committing one elsewhere.
+
+use super::Attempts;
+use crate::database::{Database, schema_change};
+use crate::{Abort, Catalog, Failure};
+use std::ops::{Deref, DerefMut};
+use std::sync::atomic::{AtomicBool, Ordering};
+use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Outcome, ReadSet, RetryTicket, Transaction};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{BoxFuture, Instant};
+
+/// A transaction that can read and buffer writes, but not commit itself. Dropping it rolls it back.
+pub(crate) struct OpenTransaction(Transaction);
+
+/// What the steps before a commit depend on.
+pub(in crate::database) struct WriteChecks<'a> {
+    /// The catalog of the transaction's snapshot.
+    pub catalog: &'a Catalog,
+    /// Whether a refusal by the dual write gives its reason, which may quote hidden records.
+    pub has_diagnostics: bool,
+    pub has_quota: bool,
+    /// If present, is set when the dual write refuses the writes.
+    pub dual_write_refused: Option<&'a AtomicBool>,
+}
+
+/// Begins a transaction.
+///
+/// # Errors
+/// As [`Node::begin`].
+#[expect(clippy::disallowed_methods, reason = "the one place that begins a transaction")]
+pub(crate) async fn begin(node: &Node, consistency: Consistency, deadline: Instant) -> Result<OpenTransaction, Error> {
+    node.begin(consistency, deadline).await.map(OpenTransaction)
+}
+
+impl OpenTransaction {
+    /// Ends the transaction and returns its recorded reads.
+    pub(crate) fn into_reads(self) -> ReadSet {
+        self.0.into_reads()
+    }
+}
+
+impl Deref for OpenTransaction {
+    type Target = Transaction;
+
+    fn deref(&self) -> &Transaction {
+        &self.0
+    }
+}
+
+impl DerefMut for OpenTransaction {
+    fn deref_mut(&mut self) -> &mut Transaction {
+        &mut self.0
+    }
+}
+
+impl Database {
+    /// Checks and commits an interactive transaction, whose client retries it.
+    ///
+    /// # Errors
+    /// `CHECK_VIOLATION` or `UNIQUE_VIOLATION` if a write does not fit a pending schema; `NOT_FOUND` in a dropped
+    /// database; `FORBIDDEN` beyond its quota; those of [`Transaction::commit`].
+    pub(in crate::database) async fn commit(
+        &self,
+        mut transaction: OpenTransaction,
+        checks: WriteChecks<'_>,
+        attempts: Option<&mut Attempts>,
+        deadline: Instant,
+    ) -> Result<Version, Abort> {
+        before_commit(self, &mut transaction, checks).await?;
+        let ticket = attempts.map(|attempts| &mut attempts.ticket);
+        Ok(submit(transaction, CommitOptions::default(), ticket, deadline).await?.version)
+    }
+}
+
+/// One commit **without the dual write, the quota and retries**. Only for the steps of a schema change that continue
+/// with a different transaction after a failure.
+///
+/// # Errors
+/// As [`Transaction::commit`].
+pub(in crate::database) async fn commit_internal(transaction: OpenTransaction, deadline: Instant) -> Result<(), Error> {
+    submit(transaction, CommitOptions::default(), None, deadline).await.map(drop)
+}
+
+/// The steps between the last write of a user's data and its commit. They run once per transaction.
+pub(super) fn before_commit<'f>(
+    database: &'f Database,
+    transaction: &'f mut Transaction,
+    checks: WriteChecks<'f>,
+) -> BoxFuture<'f, Result<(), Abort>> {
+    Box::pin(async move {
+        match schema_change::dual_write(database, transaction, checks.catalog).await {
+            Err(Abort::Failed(failure)) => {
+                if let Some(refused) = checks.dual_write_refused {
+                    refused.store(true, Ordering::Relaxed);
+                }
+                let redacted = "The schema is being changed, and this write does not fit the next one.";
+                return Err(if checks.has_diagnostics { *failure } else { Failure::new(failure.code, redacted) }.into());
+            }
+            migrated => migrated?,
+        }
+        database.inner.registration.check_live(transaction)?;
+        if checks.has_quota { database.check_quota(transaction).await } else { Ok(()) }
+    })
+}
+
+/// Hands a transaction to the leader.
+#[expect(clippy::disallowed_methods, reason = "the one place that commits")]
+pub(super) fn submit(
+    OpenTransaction(transaction): OpenTransaction,
+    options: CommitOptions,
+    ticket: Option<&mut RetryTicket>,
+    deadline: Instant,
+) -> BoxFuture<'_, Result<Outcome, Error>> {
+    match ticket {
+        Some(ticket) => transaction.commit_with_ticket(options, ticket, deadline),
+        None => transaction.commit(options, deadline),
+    }
+}
