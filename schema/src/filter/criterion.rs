@@ -7,7 +7,7 @@ use super::comparison::{Operator, Test, sorted};
 use super::predicate::{Condition, Predicate, Quantifier, Relation, RelationKind};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
 use crate::{Code, Failure};
-use vivarium_storage::{DocumentId, FieldId};
+use vivarium_storage::{DocumentId, FieldId, Value};
 
 /// A condition on the records of one collection. It has no negation, so what is unknown because of a null counts as false.
 /// Paths lead through embedded values.
@@ -33,8 +33,8 @@ impl Criterion {
     /// Compiles it against the catalog of the caller's API.
     ///
     /// # Errors
-    /// `FORBIDDEN` for a field that the caller may not filter by.
-    pub(crate) fn compile(&self, catalog: &Catalog, collection: &Collection) -> Result<Filter, Failure> {
+    /// `FORBIDDEN` for a field that the caller may not filter by; `BAD_USER_INPUT` for a null operand.
+    pub fn compile(&self, catalog: &Catalog, collection: &Collection) -> Result<Filter, Failure> {
         let mut compiler = Compiler { catalog, collection, relations: Vec::new() };
         let root = compiler.predicate(self)?;
         Ok(Filter { collection: collection.id, root, relations: compiler.relations, requires: None })
@@ -129,8 +129,21 @@ impl<'a> Compiler<'a> {
             return Err(self.refusal());
         }
         for operator in &mut operators {
-            if let Operator::In(values) | Operator::NotIn(values) = operator {
-                *values = sorted(std::mem::take(values));
+            let has_null = match operator {
+                Operator::In(values) | Operator::NotIn(values) => {
+                    *values = sorted(std::mem::take(values));
+                    values.iter().any(Value::is_null)
+                }
+                Operator::Equal(value)
+                | Operator::NotEqual(value)
+                | Operator::Less(value)
+                | Operator::LessOrEqual(value)
+                | Operator::Greater(value)
+                | Operator::GreaterOrEqual(value) => value.is_null(),
+                Operator::IsNull(_) | Operator::Text(_) => false,
+            };
+            if has_null {
+                return Err(Failure::new(Code::BadUserInput, "A value cannot be compared with null."));
             }
         }
         Ok(within(path, Predicate::Value { field: field.id, test: Test { operators, folded: false } }))

@@ -2,8 +2,8 @@
 //!
 //! Truth has three values, as in SQL: what is compared with null is unknown, and only what is true matches.
 
-mod build;
 mod case_fold;
+mod combine;
 mod comparison;
 mod compile;
 mod criterion;

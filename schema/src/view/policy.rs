@@ -196,5 +196,5 @@ fn union(collection: &Collection, rules: &[BoundRule], operation: AccessOperatio
     let applicable = rules.iter().filter(|rule| rule.operations.contains(&operation));
     let filters: Vec<Filter> =
         applicable.map(|rule| Some(rule.filter.as_ref()?.filter.clone())).collect::<Option<_>>()?;
-    Some(filters.into_iter().reduce(Filter::or).unwrap_or_else(|| Filter::ids(collection, Vec::new())))
+    Some(filters.into_iter().reduce(Filter::or).unwrap_or_else(|| Filter::nothing(collection)))
 }

@@ -6,7 +6,7 @@ use crate::fixtures::writes::create;
 use serde_json::json;
 use vivarium_consensus::Consistency;
 use vivarium_schema::catalog::{Collection, FieldKind};
-use vivarium_schema::filter::{Filter, Operator, Quantifier};
+use vivarium_schema::filter::{Criterion, Operator};
 use vivarium_schema::query::{
     Aggregate, Order, Outputs, Planner, Reader, RelationPath, RequiredStatistics, Select, SelectPlan, Selection, Window,
 };
@@ -48,8 +48,8 @@ fn field(collection: &Collection, name: &str) -> FieldId {
     collection.field_named(name).unwrap().id
 }
 
-fn no(collection: &Collection, operator: Operator) -> Filter {
-    Filter::compare(collection, field(collection, "no"), vec![operator]).unwrap()
+fn no(collection: &Collection, operator: Operator) -> Criterion {
+    Criterion::Value(vec![field(collection, "no")], operator)
 }
 
 fn by_no(collection: &Collection, direction: Direction, window: Window) -> Select {
@@ -69,7 +69,7 @@ fn a_range_is_read_in_index_order_and_continued_from_a_cursor() {
         let (fixture, _) = music().await;
         let tracks = fixture.collection("Track");
         let select = |window| Select {
-            predicate: Some(no(tracks, Operator::Less(Value::Int(5)))),
+            predicate: Some(no(tracks, Operator::Less(Value::Int(5))).compile(&fixture.catalog, tracks).unwrap()),
             outputs: Outputs { records: true, cursors: true, next: true, previous: true, total: true },
             ..by_no(tracks, Direction::Descending, window)
         };
@@ -93,11 +93,12 @@ fn combined_filters_keep_their_own_relations() {
     run(async {
         let (fixture, ids) = music().await;
         let (albums, tracks) = (fixture.collection("Album"), fixture.collection("Track"));
-        let of = |album| Filter::related(tracks, field(tracks, "album"), Quantifier::Some, album).unwrap();
-        let late = no(tracks, Operator::Greater(Value::Int(6)));
-        let all_late = Filter::related(albums, field(albums, "tracks"), Quantifier::Every, late).unwrap();
-        let excluded = no(tracks, Operator::In([9, 1, 9, 0].map(Value::Int).to_vec()));
-        let predicate = Some(of(Filter::ids(albums, vec![ids[0]])).or(of(all_late)).and(!excluded));
+        let compile = |criterion: Criterion| criterion.compile(&fixture.catalog, tracks).unwrap();
+        let of = |album| compile(Criterion::Related(vec![field(tracks, "album")], Box::new(album)));
+        let late = no(tracks, Operator::Greater(Value::Int(7)));
+        let has_late = Criterion::Related(vec![field(albums, "tracks")], Box::new(late));
+        let others = compile(no(tracks, Operator::NotIn([9, 1, 9, 0].map(Value::Int).to_vec())));
+        let predicate = Some(of(Criterion::Ids(vec![ids[0]])).or(of(has_late)).and(others));
         let (_, found) =
             read(&fixture, Select { predicate, ..by_no(tracks, Direction::Ascending, Window::first(20)) }, &[]).await;
         assert_eq!(numbers(tracks, found.records(0)), [2, 3, 8, 10, 11].map(Value::Int));
@@ -135,11 +136,13 @@ fn each_parent_gets_a_window_and_aggregates_over_all_its_records() {
 fn builders_refuse_what_a_field_does_not_support() {
     let catalog = vivarium_schema::sdl::declare(SCHEMA, None).unwrap();
     let tracks = catalog.collection_named("Track").unwrap();
-    assert!(Filter::compare(tracks, field(tracks, "album"), vec![Operator::IsNull(true)]).is_none());
-    assert!(Filter::compare(tracks, field(tracks, "no"), vec![Operator::Equal(Value::Null)]).is_none());
-    assert!(
-        Filter::related(tracks, field(tracks, "album"), Quantifier::Some, Filter::ids(tracks, Vec::new())).is_none()
-    );
+    for criterion in [
+        Criterion::Value(vec![field(tracks, "album")], Operator::IsNull(true)),
+        no(tracks, Operator::Equal(Value::Null)),
+        Criterion::Related(vec![field(tracks, "no")], Box::new(Criterion::Ids(Vec::new()))),
+    ] {
+        assert!(criterion.compile(&catalog, tracks).is_err(), "{criterion:?}");
+    }
     let sum = RequiredStatistics { sum: true, ..RequiredStatistics::default() };
     assert!(Aggregate::default().add(tracks.field_named("genre").unwrap(), sum).is_none());
 }
