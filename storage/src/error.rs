@@ -11,7 +11,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// What can go wrong with data on disk.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The operating system refused a call. After a failed write or fsync the process must stop: see [`Error::is_fatal`].
+    /// The operating system refused a call. After a failed write or fsync the process must stop.
     #[error("{action} {}: {source}{}", path.display(), hint(source))]
     Io {
         /// What was being done, as a verb: "write", "fsync", "open".
@@ -103,10 +103,6 @@ impl Error {
             *path = place.into();
         }
         self
-    }
-    /// True when the state on disk is unknown, so that the process must stop and recover.
-    pub fn is_fatal(&self) -> bool {
-        matches!(self, Error::Io { .. } | Error::Stopped(_))
     }
 }
 

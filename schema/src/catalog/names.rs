@@ -360,15 +360,6 @@ impl Field {
             FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => None,
         }
     }
-    /// Whether both are in the output, with the same type.
-    pub fn is_shown_like(&self, other: &Field) -> bool {
-        let target = |field: &Field| field.relation().map(|(target, _)| target);
-        let same_type = match target(self) {
-            Some(here) => target(other) == Some(here) && self.is_to_many() == other.is_to_many(),
-            None => self.kind == other.kind,
-        };
-        same_type && self.required == other.required && self.list == other.list && !self.hidden && !other.hidden
-    }
     /// Whether the API answers with a connection.
     pub fn is_to_many(&self) -> bool {
         matches!(self.kind, FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. })

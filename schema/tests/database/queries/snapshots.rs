@@ -156,7 +156,7 @@ fn only_snapshot_cursors_expire_with_a_schema_change() {
     run(async {
         let server = shop::open().await;
         let first = page_of_one_snapshot(&server, &Value::Null).await;
-        let wider = shop::SCHEMA.replace("birthday: Date", "birthday: Date\n  motto: String @index");
+        let wider = shop::schema().replace("birthday: Date", "birthday: Date\n  motto: String @index");
         server.database.apply_schema(&wider, ApplyOptions::default()).await.unwrap();
         let second = page(&server, &cursor(&first)).await;
         assert_eq!(second["nodes"], json!([{ "name": "Cid" }, { "name": "Dee" }]));
@@ -172,7 +172,7 @@ fn only_snapshot_cursors_expire_with_a_schema_change() {
 fn a_missing_required_value_nulls_its_nearest_nullable_parent() {
     run(async {
         let server = shop::open().await;
-        let catalog = sdl::declare(shop::SCHEMA, None).unwrap();
+        let catalog = sdl::declare(&shop::schema(), None).unwrap();
         let customer = catalog.collection_named("Customer").unwrap();
         let id = server.data("{ customer(by: { email: \"bo@example.org\" }) { id } }", json!({})).await;
         let id = GlobalId::parse(id["customer"]["id"].as_str().unwrap()).unwrap();
