@@ -36,7 +36,8 @@ pub mod write;
 pub use auth::Session;
 pub use catalog::Catalog;
 pub use database::{
-    Database, EndReason, Explain, LiveMetrics, Message, Request, Response, Subscription, SubscriptionEnd, Timing,
+    Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response, Subscription,
+    SubscriptionEnd, Timing,
 };
 pub use error::{Abort, Code, Failure, PathItem};
 pub use field_path::value_at;

@@ -42,16 +42,11 @@ pub(super) async fn begin(
         };
         match attempt {
             Ok(Ok(begun)) => return Ok(begun),
-            Ok(Err(failures)) => return Err(response::refused(request, is_mutation(&request.query), failures)),
+            Ok(Err(failures)) => return Err(response::refused(request, request.is_mutation(), failures)),
             Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
             Err(abort) => return Err(response::refused(request, false, vec![response::failure(abort)])),
         }
     }
-}
-
-/// A guess, for the metrics of requests that were never understood.
-pub(super) fn is_mutation(query: &str) -> bool {
-    query.trim_start().starts_with("mutation")
 }
 
 struct Start<'a> {

@@ -18,6 +18,7 @@ mod kv;
 mod live;
 mod mutate;
 mod operation;
+mod operation_kind;
 mod past;
 mod prepared_operation;
 mod quota;
@@ -53,6 +54,7 @@ pub use databases::Databases;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use index_usage::IndexUse;
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
+pub use operation_kind::OperationKind;
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use request::{Explain, Request, Response, Timing};
 pub use schema_change::{

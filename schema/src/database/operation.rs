@@ -2,7 +2,7 @@
 
 use super::Database;
 use super::authorize::CHANGES_MAX;
-use super::begin::{begin, is_mutation};
+use super::begin::begin;
 use super::mutate::{self, MutationResult};
 use super::past::name_collection;
 use super::prepared_operation::PreparedOperation;
@@ -41,7 +41,7 @@ pub(super) fn execute(database: Database, request: Arc<Request>, session: Sessio
     let span = tracing::Span::current();
     Box::pin(async move {
         let answered = catch_panic(pin!(run(&database, &request, &session))).instrument(span).await;
-        answered.unwrap_or_else(|failure| response::refused(&request, is_mutation(&request.query), vec![failure]))
+        answered.unwrap_or_else(|failure| response::refused(&request, request.is_mutation(), vec![failure]))
     })
 }
 

@@ -1,6 +1,7 @@
 //! What has to be known of a request before it is validated: its operation type, and the arguments of `@asOf`.
 
 use super::Request;
+use super::operation_kind::{OperationKind, TOKENS_MAX};
 use crate::catalog::Scalar;
 use crate::{Code, Failure, Input, scalar};
 use apollo_compiler::Node;
@@ -9,22 +10,23 @@ use apollo_compiler::parser::Parser;
 use serde_json::Value as Json;
 use vivarium_storage::{Value, Version};
 
-/// Bounds the parser where the configured limit is not known; several times its default.
-const TOKENS_MAX: usize = 100_000;
 /// Guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 
 impl Request {
-    /// Whether the operation is a subscription. An invalid document may give either answer.
+    /// The kind of its operation, as [`OperationKind::of`].
+    pub fn kind(&self) -> Option<OperationKind> {
+        OperationKind::of(&self.query, self.operation_name.as_deref())
+    }
+
+    /// Whether the operation is a subscription without syntax errors, which are reported without a stream. Only a
+    /// subscription is parsed for this.
     pub fn is_subscription(&self) -> bool {
-        // Spares a single operation that only has a field of that name the parser.
-        let is_query = self.operation_name.is_none()
-            && ["{", "query", "mutation"].iter().any(|start| self.query.trim_start().starts_with(start));
-        !is_query
-            && self.query.contains("subscription")
-            && self
-                .operation(TOKENS_MAX)
-                .is_some_and(|operation| operation.operation_type == OperationType::Subscription)
+        self.kind() == Some(OperationKind::Subscription) && self.operation(TOKENS_MAX).is_some()
+    }
+
+    pub(super) fn is_mutation(&self) -> bool {
+        self.kind() == Some(OperationKind::Mutation)
     }
 
     /// The version that a query's `@asOf` names. `None` without the directive, or if its arguments are null.

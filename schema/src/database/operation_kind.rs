@@ -1,0 +1,90 @@
+//! Whether a request is a query, a mutation or a subscription, before it is admitted and prepared.
+//!
+//! Invariant: for a valid document, this is the kind of the operation that runs. Only the tokens up to that operation's
+//! name are read, usually the first one or two, so an uncached document is not parsed twice.
+
+use apollo_parser::{Lexer, TokenKind};
+
+/// Bounds the work where the configured limit is not known; several times its default.
+pub(super) const TOKENS_MAX: usize = 100_000;
+
+/// The type of a GraphQL operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OperationKind {
+    /// Only reads, so it can be cancelled and run again.
+    Query,
+    /// May write.
+    Mutation,
+    /// Needs a stream.
+    Subscription,
+}
+
+impl OperationKind {
+    /// The kind of the operation named `operation_name`, by default of the first. `None` if it is not found. The
+    /// document is not validated.
+    pub fn of(document: &str, operation_name: Option<&str>) -> Option<OperationKind> {
+        let wanted = operation_name.filter(|name| !name.is_empty());
+        let mut tokens = Lexer::new(document)
+            .with_limit(TOKENS_MAX)
+            .map_while(Result::ok)
+            .filter(|token| !matches!(token.kind(), TokenKind::Whitespace | TokenKind::Comment | TokenKind::Comma))
+            .peekable();
+        loop {
+            // A definition may begin with a description.
+            tokens.next_if(|token| token.kind() == TokenKind::StringValue);
+            let kind = match tokens.peek()?.data() {
+                "{" if wanted.is_none() => return Some(OperationKind::Query),
+                "query" => Some(OperationKind::Query),
+                "mutation" => Some(OperationKind::Mutation),
+                "subscription" => Some(OperationKind::Subscription),
+                _ => None,
+            };
+            if kind.is_some() {
+                tokens.next();
+                if wanted.is_none() || wanted == Some(tokens.peek()?.data()) {
+                    return kind;
+                }
+            }
+            // Skip the rest of the definition. Objects before its selection set are within parentheses.
+            let mut depth = 0_usize;
+            loop {
+                match tokens.next()?.kind() {
+                    TokenKind::LCurly | TokenKind::LParen => depth += 1,
+                    TokenKind::RCurly if depth == 1 => break,
+                    TokenKind::RCurly | TokenKind::RParen => depth = depth.checked_sub(1)?,
+                    _ => {}
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::OperationKind::{self, Mutation, Query, Subscription};
+
+    #[test]
+    fn the_kind_is_that_of_the_operation_that_runs() {
+        for (document, name, kind) in [
+            ("{ permutation __schema { mutationType { name } } }", None, Some(Query)),
+            ("# mutation\nquery { mutation(a: \"mutation\") }", None, Some(Query)),
+            ("mutation{a}", None, Some(Mutation)),
+            ("mutation M{a}", Some(""), Some(Mutation)),
+            ("\u{feff}mutation M{a}", None, Some(Mutation)),
+            ("#x\r,mutation($a:Int){a}", None, Some(Mutation)),
+            ("\"query\" mutation{a}", None, Some(Mutation)),
+            ("fragment query on T @d(a: {b: 1}) {a{b}} mutation{a}", None, Some(Mutation)),
+            ("query Q{mutations}mutation M@b{a}", Some("M"), Some(Mutation)),
+            ("query Q{mutations}mutation M@b{a}", Some("Q"), Some(Query)),
+            ("query Q($a:I={b:\"}\"}){query M{a}}mutation M{a}", Some("M"), Some(Mutation)),
+            ("query subscription{a} subscription query{a}", Some("query"), Some(Subscription)),
+            ("query subscription{a} subscription query{a}", Some("subscription"), Some(Query)),
+            ("{a}", Some("Q"), None),
+            ("fragment F on T{a}", None, None),
+            ("}{a}", None, None),
+            ("", None, None),
+        ] {
+            assert_eq!(OperationKind::of(document, name), kind, "{document}");
+        }
+    }
+}
