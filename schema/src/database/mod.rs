@@ -31,6 +31,7 @@ mod sweep;
 mod syntax;
 pub(crate) mod transact;
 mod verify;
+mod versioned_record;
 
 use crate::auth::Authenticator;
 use crate::plan::Limits;
@@ -62,6 +63,7 @@ pub use schema_change::{
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
+pub use versioned_record::VersionedRecord;
 
 /// A database served by a node. Cheap to clone.
 #[derive(Clone)]
