@@ -1,5 +1,7 @@
 //! One row in the text format of `COPY`: tabs between cells, backslash escapes within them, `\N` for null.
 
+use crate::copy_escape::{escape, unescape};
+
 /// The values of a row in PostgreSQL's text forms. `None` is null.
 pub type Cells = Vec<Option<String>>;
 
@@ -17,18 +19,9 @@ pub fn write(cells: &[Option<String>], out: &mut Vec<u8>) {
         if at > 0 {
             out.push(b'\t');
         }
-        let Some(text) = cell else {
-            out.extend_from_slice(b"\\N");
-            continue;
-        };
-        for byte in text.bytes() {
-            match byte {
-                b'\\' => out.extend_from_slice(b"\\\\"),
-                b'\t' => out.extend_from_slice(b"\\t"),
-                b'\n' => out.extend_from_slice(b"\\n"),
-                b'\r' => out.extend_from_slice(b"\\r"),
-                byte => out.push(byte),
-            }
+        match cell {
+            Some(text) => escape(text, b'\t', out),
+            None => out.extend_from_slice(b"\\N"),
         }
     }
     out.push(b'\n');
@@ -40,40 +33,6 @@ fn cell(raw: &[u8]) -> Result<Option<String>, &'static str> {
     }
     let bytes = unescape(raw).ok_or("A value ends with a single backslash.")?;
     String::from_utf8(bytes).map(Some).map_err(|_| super::NOT_UTF8)
-}
-
-/// Resolves the backslash escapes that `COPY` and `E'...'` share. `None` if the text ends within one.
-pub(super) fn unescape(mut raw: &[u8]) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(raw.len());
-    while let Some(at) = raw.iter().position(|byte| *byte == b'\\') {
-        bytes.extend_from_slice(&raw[..at]);
-        let escape = &raw[at + 1..];
-        let (byte, length) = match *escape.first()? {
-            b'b' => (0x08, 1),
-            b'f' => (0x0c, 1),
-            b'n' => (b'\n', 1),
-            b'r' => (b'\r', 1),
-            b't' => (b'\t', 1),
-            b'v' => (0x0b, 1),
-            b'0'..=b'7' => number(escape, 8, 3),
-            b'x' if escape.get(1).is_some_and(u8::is_ascii_hexdigit) => {
-                let (byte, digits) = number(&escape[1..], 16, 2);
-                (byte, digits + 1)
-            }
-            other => (other, 1),
-        };
-        bytes.push(byte);
-        raw = &escape[length..];
-    }
-    bytes.extend_from_slice(raw);
-    Some(bytes)
-}
-
-/// The lowest byte of a number, and how many digits it has.
-fn number(text: &[u8], radix: u32, digits_max: usize) -> (u8, usize) {
-    let digits = text.iter().take(digits_max).map_while(|byte| char::from(*byte).to_digit(radix));
-    let (value, count) = digits.fold((0, 0), |(value, count), digit| (value * radix + digit, count + 1));
-    (value.to_le_bytes()[0], count)
 }
 
 #[cfg(test)]

@@ -2,13 +2,10 @@
 //!
 //! Invariant: what [`CopyFormat::write`] wrote, [`CopyFormat::read`] reads as the same fields.
 
+use crate::copy_escape;
 use crate::port::message::utf8;
 use sqlparser::ast::{CopyLegacyCsvOption, CopyLegacyOption, CopyOption, Ident};
 use vivarium_sql_engine::{Error, Result, identifier};
-
-/// The escapes of the text format, and the bytes that they stand for.
-const ESCAPES: [(u8, u8); 7] =
-    [(b'b', 8), (b'f', 12), (b'n', b'\n'), (b'r', b'\r'), (b't', b'\t'), (b'v', 11), (b'\\', b'\\')];
 
 /// The options of one `COPY`.
 #[derive(Clone, Debug)]
@@ -77,15 +74,7 @@ impl CopyFormat {
             match field {
                 None => line.extend(self.null.bytes()),
                 Some(text) if self.is_csv => self.write_csv(text, at, line),
-                Some(text) => {
-                    for byte in text.bytes() {
-                        match ESCAPES.iter().find(|(_, meant)| *meant == byte) {
-                            Some((letter, _)) => line.extend([b'\\', *letter]),
-                            None if byte == self.delimiter => line.extend([b'\\', byte]),
-                            None => line.push(byte),
-                        }
-                    }
-                }
+                Some(text) => copy_escape::escape(text, self.delimiter, line),
             }
         }
         line.push(b'\n');
@@ -143,18 +132,10 @@ impl CopyFormat {
     fn read_text(&self, data: &mut &[u8]) -> Vec<u8> {
         let mut bytes = Vec::new();
         while let Some(byte) = self.next_unquoted(data) {
-            bytes.push(match (byte, *data) {
-                (b'\\', [b'0'..=b'7', ..]) => number(data, 8, 3),
-                (b'\\', [b'x', digit, ..]) if digit.is_ascii_hexdigit() => {
-                    *data = &data[1..];
-                    number(data, 16, 2)
-                }
-                (b'\\', [next, rest @ ..]) => {
-                    *data = rest;
-                    ESCAPES.iter().find(|(letter, _)| letter == next).map_or(*next, |(_, meant)| *meant)
-                }
-                _ => byte,
-            });
+            let escape = if byte == b'\\' { copy_escape::decode(data) } else { None };
+            let (byte, length) = escape.unwrap_or((byte, 0));
+            bytes.push(byte);
+            *data = &data[length..];
         }
         bytes
     }
@@ -203,14 +184,6 @@ fn modernized(legacy: &[CopyLegacyOption]) -> Result<Vec<CopyOption>> {
         }
     }
     Ok(options)
-}
-
-/// Takes the digits of an escaped byte.
-fn number(data: &mut &[u8], radix: u32, digits_max: usize) -> u8 {
-    let digits = data.iter().take(digits_max).map_while(|byte| char::from(*byte).to_digit(radix));
-    let (count, number) = digits.fold((0, 0), |(count, number), digit| (count + 1, number * radix + digit));
-    *data = &data[count..];
-    number as u8
 }
 
 fn byte(character: char) -> Result<u8> {
